@@ -1,5 +1,6 @@
 """Hunts the planted bugs of bugs.toml, or the services without a bug, with default flags and one job.
 
+The printed CPU time includes the runs that shrink and save a finding, which may outlast the budget.
 It needs Go, PostgreSQL, and a python3 with confluent-kafka and psycopg.
 """
 
@@ -16,7 +17,6 @@ import tomllib
 
 HERE = Path(__file__).resolve().parent
 BUGS = tomllib.loads((HERE / "bugs.toml").read_text())["bug"]
-CPU_LIMIT = 60
 AIM = 0.9
 
 
@@ -26,7 +26,7 @@ def cpu_seconds() -> float:
 
 
 def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
-    """Returns whether a bug was found within the limit, or a correct service has passed."""
+    """Returns whether a bug was found within the default budget of 60 s, or a correct service has passed."""
     out, before = args.folder / "hunts" / (bug or service), cpu_seconds()
     out.mkdir(parents=True, exist_ok=True)
     command = [args.tribunal, "hunt", "--deterministic", "--scenario", f"{service}.toml", "-j", "1", "--out", out, "--regressions", out]
@@ -35,7 +35,7 @@ def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
         done = subprocess.run(command + flags, cwd=args.folder, env={**os.environ, "BUG": bug}, stdout=output, stderr=output, check=False)
     seconds, record = cpu_seconds() - before, json.loads((out / "hunt.json").read_text())
     causes = [finding["signature"] for finding in record["findings"]]
-    is_right = bool(causes) and seconds <= CPU_LIMIT if bug else done.returncode == 0
+    is_right = bool(causes) if bug else done.returncode == 0
     result = "; ".join(causes) or record["problem"] or "nothing found"
     print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {seconds:4.0f} CPU s  {result}", flush=True)
     return is_right

@@ -31,11 +31,18 @@ const SHORT_SESSION: &str = "session_timeout = '600ms'\nheartbeat_interval = '10
 fn every_action_has_a_row() {
     let listed = lines(&tribunal(&scratch("action-list"), &["list", "faults", "--message-format", "json"]), "fault");
     let listed: BTreeSet<_> = listed.iter().map(|fault| fault["name"].as_str().unwrap()).collect();
+    // service_episodes.rs measures these.
+    let of_services = ["extra_instance", "input", "place"];
     // Only simulated processes have `process` faults. deterministic.rs measures their effects, and that other worlds refuse them.
     // Only Kafka has the others. `.ci/nightly operations` measures them, and operations.rs that our brokers refuse them.
     assert_eq!(
         listed,
-        rows().iter().map(|row| row.action).chain(["process", "alter_broker", "fail_log_dir", "quota"]).collect()
+        rows()
+            .iter()
+            .map(|row| row.action)
+            .chain(["process", "alter_broker", "fail_log_dir", "quota"])
+            .chain(of_services)
+            .collect()
     );
 }
 

@@ -41,6 +41,7 @@ mod security;
 mod serve;
 mod serve_scenario;
 mod serve_worlds;
+mod service_episodes;
 mod service_shapes;
 mod settings;
 mod settled;

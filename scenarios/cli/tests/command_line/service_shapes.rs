@@ -14,7 +14,7 @@ use crate::program_hunts::{command, has_record, record, write};
 use crate::support::{err, out, scratch};
 
 const WORLDS: [&str; 2] = ["--listen=127.0.0.1:0", "--deterministic"];
-const PROGRAM: &str = r#"exec "$PROGRAM" input_comes_from_a_command --nocapture"#;
+pub(crate) const PROGRAM: &str = r#"exec "$PROGRAM" input_comes_from_a_command --nocapture"#;
 
 /// Sends each file name of a folder, and then removes the file. `role` says what it does about a send that is refused for good.
 async fn relay_outbox(broker: SocketAddr, role: &str) {
@@ -93,7 +93,7 @@ fn write_service(folder: &Path, starts_within: &str, more: &str) {
 
 /// Checks the exit code and the output, and returns the output.
 #[track_caller]
-fn check(folder: &Path, role: &str, words: &[&str], code: i32, says: &[&str]) -> String {
+pub(crate) fn check(folder: &Path, role: &str, words: &[&str], code: i32, says: &[&str]) -> String {
     let output = command(folder, words).env("ROLE", role).output().unwrap();
     let text = out(&output) + &err(&output);
     assert!(

@@ -7,7 +7,7 @@ use tribunal_model::program_excuses::{FailedCommand, Held, Recovery, RefusedSend
 
 use super::Hunter;
 use super::faults::Fault;
-use super::observed::{Ending, Request};
+use super::observed::{Ending, Observed, Request};
 use super::targets::Injection;
 use super::trial::Trial;
 use crate::excerpt::headline;
@@ -56,15 +56,20 @@ fn held_by(hit: &Request) -> Held {
     }
 }
 
+fn has_recovered(run: &Observed) -> bool {
+    let mut recovery = Recovery::default();
+    recovery.longest_fault = run.requests.iter().any(|one| one.injected).then_some(0.0);
+    run.diagnosis.of_deliveries == Some(Absence::Late)
+        && run.diagnosis.late_by as f64 <= recovery.seconds()
+        && run.violations.iter().all(|(name, _)| name == ProgramProperty::AtLeastOnce.name())
+}
+
 impl Hunter<'_> {
     /// Lets a trial pass whose records were only late after a request fault, unless the user has chosen a `within`.
     /// An episode has waited that long in its run, so its late records are later still.
     pub(super) fn excuse_recovery(&self, mut trial: Trial) -> Trial {
-        let (run, given, mut recovery) = (&mut trial.observed, &self.options.template.scenario, Recovery::default());
-        recovery.longest_fault = run.requests.iter().any(|one| one.injected).then_some(0.0);
-        if run.diagnosis.of_deliveries == Some(Absence::Late)
-            && run.diagnosis.late_by as f64 <= recovery.seconds()
-            && run.violations.iter().all(|(name, _)| name == ProgramProperty::AtLeastOnce.name())
+        let (run, given) = (&mut trial.observed, &self.options.template.scenario);
+        if has_recovered(run)
             && !(0..given.live().deliveries.len()).any(|index| given.sets(&format!("delivery[{index}].within")))
         {
             run.violations.clear();
@@ -129,6 +134,22 @@ impl Hunter<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn recovery_covers_only_a_short_delay_after_a_fault() {
+        let is_excused = |injected, absence, late_by, property: &str| {
+            let (requests, violations) =
+                (vec![Request { injected, ..Request::default() }], vec![(property.to_owned(), String::new())]);
+            let mut run = Observed { violations, requests, ..Observed::default() };
+            (run.diagnosis.of_deliveries, run.diagnosis.late_by) = (Some(absence), late_by);
+            has_recovered(&run)
+        };
+        assert!(is_excused(true, Absence::Late, 70, "at-least-once"));
+        assert!(!is_excused(true, Absence::Late, 71, "at-least-once"));
+        assert!(!is_excused(false, Absence::Late, 1, "at-least-once"));
+        assert!(!is_excused(true, Absence::Stalled, 1, "at-least-once"));
+        assert!(!is_excused(true, Absence::Late, 1, "at-most-once"));
+    }
 
     #[test]
     fn only_a_line_about_a_failed_send_is_a_report() {

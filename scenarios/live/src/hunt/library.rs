@@ -21,6 +21,8 @@ const ENDS_WITHIN: Duration = Duration::from_secs(60);
 const LASTS: Span = Span::from_secs(4);
 /// What a fault adds to its rank for each earlier role that has it too.
 const PER_ROLE: u32 = 15;
+/// With at most so many requests, hardly any follows a fault.
+const FEW: usize = 4;
 
 thread_local! {
     /// The requests of libraries, while a role runs without faults.
@@ -43,7 +45,8 @@ pub(crate) fn add_single_faults(scope: &mut HuntScope, world: &dyn World) -> Res
         let role = Arc::new(role);
         for class in classes(&role, world)? {
             for (rank, fault) in faults(&class.example) {
-                let earlier: &mut u32 = roles_with.entry((class.selector.api.clone(), fault)).or_default();
+                let is_last = class.selector.api == "Produce" && class.occurrences.len() <= FEW;
+                let earlier: &mut u32 = roles_with.entry((class.selector.api.clone(), is_last, fault)).or_default();
                 let all = variants(&class, fault, &client).into_iter();
                 ranked.extend(all.map(|(later, request)| {
                     (rank / 4 + later + *earlier * PER_ROLE, SingleFault { role: role.clone(), request })
@@ -104,7 +107,7 @@ fn variants(class: &Class, fault: Fault, client: &str) -> Vec<(u32, RequestFault
         return Vec::new();
     };
     let can_repeat = once.close || once.error.is_some_and(|error| error.is_retriable());
-    let is_steady = class.occurrences.len() > 4;
+    let is_steady = class.occurrences.len() > FEW;
     let throttled = RequestFault { close: false, throttle: Some(Span::from_millis(2_500)), ..once.clone() };
     let all = [
         (true, 0, once.clone()),

@@ -10,11 +10,11 @@ use regex_lite::Regex;
 use toml_edit::{Array, DocumentMut, value};
 use tribunal_contract::SortedSet;
 use tribunal_host::lock;
-use tribunal_hunt::internal::{Start, remove_chunks};
+use tribunal_hunt::internal::reduce;
 use tribunal_process::inherited_variables;
 
 use super::trial::Trial;
-use super::{Hunter, Problem};
+use super::{CONFIRMS_WITHIN, Hunter, Problem};
 
 /// After this time, and that of a few trials, a finding is saved as it is.
 const SEARCHES_FOR: Duration = Duration::from_secs(60);
@@ -113,12 +113,7 @@ fn fewest(
     names: &[String],
     mut suffice: impl FnMut(&[String]) -> Result<bool, Stopped>,
 ) -> Result<Vec<String>, Stopped> {
-    let (mut names, mut size) = (names.to_vec(), names.len());
-    while size > 1 {
-        size = size.div_ceil(2);
-        names = remove_chunks(&names, size, Start::Back, |rest| Ok(!rest.is_empty() && suffice(rest)?))?;
-    }
-    Ok(names)
+    reduce(names.to_vec(), |rest| Ok(!rest.is_empty() && suffice(rest)?))
 }
 
 impl Search<'_> {
@@ -194,6 +189,10 @@ impl Hunter<'_> {
     fn portable(&self, scenario: &str, trial: &Trial) -> Option<(String, u64)> {
         let (seed, until) =
             (self.options.template.scenario.plan.seed, Instant::now() + SEARCHES_FOR + trial.wall * FEW_TRIALS);
+        // The saved file is still to be run once.
+        let end =
+            self.options.budget.map(|budget| self.started + (budget + CONFIRMS_WITHIN).saturating_sub(2 * trial.wall));
+        let until = end.map_or(until, |end| end.min(until));
         let search = Search { hunter: self, scenario, symptom: trial.symptom(), seed, until };
         let earlier = lock(self.state).surroundings.clone();
         let set = SortedSet::from_iter(inherited_variables().filter_map(|(name, _)| name.into_string().ok()));

@@ -139,8 +139,11 @@ pub(crate) fn set_library_signatures(plan: &Plan, trial: &mut Trial) {
         // These have several checks each.
         let has_kinds =
             [Property::NoNeedlessStop, Property::NoProgress, Property::ServedInTime].contains(&violation.property);
-        let words = violation.detail.split(' ').filter(|word| !names.iter().any(|name| name == word));
-        let how = has_kinds.then(|| first_words(&Vec::from_iter(words).join(" "), 6));
+        let words = violation
+            .detail
+            .split(' ')
+            .filter(|word| !["for", "of"].contains(word) && !names.iter().any(|name| name == word));
+        let how = has_kinds.then(|| first_words(&Vec::from_iter(words).join(" "), 5));
         violation.signature.tuple = roles.iter().cloned().chain(how).collect();
     }
 }

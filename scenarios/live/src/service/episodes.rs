@@ -2,11 +2,12 @@
 //!
 //! The deliveries are checked between two episodes, so that a later fault cannot hide a loss. A violation ends the run.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tribunal_language::internal::{Action, Diagnostic, Fault, PlaceCall, Places, Plan, ServiceAction, Trigger};
 use tribunal_model::program_excuses::Recovery;
+use tribunal_protocol::ApiKey;
 use tribunal_world::real::{Control, Signal};
 
 use super::further_input::{self, Fed};
@@ -19,11 +20,15 @@ use crate::{clock, duration};
 const PATIENCE: Duration = Duration::from_secs(6);
 /// The time for which the next episode waits until all replicas are in sync.
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
+/// A service is stuck if each member has rejoined its group so often, over at least this time, without a fault or any progress.
+const REJOINS: (usize, Duration) = (4, Duration::from_secs(80));
 
 #[derive(Default)]
 pub(crate) struct Episodes {
     begun: Vec<Begun>,
     pub(super) fed: Fed,
+    /// Whether a further wait is pointless. It would also be slow, because the service repeats its work.
+    pub(super) is_stuck: bool,
 }
 
 /// An episode that has begun. Times are seconds since the run's zero.
@@ -152,6 +157,17 @@ impl Context {
         // A client may still back off from the episode before, if it had nothing to do at the end of that.
         let counted = if plan.live.deliveries.is_empty() { usize::MAX } else { 2 };
         episodes.begun.iter().rev().take(counted).map(of_episode).max().unwrap_or_default()
+    }
+
+    /// Whether the groups have only rebalanced since this time.
+    pub(super) fn keeps_rebalancing(&self, since: Instant, members: usize) -> bool {
+        let is_stuck = clock::since(since) >= REJOINS.1
+            && self.cluster.log().read(|all| {
+                let recent = all.iter().rev().take_while(|one| one.at > since);
+                recent.filter(|one| one.api == ApiKey::SyncGroup).count() >= REJOINS.0 * members.max(1)
+            });
+        self.episodes.borrow_mut().is_stuck = is_stuck;
+        is_stuck
     }
 
     /// The service has made progress after this time without any, which is longer than `within`.

@@ -291,7 +291,7 @@ impl Service {
         let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
         let (mut offsets, held_up) = (Vec::new(), if clock::is_simulated() { HELD_UP_SIMULATED } else { HELD_UP });
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
-        let (mut awaits_stage, mut given) = (false, CommandInputs::default());
+        let (mut awaits_stage, mut given, mut most_members) = (false, CommandInputs::default(), 0_usize);
         loop {
             // On a loaded machine a look takes long, and says nothing about the time since it began.
             let looked = clock::now();
@@ -393,6 +393,14 @@ impl Service {
             let recovery = if is_processed { Duration::ZERO } else { recovery };
             let mut is_over = looked.saturating_duration_since(quiet) >= enough.min(within) + recovery
                 || (!is_busy && is_overdue(progressed + within + recovery));
+            most_members = most_members.max(groups.iter().map(|group| group.members.len()).sum());
+            if let since = progressed.max(disturbed)
+                && self.has_episodes
+                && !is_processed
+                && clock::since(since) > within
+            {
+                is_over |= self.cluster.with(move |context, _| context.keeps_rebalancing(since, most_members)).await;
+            }
             // A service that keeps its offsets elsewhere, and has no delivery, shows no progress at all.
             let has_caught_up = is_processed || may_drop && groups.iter().all(|group| group.offsets.is_empty());
             if is_over

@@ -34,7 +34,11 @@ pub(super) struct Overtime {
 impl Service {
     /// Whether a further wait is cheap, and a process is left that could use it.
     pub(super) async fn can_wait(&self) -> bool {
-        clock::is_simulated() && !self.cluster.with(|context, _| context.apps.borrow().are_over()).await
+        clock::is_simulated()
+            && !self
+                .cluster
+                .with(|context, _| context.apps.borrow().are_over() || context.episodes.borrow().is_stuck)
+                .await
     }
 
     /// Keeps the service running until `wait` completes. A crash loop meanwhile adds nothing to the failed check.

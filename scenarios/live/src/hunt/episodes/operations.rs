@@ -12,10 +12,10 @@ use super::{Episode, FAILED_REQUEST, Generator, Position, RESTART, Step, Suspect
 const OUTAGES: [(u64, u32); 3] = [(50, 4), (3, 40), (330, 60)];
 /// The time into an outage at which its caller stops. A timer has committed by then.
 const INTO_OUTAGE_MS: u64 = 7_000;
-/// The records of a burst, with its rank. The first exceeds `max.poll.records`.
-const BURSTS: [(u32, u32); 2] = [(600, 12), (2_500, 70)];
-/// The records of a large backlog. Unlike those of a burst, they are all there at the first fetch.
-const BACKLOG: u32 = 1_200;
+/// The records of a burst, with its rank.
+const BURSTS: [(u32, u32); 2] = [(1_000, 33), (2_500, 70)];
+/// The records of a large backlog, which exceed `max.poll.records`. Unlike those of a burst, they are all there at the first fetch.
+const BACKLOG: u32 = 600;
 
 impl Profile<'_> {
     pub(super) fn operations(&self) -> Vec<Episode> {
@@ -85,7 +85,10 @@ impl Profile<'_> {
             self.stop(app, ("long outage", 65), true, 1_000),
         ];
         if self.can_feed && self.is_client(app) && !self.plan.workloads.is_empty() {
-            let mut down = self.stop(app, ("large backlog", 33), false, 5).assuming(Circumstance::Burst, None);
+            let is_first = self.own_apps().find(|one| self.is_client(one)) == Some(app);
+            let mut down = self
+                .stop(app, ("large backlog", if is_first { 12 } else { 24 }), false, 5)
+                .assuming(Circumstance::Burst, None);
             down.fault += &format!(" with a backlog of {BACKLOG} records");
             down.suspects.push(("burst", None));
             all.push(Episode { input: self.burst(1_000, BACKLOG), position: Position::Late, ..down });
@@ -352,8 +355,12 @@ impl Profile<'_> {
         for (records, rank) in
             BURSTS.into_iter().take(if self.plan.workloads.is_empty() { 1 } else { 2 }).filter(|_| self.can_feed)
         {
-            let what =
-                if self.plan.workloads.is_empty() { "burst".to_owned() } else { format!("burst of {records} records") };
+            // Input from commands has no large backlog, so its burst comes sooner.
+            let (what, rank) = if self.plan.workloads.is_empty() {
+                ("burst".to_owned(), rank / 2)
+            } else {
+                (format!("burst of {records} records"), rank)
+            };
             all.push(
                 Episode { position: Position::Late, ..self.only(("burst", rank), &what, self.burst(0, records)) }
                     .assuming(Circumstance::Burst, None),

@@ -1,0 +1,116 @@
+//! Episodes of a simulated service, and the hunt's use of them. The programs are this executable.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+use std::path::Path;
+use std::process::Stdio;
+use std::thread::sleep;
+use std::time::Duration;
+use std::{env, fs};
+
+use crate::program_hunts::{command, record};
+use crate::service_shapes::{PROGRAM, check};
+use crate::support::scratch;
+
+const SERVE: [&str; 4] = ["serve", "--deterministic", "--no-report", "--scenario=s.toml"];
+
+/// An app that never talks to Kafka. Its mistake is to remove an input before it has passed it on.
+fn move_files(rest_after_restart: u64) {
+    let [inbox, outbox] = ["inbox", "outbox"].map(|name| env::temp_dir().join(name));
+    println!("instance {} is up", env::var("TRIBUNAL_INSTANCE").unwrap());
+    if fs::create_dir(&inbox).is_err() {
+        sleep(Duration::from_secs(rest_after_restart));
+    }
+    loop {
+        sleep(Duration::from_secs(1));
+        for file in fs::read_dir(&inbox).unwrap().flatten() {
+            if fs::remove_file(file.path()).is_ok() {
+                fs::File::create(outbox.join(file.file_name())).unwrap();
+            }
+        }
+    }
+}
+
+fn write_service(folder: &Path, faults: &str, of_mover: &str) {
+    let scenario = format!(
+        r#"name = "files"
+        cluster = {{ brokers = 1 }}
+        topic = [{{ name = "orders" }}]
+        delivery = [{{ from_command = ["touch", "${{TMPDIR}}/inbox/${{TRIBUNAL_ID}}"], inputs = 2, to = "orders" }}]
+        fault = [{faults}]
+        [[app]]
+        name = "relay"
+        command = ["sh", "-c", '{PROGRAM}']
+        ready = ["test", "-d", "${{TMPDIR}}/outbox"]
+        [[app]]
+        name = "mover"
+        command = ["sh", "-c", 'exec "$PROGRAM" a_fault_happens_at_its_place --nocapture']
+        ready = ["test", "-d", "${{TMPDIR}}/inbox"]
+        {of_mover}"#
+    );
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+}
+
+fn kill_at_removal(applied: bool) -> String {
+    format!(
+        "{{ episode = 1, input = {{ records = 3 }} }}, \
+         {{ episode = 1, place = {{ of = 'app:mover', call = 'remove', nth = 2, event = 'kill', applied = {applied} }} }}"
+    )
+}
+
+#[test]
+fn a_fault_happens_at_its_place() {
+    if let (Ok(rest), Ok(_)) = (env::var("ROLE"), env::var("TRIBUNAL_BOOTSTRAP")) {
+        return move_files(rest.parse().unwrap());
+    }
+    let folder = scratch("episode-place");
+    let extra = ", { episode = 2, extra_instance = { of = 'app:mover' }, for = '2s' }";
+    write_service(&folder, &(kill_at_removal(false) + extra), "");
+    check(&folder, "0", &SERVE, 0, &["5 in, 5 out", "instance 1 is up"]);
+    check(&folder, "0", &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml"], 96, &["--deterministic"]);
+    write_service(&folder, &kill_at_removal(true), "");
+    check(&folder, "0", &SERVE, 100, &["1 missing of 5"]);
+}
+
+#[test]
+fn the_excuse_recovery_has_a_limit() {
+    let folder = scratch("episode-recovery");
+    write_service(&folder, &kill_at_removal(false), "");
+    check(&folder, "65", &SERVE, 0, &["excused by `recovery`"]);
+    check(&folder, "95", &SERVE, 100, &["late, not lost"]);
+}
+
+#[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
+    let folder = scratch("episode-hunt");
+    write_service(&folder, "", "never = ['pause', 'power-loss']");
+    let attempts = ["-j1", "-j5"].map(|jobs| {
+        let hunt = ["hunt", "--deterministic", "--scenario=s.toml", "--fail-fast", "--no-report", "--budget=5m", jobs];
+        let says = [
+            "process killed after the removal at mover's removal",
+            "add `never = [\"restart\"]` to the [[app]] mover",
+            "`never` rules out",
+        ];
+        check(&folder, "0", &hunt, 100, &says);
+        Vec::from_iter(record(&folder).attempts.into_iter().map(|one| (one.faults, one.outcome)))
+    });
+    assert_eq!(attempts[0], attempts[1]);
+    let of_power =
+        attempts[0].iter().flat_map(|(faults, _)| faults).filter(|(_, fault)| fault.starts_with("power loss"));
+    assert_eq!(of_power.map(|(place, _)| place.contains("mover")).max(), Some(false));
+}
+
+#[test]
+fn an_endless_trial_ends_with_its_hunt() {
+    let (folder, endless) = (scratch("episode-endless"), "while :; do echo > alive; done");
+    let hunt = |budget| ["hunt", "--deterministic", "--no-report", budget, "--", "sh", "-c", endless];
+    let mut killed = command(&folder, &hunt("--budget=5m")).stdout(Stdio::null()).spawn().unwrap();
+    let soon = |holds: &dyn Fn() -> bool| (0..200).inspect(|_| sleep(Duration::from_millis(300))).any(|_| holds());
+    assert!(soon(&|| folder.join("alive").exists()));
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    assert!(soon(&|| fs::remove_file(folder.join("alive")).is_err()
+        && fs::read_dir(folder.join("tmp")).unwrap().next().is_none()));
+    check(&folder, "", &hunt("--budget=1s"), 120, &["budget"]);
+    assert!(record(&folder).problem.is_some());
+}
