@@ -58,14 +58,15 @@ fn held_by(hit: &Request) -> Held {
 
 fn has_recovered(run: &Observed) -> bool {
     let mut recovery = Recovery::default();
-    recovery.longest_fault = run.requests.iter().any(|one| one.injected).then_some(0.0);
+    recovery.longest_fault =
+        (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0);
     run.diagnosis.of_deliveries == Some(Absence::Late)
         && run.diagnosis.late_by as f64 <= recovery.seconds()
         && run.violations.iter().all(|(name, _)| name == ProgramProperty::AtLeastOnce.name())
 }
 
 impl Hunter<'_> {
-    /// Lets a trial pass whose records were only late after a request fault, unless the user has chosen a `within`.
+    /// Lets a trial pass whose records were only late after a fault, unless the user has chosen a `within`.
     /// An episode has waited that long in its run, so its late records are later still.
     pub(super) fn excuse_recovery(&self, mut trial: Trial) -> Trial {
         let (run, given) = (&mut trial.observed, &self.options.template.scenario);

@@ -382,11 +382,13 @@ impl Hunter<'_> {
 
     fn report(&self, activity: &str) {
         let state = &mut *lock(self.state);
-        let settled = state.record.coverage.clone();
-        (0..state.passed_in_round).for_each(|_| state.record.coverage.count_of("this round", "", Outcome::Passed));
-        let singles = (state.possible + state.episodes.listed).saturating_sub(state.record.coverage.possible());
+        let (settled, passed) = (state.record.attempts.len(), state.passed_in_round);
+        let singles =
+            (state.possible + state.episodes.listed).saturating_sub(state.record.coverage.possible() + passed);
+        // The progress is the number of attempts.
+        state.record.attempts.resize(settled + passed, attempt(&[], Outcome::Passed, ""));
         (self.progress)(&state.record, singles + state.queue.waiting.len(), activity);
-        state.record.coverage = settled;
+        state.record.attempts.truncate(settled);
     }
 
     fn report_trial(&self, first: &Injection, faults: usize) {

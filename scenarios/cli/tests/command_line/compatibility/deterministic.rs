@@ -36,7 +36,10 @@ fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
             let replayed = exits(&folder, &format!("replay --deterministic {finding} --no-report"), &[100]);
             assert!(out(&replayed).contains("1 missing of 4"), "{replayed:?}");
         }
-        std::fs::copy(super::fixture("relay", "relay.toml"), folder.join("relay.toml")).unwrap();
+        // The relay reads only partition 0, which these releases could not find.
+        let scenario =
+            read(super::fixture("relay", "relay.toml")).replace("command =", "never = ['more-partitions'], command =");
+        std::fs::write(folder.join("relay.toml"), scenario).unwrap();
         let hunt = "hunt --deterministic --scenario relay.toml --single-faults --accept accept.toml -j 1 --budget 10m";
         assert!(out(&exits(&folder, hunt, &[0])).contains("The relay may lose records."));
     }

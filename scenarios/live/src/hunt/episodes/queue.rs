@@ -74,14 +74,16 @@ impl EpisodeQueue {
         waiting.stable_sort_by_key(|one| {
             one.rank + one.setbacks * PER_SETBACK + u32::from(self.is_postponed(one)) * POSTPONED
         });
-        let trial = self.take_from(&mut waiting);
+        // The first trial is short, so that even a short budget has results.
+        let most = if waiting.len() == self.listed { self.per_trial / 2 } else { self.per_trial };
+        let trial = self.take_from(&mut waiting, most);
         self.waiting = waiting;
         trial
     }
 
     /// Each setback halves the trials of an episode, so that one which breaks a check ends up alone.
-    fn take_from(&self, waiting: &mut Vec<Episode>) -> Option<Vec<Episode>> {
-        let (is_postponed, mut taken, mut most) = (self.is_postponed(waiting.first()?), Vec::new(), self.per_trial);
+    fn take_from(&self, waiting: &mut Vec<Episode>, mut most: usize) -> Option<Vec<Episode>> {
+        let (is_postponed, mut taken) = (self.is_postponed(waiting.first()?), Vec::new());
         let mut trial = Vec::from_iter(waiting.extract_if(.., |one| {
             let limit = most.min(self.per_trial >> one.setbacks.min(8)).max(1);
             let fits = taken.len() < limit
@@ -104,7 +106,7 @@ impl EpisodeQueue {
         {
             drawn.push(one);
         }
-        let trial = self.take_from(&mut drawn);
+        let trial = self.take_from(&mut drawn, self.per_trial);
         self.combinations = drawn;
         trial
     }

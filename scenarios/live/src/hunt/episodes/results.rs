@@ -27,6 +27,8 @@ use crate::service::further_input::obstacle;
 
 /// The most episodes in a trial, and the same if only a verifier at its end would show a failure.
 const PER_TRIAL: (usize, usize) = (16, 8);
+/// The same with a JVM. Its restarts take so long that a larger trial would not end within a short budget.
+const WITH_JVM: usize = 5;
 /// What each episode adds to the time limit of its trial. A service that stalls ends the trial much sooner.
 const PER_EPISODE: Duration = Duration::from_secs(3_600);
 /// The rank of a fault at a place that only another fault has brought about.
@@ -85,7 +87,11 @@ impl Hunter<'_> {
         let (profile, queue) = (self.profile(may_feed && obstacle.is_none()), &mut state.episodes);
         queue.listed -= std::mem::take(&mut queue.waiting).len();
         (queue.can_feed, queue.seeds) = (profile.can_feed, options.seeds.clone());
-        queue.per_trial = if options.checks_each_turn() { PER_TRIAL.0 } else { PER_TRIAL.1 };
+        queue.per_trial = match () {
+            () if self.baseline.run.files.iter().any(|file| file.ends_with("libjvm.so")) => WITH_JVM,
+            () if options.checks_each_turn() => PER_TRIAL.0,
+            () => PER_TRIAL.1,
+        };
         for (app, places) in &self.baseline.run.survey.places {
             queue.places.extend(places.iter().map(|seen| (app.clone(), seen.place.clone())));
         }
