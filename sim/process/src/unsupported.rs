@@ -77,6 +77,7 @@ impl Processes {
         set_paused(&mut Self, Tree, bool) -> ();
         set_resolves_names(&mut Self, Tree, bool) -> ();
         set_send_buffer_full(&mut Self, Socket, bool) -> ();
+        shared_file(&Self) -> Option<PathBuf>;
         spawn(&mut Self, &str, &Command) -> std::io::Result<Tree>;
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
         stall_writes(&mut Self, Host) -> ();
@@ -85,6 +86,7 @@ impl Processes {
         take_sent(&mut Self, Socket) -> Vec<u8>;
         terminate(&mut Self, Tree) -> ();
         thread_names(&Self, Tree) -> Vec<String>;
+        watch_effects(&mut Self, Tree, crate::EffectWatcher) -> ();
         watch_socket(&mut Self, Socket) -> Option<SocketState>;
         write_input(&mut Self, Tree, &[u8]) -> ();
     }

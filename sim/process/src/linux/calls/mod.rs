@@ -3,6 +3,7 @@
 //! A call that cannot complete returns [`Halt::Waits`], and is made again from its start whenever its thread is woken.
 
 mod descriptors;
+mod effects;
 mod exits;
 mod fifos;
 mod files;
@@ -27,6 +28,7 @@ use std::hash::Hasher;
 use tribunal_contract::Time;
 use tribunal_sim::StableHasher;
 
+pub(super) use self::effects::Watchers;
 pub(super) use self::files::Files;
 pub(super) use self::futex::Futexes;
 pub(super) use self::inotify::Inotify;
