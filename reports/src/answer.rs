@@ -21,6 +21,12 @@ pub struct Answer {
     /// One for each cause that fails the run, the worst harm first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// For a run without a finding: the steps of its longest outage or consumer stall.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outage: Option<Finding>,
+    /// The versions of Java and of the client libraries in a run of simulated processes, each after its name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<(String, String)>,
     /// Why the verdict may promise less than it seems to, a sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cautions: Vec<String>,
@@ -99,6 +105,30 @@ pub struct Finding {
     /// The scenario's line with the fault that is closest to the harm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
+    /// Where programs stood at a fault, a stall or a hang.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stacks: Vec<Stack>,
+    /// A sentence on the listed bug of a library that has this symptom.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub known_bug: Option<String>,
+}
+
+/// The frames of one thread.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Stack {
+    /// The program, the moment and the thread.
+    pub title: String,
+    /// The innermost first.
+    pub frames: Vec<String>,
+}
+
+impl Stack {
+    /// The title, and the indented frames.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        [format!("{}:", self.title)].into_iter().chain(self.frames.iter().map(|frame| format!("    {frame}")))
+    }
 }
 
 /// An event that led to a harm.
@@ -151,6 +181,9 @@ impl Finding {
             };
             format!("  {:>9.3} s  {}{place}", step.time_s, step.text)
         }));
+        lines.extend(
+            self.stacks.iter().flat_map(Stack::lines).chain(self.known_bug.clone()).map(|line| format!("  {line}")),
+        );
         lines.extend(self.remedy.iter().map(|remedy| format!("  {remedy}")));
         if !self.details.is_empty() || self.properties.len() > 1 {
             lines.push(format!("  violated: {}", self.properties.join(", ")));

@@ -11,7 +11,7 @@ use crate::{Answer, thousands};
 pub struct ClientError {
     /// `send` for an application's record, or else the API of a response.
     pub operation: String,
-    /// Kafka's name of the error.
+    /// Kafka's name of the error, or a library's own message in quotes.
     pub error: String,
     /// The number of records or of responses.
     pub count: u64,

@@ -48,11 +48,15 @@ const FILES: [&str; 19] = [
 
 /// Whether a file or folder is one that only some runs have, or that is made from a run.
 fn is_attachment(name: &str) -> bool {
-    let log = name.strip_suffix(".log").or(name.strip_suffix(".txt")).and_then(|stem| stem.split_once('-'));
+    let log = [".log", ".properties", ".txt"]
+        .iter()
+        .find_map(|end| name.strip_suffix(end))
+        .and_then(|stem| stem.split_once('-'));
     let exports = [Format::Csv, Format::Edn, Format::Jsonl, Format::Perfetto, Format::Shiviz].map(Format::file);
     matches!(log, Some(("broker" | "driver", node)) if node.parse::<u32>().is_ok())
         || exports.contains(&name)
-        || ["broker-files.txt", "charts", "system-calls.txt", "trace.part"].contains(&name)
+        || ["broker-files.txt", "charts", "kafka-homes.json", "stacks.txt", "system-calls.txt", "trace.part"]
+            .contains(&name)
 }
 
 impl RunFolder {

@@ -65,7 +65,7 @@ mod verdict;
 #[doc(hidden)]
 pub mod words;
 
-pub use answer::{Answer, Finding, NodePlacement, Step, TopicFigures};
+pub use answer::{Answer, Finding, NodePlacement, Stack, Step, TopicFigures};
 pub use client_errors::ClientError;
 pub use conditions::{Conditions, ObjectiveRecord, ReaderRecord};
 pub use error::ReportError;
@@ -78,7 +78,7 @@ pub use folder::RunFolder;
 pub use groups::{GroupEvent, GroupRecord};
 pub use lines::JsonLines;
 pub use observations::ObservationRecord;
-pub use output::OutputLine;
+pub use output::{LogLevel, OutputLine};
 pub use page::{hunt_file, thousands, write_hunt_page};
 pub use properties::{Outcome, PropertyRecord};
 pub use report::{Reading, ReportOptions, write_report};

@@ -19,7 +19,62 @@ pub struct OutputLine {
     pub text: String,
 }
 
+/// How grave a logger calls a line.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogLevel {
+    Debug,
+    Info,
+    Warning,
+    Error,
+}
+
+/// A logger names the level within this many bytes.
+const HEAD: usize = 160;
+
 impl OutputLine {
+    /// The level that the line names, in any of the usual formats. Many programs log everything to standard error, so that says nothing.
+    #[doc(hidden)]
+    pub fn level(&self) -> Option<LogLevel> {
+        let head = crate::text::printable(&self.text[..self.text.floor_char_boundary(HEAD)]);
+        match head.as_bytes() {
+            [b' ' | b'\t', b' ', ..] | [b'\t', ..] => return None,
+            // librdkafka prints syslog's numbers.
+            [b'%', b'0'..=b'3', b'|', ..] => return Some(LogLevel::Error),
+            [b'%', b'4', b'|', ..] => return Some(LogLevel::Warning),
+            _ => {}
+        }
+        let mut is_announced = true;
+        let words = head.split(|one: char| !one.is_ascii_alphanumeric() && one != '_').filter(|word| !word.is_empty());
+        let named = words.into_iter().find_map(|word| {
+            let may_be_lower = std::mem::replace(&mut is_announced, ["level", "lvl", "severity"].contains(&word));
+            let is_numbered = head.starts_with("{\"level\"") && may_be_lower;
+            match &*if may_be_lower || head.contains(&format!("[{word}]")) {
+                word.to_ascii_uppercase()
+            } else {
+                word.to_owned()
+            } {
+                "DBG" | "DEBUG" | "TRACE" => Some(LogLevel::Debug),
+                "INF" | "INFO" | "LOG" | "NOTICE" => Some(LogLevel::Info),
+                "WARN" | "WARNING" | "WRN" => Some(LogLevel::Warning),
+                "CRITICAL" | "ERR" | "ERROR" | "FATAL" | "PANIC" | "SEVERE" => Some(LogLevel::Error),
+                "40" if is_numbered => Some(LogLevel::Warning),
+                "50" | "60" if is_numbered => Some(LogLevel::Error),
+                _ => None,
+            }
+        });
+        let class = head.split_once(':').map(|(class, _)| class).filter(|class| !class.contains(' '));
+        let is_exception = head.starts_with("Exception in thread")
+            || class.is_some_and(|class| ["Error", "Exception", ".errors."].iter().any(|word| class.contains(word)));
+        named.or(is_exception.then_some(LogLevel::Error))
+    }
+
+    /// Its text without escape sequences and control characters.
+    #[doc(hidden)]
+    pub fn plain_text(&self) -> String {
+        crate::text::printable(&self.text)
+    }
+
     /// A line that `process` printed at `time_s`.
     pub fn new(time_s: f64, process: impl Into<String>, is_error: bool, text: impl Into<String>) -> OutputLine {
         OutputLine { time_s, process: process.into(), is_error, text: text.into() }

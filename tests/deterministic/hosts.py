@@ -11,7 +11,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -213,9 +212,9 @@ def schemas(args):
     run(args, scenario("text.proto", "serve = { registry = true }"))
 
 
-def main():
-    parts = {part.__name__: part for part in [faults, databases, parallel, examples, schemas]}
-    parser = argparse.ArgumentParser(description=__doc__)
+def run_part(functions, description):
+    parts = {part.__name__: part for part in functions}
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
     parser.add_argument("work", type=lambda path: Path(path).resolve())
     parser.add_argument("part", choices=parts)
@@ -231,4 +230,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_part([faults, databases, parallel, examples, schemas], __doc__)

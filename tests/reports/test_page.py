@@ -72,7 +72,7 @@ def test_verdict_and_cause_come_first(chromium, failed):
 
 
 def test_a_chart_zooms_by_key_and_drag_and_resets(page):
-    canvas = chart(page, "chart-latency")
+    canvas = chart(page, "chart-main")
     whole = pixels(canvas)
     canvas.send_keys("+")
     wait(lambda: pixels(canvas).tobytes() != whole.tobytes())
@@ -80,7 +80,7 @@ def test_a_chart_zooms_by_key_and_drag_and_resets(page):
     zoomed = pixels(others)
     others.send_keys("0")
     wait(lambda: pixels(others).tobytes() != zoomed.tobytes())
-    canvas = chart(page, "chart-latency")
+    canvas = chart(page, "chart-main")
     before = drawn(canvas)
     ActionChains(page).move_to_element_with_offset(canvas, -100, 0).click_and_hold().move_by_offset(150, 0).release().perform()
     wait(lambda: drawn(canvas) > before + 1)
@@ -137,7 +137,7 @@ def test_the_copied_command_replays_the_run(chromium, failed, tmp_path):
 def test_faults_are_shaded_and_points_drawn_in_both_schemes(chromium, held, scheme):
     chromium.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
     page = opened(chromium, held)
-    canvas = chart(page, "chart-latency")
+    canvas = chart(page, "chart-main")
     image = pixels(canvas)
     chromium.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": []})
     width = image.width
@@ -155,4 +155,4 @@ def test_the_page_works_with_the_keyboard_alone(page):
     for _ in range(60):
         ActionChains(page).send_keys(Keys.TAB).perform()
         reached.add(page.execute_script("return document.activeElement.tagName + document.activeElement.id"))
-    assert "CANVASchart-latency" in reached and "BUTTONtheme" in reached, reached
+    assert "CANVASchart-main" in reached and "BUTTONtheme" in reached, reached

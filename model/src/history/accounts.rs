@@ -35,6 +35,7 @@ impl Account {
     }
 }
 
+const COMPACTED: &str = "compaction removed them";
 const POLLED_PAST: &str = "it polled past them";
 const DELETED: &str = "they were deleted before it read them; raise retention.ms or retention.bytes";
 const BEGAN_LATER: &str = "it began after them; set auto.offset.reset=earliest";
@@ -147,6 +148,10 @@ impl Reading {
                 "the cluster lost them"
             }
             Some(jump) if analysis.log_start_by(partition, jump.1) > Some(offset) => DELETED,
+            // A library's first position is known only from its first record.
+            Some(&(_, at, false)) if analysis.is_compacted(partition, offset, at) && !analysis.is_read(ack) => {
+                COMPACTED
+            }
             Some(jump) => {
                 if jump.2 {
                     RESET
@@ -155,7 +160,7 @@ impl Reading {
                 }
             }
             None if next.is_none() => "the run ended first",
-            None if analysis.is_deleted(partition, offset) => "compaction removed them",
+            None if analysis.is_deleted(partition, offset) => COMPACTED,
             None => POLLED_PAST,
         }
     }

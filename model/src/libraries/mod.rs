@@ -23,6 +23,14 @@ pub fn check_commit(reported: i64, stored: &[i64]) -> Option<String> {
     }
 }
 
+/// What a history has in place of Kafka's error code, if a library fails with an error of its own.
+pub const LIBRARY_ERROR: i16 = i16::MIN;
+
+/// The name of the error of a failed operation.
+pub fn error_name(code: i16) -> &'static str {
+    if code == LIBRARY_ERROR { "LIBRARY_ERROR" } else { tribunal_protocol::ErrorCode::from_code(code).name() }
+}
+
 /// no-progress: after the last fault, a producer's library completes its calls and sends.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FinalWait(Option<Time>);

@@ -59,7 +59,7 @@ const INVALID: [ErrorCode; 4] =
 struct Failures {
     first: Time,
     last: Time,
-    error: ErrorCode,
+    error: i16,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -103,10 +103,9 @@ impl Clients {
                 }
             }
             ClientObs::Failed { id, error, .. } => {
-                let error = ErrorCode::from_code(error);
                 let partition = self.open.get_mut(&node).and_then(|open| open.end(at, id));
                 // The records of a transaction fail when it is aborted, which the application may want.
-                let counts = !INVALID.contains(&error) && !self.transactional.contains(&node);
+                let counts = !INVALID.contains(&ErrorCode::from_code(error)) && !self.transactional.contains(&node);
                 if let Some(partition) = partition.filter(|_| counts) {
                     let failures =
                         self.failures.entry((partition, node)).or_insert(Failures { first: at, last: at, error });
@@ -186,7 +185,10 @@ impl Clients {
                     partition,
                     producer,
                     last.since(first),
-                    format!("its records fail with {error:?}, and no fault has affected {who}"),
+                    format!(
+                        "its records fail with {}, and no fault has affected {who}",
+                        crate::libraries::error_name(error)
+                    ),
                 );
             }
             true

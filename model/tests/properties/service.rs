@@ -439,7 +439,7 @@ fn a_healthy_partition_does_not_keep_refusing_valid_records() {
         }
         found.into_iter().map(|violation| violation.detail).collect::<Vec<_>>()
     };
-    let detail = "orders/0: b8 has had nothing acknowledged for 6s, its records fail with NotEnoughReplicas, and no fault has \
+    let detail = "orders/0: b8 has had nothing acknowledged for 6s, its records fail with NOT_ENOUGH_REPLICAS, and no fault has \
                   affected it, the leader b1 and the ISR (b1, b2, b3)";
     assert_eq!(refused(ErrorCode::NotEnoughReplicas, None, None), [detail]);
     assert!(refused(ErrorCode::NotEnoughReplicas, Some(5), None).is_empty());

@@ -44,7 +44,11 @@ function ticksOf(from, to, log, wanted) {
   return all;
 }
 
-function labelOf(value) {
+// On an axis of milliseconds each label has its own unit.
+const titleOf = (axis) => axis.label.replace(/ \(ms\)$/, "");
+
+function labelOf(value, axis) {
+  if (axis && titleOf(axis) !== axis.label) return value >= 1000 ? labelOf(value / 1000) + " s" : labelOf(value) + " ms";
   const size = Math.abs(value);
   if (size >= 1e6 && size % 1e5 === 0) return value / 1e6 + " M";
   if (size >= 1e4 && size % 100 === 0) return value / 1e3 + " k";
@@ -284,9 +288,9 @@ class Chart extends Zoomable {
     for (const value of ticksOf(...this.view.now, true)) {
       const x = Math.round(this.x(value)) + 0.5;
       g.beginPath(); g.moveTo(x, this.top); g.lineTo(x, this.bottom); g.stroke();
-      this.label(g, labelOf(value), x, this.bottom + 4);
+      this.label(g, labelOf(value, this.panel.x), x, this.bottom + 4);
     }
-    this.label(g, this.panel.x.label, (this.left + this.width - this.right) / 2, this.bottom + 19);
+    this.label(g, titleOf(this.panel.x), (this.left + this.width - this.right) / 2, this.bottom + 19);
   }
   yAxis(g) {
     g.textAlign = "right"; g.textBaseline = "middle"; g.lineWidth = 1;
@@ -295,10 +299,10 @@ class Chart extends Zoomable {
       g.strokeStyle = Colours.named("grid");
       g.beginPath(); g.moveTo(this.left, y); g.lineTo(this.width - this.right, y); g.stroke();
       g.fillStyle = Colours.named("soft");
-      this.label(g, labelOf(value), this.left - 6, y);
+      this.label(g, labelOf(value, this.panel.y), this.left - 6, y);
     }
     g.save(); g.translate(8, (this.top + this.bottom) / 2); g.rotate(-Math.PI / 2);
-    g.textAlign = "center"; g.fillText(this.panel.y.label, 0, 0); g.restore();
+    g.textAlign = "center"; g.fillText(titleOf(this.panel.y), 0, 0); g.restore();
   }
   drawRows(g) {
     const { panel, top } = this;

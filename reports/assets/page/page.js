@@ -157,12 +157,6 @@ function stackTables() {
   }
 }
 
-// A long output opens at its first violation.
-function scrollOutput() {
-  const row = document.querySelector(".output .violated"), box = row?.closest(".scroll");
-  if (row instanceof HTMLElement && box) box.scrollTop = row.offsetTop - box.clientHeight * 0.7;
-}
-
 function copyButtons() {
   for (const button of document.querySelectorAll("button.copy")) button.addEventListener("click", async () => {
     const text = document.getElementById(button.dataset.of).textContent;
@@ -212,7 +206,7 @@ const everything = [];
   const diagram = document.getElementById("spacetime-place");
   if (diagram) spaceTime(diagram, data.spacetime);
   stackTables();
-  scrollOutput();
+  if (document.getElementById("log")) showLog(shared);
   copyButtons();
   themeButton();
 }

@@ -11,7 +11,7 @@ use tribunal_contract::SortedSet;
 
 use super::PALETTE;
 use super::panel::{Axis, Draw, Layer, Panel, Scene};
-use super::ticks::{label, said, ticks};
+use super::ticks::{said, ticks};
 
 /// Open Sans Regular; its licence stands beside it.
 static FONT: &[u8] = include_bytes!("../../assets/fonts/OpenSans-Regular.ttf");
@@ -304,16 +304,16 @@ where
         root.draw(&Text::new(said(&panel.x, value), (x, bottom + 5), anchored(13, HPos::Center, VPos::Top)))?;
     }
     let style = anchored(13, HPos::Center, VPos::Top);
-    root.draw(&Text::new(panel.x.label.clone(), ((LEFT + right) / 2, bottom + 23), style))?;
+    root.draw(&Text::new(super::ticks::title(&panel.x).to_owned(), ((LEFT + right) / 2, bottom + 23), style))?;
     if panel.rows.is_empty() {
         for value in ticks(&panel.y, 5) {
             let y = scale.y(value);
             root.draw(&PathElement::new(vec![(LEFT, y), (right, y)], PALE.stroke_width(1)))?;
-            root.draw(&Text::new(label(value), (LEFT - 6, y), anchored(13, HPos::Right, VPos::Center)))?;
+            root.draw(&Text::new(said(&panel.y, value), (LEFT - 6, y), anchored(13, HPos::Right, VPos::Center)))?;
         }
         let style = (FAMILY, 13).into_font().transform(FontTransform::Rotate270).color(&INK);
         let style = style.pos(Pos::new(HPos::Center, VPos::Top));
-        root.draw(&Text::new(panel.y.label.clone(), (14, (top + bottom) / 2), style))?;
+        root.draw(&Text::new(super::ticks::title(&panel.y).to_owned(), (14, (top + bottom) / 2), style))?;
     }
     for (row, name) in panel.rows.iter().enumerate() {
         let y = top + row as i32 * ROW_HEIGHT + ROW_HEIGHT / 2;

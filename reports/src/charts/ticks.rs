@@ -24,11 +24,20 @@ pub(super) fn ticks(axis: &Axis, wanted: usize) -> Vec<f64> {
 /// The label of an axis at a position.
 pub(super) fn said(axis: &Axis, value: f64) -> String {
     let name = axis.names.get((value as usize).wrapping_sub(1));
-    name.cloned().unwrap_or_else(|| label(value))
+    name.cloned().unwrap_or_else(|| match value {
+        _ if title(axis) == axis.label => label(value),
+        1e3.. => format!("{} s", label(value / 1e3)),
+        _ => format!("{} ms", label(value)),
+    })
+}
+
+/// The text beside an axis. On one of milliseconds each label has its own unit.
+pub(super) fn title(axis: &Axis) -> &str {
+    axis.label.strip_suffix(" (ms)").unwrap_or(&axis.label)
 }
 
 /// A number as a label, with no more digits than needed.
-pub(super) fn label(value: f64) -> String {
+fn label(value: f64) -> String {
     match value.abs() {
         0.0 => "0".to_owned(),
         v if v >= 1e6 && v % 1e5 == 0.0 => format!("{} M", value / 1e6),
@@ -51,5 +60,7 @@ mod tests {
         assert_eq!(ticks(&axis(0.0, 32.1, false), 8), [0.0, 5.0, 10.0, 15.0, 20.0, 25.0, 30.0]);
         assert_eq!(ticks(&axis(0.5, 2_000.0, true), 5), [1.0, 10.0, 100.0, 1000.0]);
         assert_eq!([0.0, 0.1, 5.0, 1_500.0, 20_000.0, 2e6].map(label), ["0", "0.1", "5", "1500", "20 k", "2 M"]);
+        let latency = Axis { label: "latency (ms)".to_owned(), ..axis(0.1, 1e4, true) };
+        assert_eq!([0.1, 100.0, 1e4].map(|value| said(&latency, value)), ["0.1 ms", "100 ms", "10 s"]);
     }
 }

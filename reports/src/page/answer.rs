@@ -38,7 +38,19 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> String {
         format!("<li>{time}<span>{}{line}</span></li>", escaped(&step.text))
     });
     let mut out = format!("<ol class=\"cause\">{}</ol>", String::from_iter(steps));
-    out.extend(finding.remedy.iter().map(|remedy| format!("<p class=\"remedy\">{}</p>", escaped(remedy))));
+    out.extend(
+        finding
+            .stacks
+            .iter()
+            .map(|stack| format!("<pre class=\"stack\">{}</pre>", escaped(&Vec::from_iter(stack.lines()).join("\n")))),
+    );
+    out.extend(
+        finding
+            .known_bug
+            .iter()
+            .chain(&finding.remedy)
+            .map(|remedy| format!("<p class=\"remedy\">{}</p>", escaped(remedy))),
+    );
     out.extend(finding.details.iter().map(|detail| format!("<p class=\"hint\">{}</p>", escaped(detail))));
     out.extend(finding.properties.first().map(|first| {
         let (all, first) = (escaped(&finding.properties.join(", ")), escaped(first));

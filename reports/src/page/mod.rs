@@ -26,10 +26,11 @@ use crate::charts::{Panel, Scene};
 use html::script_json;
 
 const CSS: &str = include_str!("../../assets/page/page.css");
-const SCRIPTS: [&str; 4] = [
+const SCRIPTS: [&str; 5] = [
     include_str!("../../assets/page/chart.js"),
     include_str!("../../assets/page/timeline.js"),
     include_str!("../../assets/page/spacetime.js"),
+    include_str!("../../assets/page/log.js"),
     include_str!("../../assets/page/page.js"),
 ];
 

@@ -43,8 +43,11 @@ pub(crate) fn answered_page(
     if answer.findings.is_empty() {
         answer.findings = data.verdict.violations.iter().map(finding_of).collect();
     }
-    let main = answer::main_chart(data, &answer, panels).map(|panel| Panel { id: "main".to_owned(), ..panel });
-    let panels = &Vec::from_iter(panels.iter().cloned().chain(main));
+    // The main chart moves to the top from its section.
+    let main = answer::main_chart(data, &answer, panels);
+    let others =
+        Vec::from_iter(panels.iter().filter(|panel| main.as_ref().is_none_or(|main| main.id != panel.id)).cloned());
+    let panels = &Vec::from_iter(others.into_iter().chain(main.map(|panel| Panel { id: "main".to_owned(), ..panel })));
     let spacetime = if trace.is_empty() { SpaceTime::default() } else { SpaceTime::of(data, series, trace)? };
     let mut sections = vec![
         Section { id: "latency", title: "Latency", body: latency(series) },
@@ -64,7 +67,8 @@ pub(crate) fn answered_page(
         sections.insert(0, Section { id: "objectives", title: "Objectives", body: objectives(data) });
     }
     if !output.is_empty() {
-        sections.insert(0, Section { id: "output", title: "Output", body: super::output::section(data, output) });
+        sections
+            .insert(0, Section { id: "output", title: "Output", body: super::output::section(data, &answer, output) });
     }
     let json =
         PageData { from: 0.0, to: data.run.end_s.max(0.05), panels, scene, timeline: Timeline::of(data), spacetime };
@@ -122,6 +126,14 @@ fn head(data: &Data, answer: &Answer) -> String {
         let cycles: String = own.map(|violation| cycle::drawing(&violation.cycle)).collect();
         let harm = if nth == 0 { String::new() } else { format!("<p><strong>{}</strong></p>", escaped(&finding.harm)) };
         let _ = write!(out, "<div class=\"violation\">{harm}{cycles}{}</div>", answer::steps(finding, true));
+    }
+    if let Some(outage) = &answer.outage {
+        let _ = write!(
+            out,
+            "<div id=\"outage\"><p><strong>{}</strong></p>{}</div>",
+            escaped(&outage.harm),
+            answer::steps(outage, true)
+        );
     }
     for note in answer
         .errors_line()

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tribunal_reports::{FaultRecord, OutputLine, ReportOptions, RunFolder, write_report};
+use tribunal_reports::{OutputLine, ReportOptions, RunFolder, write_report};
 
 /// A run with this output, and a violation at 6.911 s.
 fn run(test: &str, lines: &[OutputLine]) -> RunFolder {
@@ -24,22 +24,11 @@ fn section(folder: &RunFolder) -> String {
     between(&page(folder), "<section id=\"output\">", "</section>").to_owned()
 }
 
-/// The text of each row, with `|` between its cells.
-fn rows(section: &str) -> Vec<String> {
-    let body = between(section, "<tbody>", "</tbody>").replace("</td><td>", "|");
-    let text = |row: &str| row.split('<').filter_map(|piece| Some(piece.split_once('>')?.1)).collect();
-    body.split_terminator("</tr>").map(text).collect()
-}
-
-/// 200,000 lines in 10 s, each with its number in the file.
-fn long_output() -> Vec<OutputLine> {
-    let line =
-        |n: u32| OutputLine::new(f64::from(n) / 20_000.0, "app billing/0", n.is_multiple_of(10), format!("#{n}"));
-    (1..=200_000).map(line).collect()
-}
-
-fn shown_numbers(rows: &[String]) -> Vec<usize> {
-    rows.iter().filter_map(|row| row.split_once("|#")?.1.parse().ok()).collect()
+/// The time, the host, the level and the text of each row.
+fn rows(section: &str) -> Vec<(f64, String, u8, String)> {
+    let log: serde_json::Value = serde_json::from_str(between(section, "id=\"log-data\">", "</script>")).unwrap();
+    let rows: Vec<(f64, String, String, u8, String)> = serde_json::from_value(log["rows"].clone()).unwrap();
+    rows.into_iter().map(|(at, _, host, level, text)| (at, host, level, text)).collect()
 }
 
 #[test]
@@ -84,49 +73,34 @@ fn lines_merge_with_faults_and_violations() {
         "6.911 s|violation|lost-write: orders/0 offset 517",
         "9.000 s|app billing/0|stopped",
     ];
-    assert_eq!(rows(&section), expected);
-    assert_eq!(section.matches("class=\"stderr\"").count(), 1);
-    assert!(between(&section, "class=\"stderr\"", "</tr>").contains("disconnected"));
+    assert_eq!(
+        Vec::from_iter(rows(&section).iter().map(|(at, host, _, text)| format!("{at:.3} s|{host}|{text}"))),
+        expected
+    );
 }
 
 #[test]
-fn printed_text_stays_short_text() {
-    let lines = [
-        OutputLine::new(0.0, "app <b>/0", false, "\x1b[31m</table><script>\x1b[0m\0&"),
-        OutputLine::new(1.0, "the command", false, "é".repeat(5_000)),
-    ];
+fn every_line_is_kept_as_text() {
+    let lines = vec![OutputLine::new(0.0, "app <b>/0", false, "\x1b[31m</script><!--\x1b[0m\0&"); 5_000];
     let rows = rows(&section(&run("output-text", &lines)));
-    assert_eq!(rows[0], "0.000 s|app &lt;b&gt;/0|&lt;/table&gt;&lt;script&gt;&amp;");
-    assert_eq!(rows[1], format!("1.000 s|the command|{}… 4,600 more characters", "é".repeat(400)));
+    assert_eq!(rows.iter().filter(|row| row.3 == "</script><!--&").count(), 5_000);
 }
 
 #[test]
-fn long_output_keeps_lines_around_events() {
-    let section = section(&run("output-long", &long_output()));
-    let rows = rows(&section);
-    let kept = [1..=50, 59_975..=60_024, 119_975..=120_024, 138_121..=138_320, 199_851..=200_000];
-    assert_eq!(shown_numbers(&rows), Vec::from_iter(kept.into_iter().flatten()));
-    let gap = "59,924 lines left out (5,992 on standard error), 0.003 s to 2.999 s: from line 51 to line 59974 of output.jsonl";
-    assert_eq!(rows[50], gap);
-    assert_eq!(rows.iter().filter(|row| row.contains("left out")).count(), 4);
-    assert!(section.contains("200,000 lines") && section.contains("leaves out 199,500."));
-    assert!(section.len() < 100_000, "{} bytes", section.len());
-}
-
-#[test]
-fn many_faults_leave_the_violation_its_lines() {
-    let folder = run("output-faults", &long_output());
-    let mut faults = folder.faults().unwrap();
-    for fault in 0..1_000 {
-        let (kind, nodes, began_s) = ("reset".into(), vec!["b1".into()], f64::from(fault) / 100.0);
-        let record =
-            FaultRecord { fault, kind, began_s, ended_s: None, nodes, spared: Vec::new(), text: String::new() };
-        faults.push(&record).unwrap();
-    }
-    faults.finish().unwrap();
-    let rows = rows(&section(&folder));
-    let shown = shown_numbers(&rows);
-    assert!(shown.len() <= 2_000, "{} lines", shown.len());
-    assert!((138_121..=138_320).all(|number| shown.contains(&number)));
-    assert_eq!(rows.iter().filter(|row| row.ends_with("|fault|reset b1")).count(), 1_000);
+fn a_line_has_the_level_that_its_logger_names() {
+    let cases = [
+        (1, "5 [main] INFO kafka.Log - no ERROR here"),
+        (3, "6 [main] ERROR kafka.Log - failed"),
+        (3, "\tat kafka.Log.roll(Log.scala:7)"),
+        (1, "processed 3 records without error"),
+        (2, "%4|1735689601.1|REQTMOUT|rdkafka"),
+        (2, r#"{"level":"warn","msg":"slow"}"#),
+        (3, r#"{"level":50,"msg":"down"}"#),
+        (0, "time=1 level=debug msg=x"),
+        (3, "2025-01-01 00:00:01 UTC [101] FATAL:  the database is starting"),
+        (3, "KeyError: 'id'"),
+    ];
+    let rows =
+        rows(&section(&run("output-levels", &cases.map(|(_, text)| OutputLine::new(0.0, "app a/0", true, text)))));
+    assert_eq!(Vec::from_iter(rows.iter().take(cases.len()).map(|row| (row.2, &*row.3))), cases);
 }

@@ -41,6 +41,8 @@ pub struct Hosts {
     pub(crate) wakers: SortedMap<StreamEnd, Waker>,
     /// The ends whose programs get nothing for now.
     pub(crate) held: SortedSet<StreamEnd>,
+    /// The name and the version that each client library has sent with ApiVersions.
+    pub software: SortedSet<(String, String)>,
 }
 
 pub(crate) struct Node {
@@ -61,6 +63,7 @@ impl Hosts {
             Default::default();
         Hosts {
             streams: Streams::new(seed),
+            software: SortedSet::new(),
             client_nodes,
             nodes,
             addresses,

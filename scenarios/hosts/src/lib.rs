@@ -13,14 +13,14 @@
 //! | where a program sends and writes | `places.rs`, `request_names.rs` |
 //! | from bytes to the messages of our brokers | `machine_brokers.rs`, `decoder.rs`, `host_machine.rs` |
 //! | connections for Tribunal's own tasks | `connection.rs`, `local_streams.rs` |
-//! | the log lines and the retries of brokers that are processes | `broker_logs.rs`, `retries.rs` |
+//! | the retries of brokers that are processes | `retries.rs` |
+//! | log lines and failed calls in a finding; stacks and files at a moment | `log_steps.rs`, `inspection.rs`, `stacks.rs` |
 //! | how PostgreSQL, MariaDB, Redis and the schema registry start | `servers.rs`, `registry.rs` |
 //! | a command that prepares files for later runs | `preparation.rs` |
 //! | why two runs of a plan differ | `differences.rs` |
 #![doc(hidden)]
 
 mod addresses;
-pub mod broker_logs;
 pub mod clock;
 mod cluster;
 mod connection;
@@ -28,7 +28,9 @@ mod decoder;
 pub mod differences;
 mod host_machine;
 mod hosts;
+mod inspection;
 mod local_streams;
+mod log_steps;
 mod machine_brokers;
 mod places;
 mod preparation;
@@ -40,15 +42,17 @@ mod retries;
 mod run_loop;
 mod servers;
 mod sockets;
+pub mod stacks;
 mod supervisor;
 
 pub use addresses::{address_of, broker_at, local_address_of};
-pub use broker_logs::parts_of_log_line;
 pub use cluster::DrivenCluster;
 pub use connection::Connection;
 pub use decoder::Callers;
 pub use hosts::Hosts;
+pub use inspection::{Inspector, Mark, Moment, Stacks};
 pub use local_streams::Stream;
+pub use log_steps::{HostEvents, parts_of_log_line, statement_of_log_line};
 pub use machine_brokers::MachineBrokers;
 pub use places::{Place, Visit};
 pub use preparation::run_alone;

@@ -16,7 +16,7 @@ use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
 use crate::local_streams::Streams;
-use crate::{Hosts, Launch, Role};
+use crate::{Hosts, Inspector, Launch, Role};
 
 /// The bytes of output that a run keeps. Beyond them, the oldest lines are dropped.
 pub(crate) const KEPT_OUTPUT: usize = 32 << 20;
@@ -54,6 +54,7 @@ pub struct Programs {
     pub(crate) streams: RefCell<Streams>,
     /// Whether a process has been started as a broker.
     pub has_brokers: Cell<bool>,
+    pub inspector: Rc<Inspector>,
     output: RefCell<Lines>,
     echo: Echo,
 }
@@ -61,6 +62,8 @@ pub struct Programs {
 pub(crate) struct Started {
     pub(crate) role: Role,
     source: Rc<Role>,
+    /// Its arguments, and the variables that the run has set.
+    pub(crate) command: String,
     /// The file that gets all that a broker prints.
     log: Option<File>,
     /// Whether a fault may have made its disk return an error or wrong bytes.
@@ -91,7 +94,13 @@ impl Drop for Installed {
 }
 
 impl Programs {
-    pub fn install(processes: Processes, hosts: Hosts, temporary: PathBuf, echo: Echo) -> Installed {
+    pub fn install(
+        processes: Processes,
+        hosts: Hosts,
+        temporary: PathBuf,
+        echo: Echo,
+        inspector: Rc<Inspector>,
+    ) -> Installed {
         let (started, have_news, have_started, have_messages, streams, has_brokers, output) = Default::default();
         let programs = Rc::new(Programs {
             processes: processes.into(),
@@ -103,6 +112,7 @@ impl Programs {
             have_messages,
             streams,
             has_brokers,
+            inspector,
             output,
             echo,
         });
@@ -127,6 +137,7 @@ impl Programs {
         self.has_brokers.update(|has| has || matches!(role, Role::Broker(_)));
         let started = Started {
             source: Rc::new(role.clone()),
+            command: format!("{:?}", launch.command),
             role,
             log,
             has_faulty_disk: false,
@@ -239,7 +250,6 @@ impl SimulatedProcess {
         match signal {
             Signal::STOP | Signal::CONT => processes.set_paused(self.tree, signal == Signal::STOP),
             Signal::TERM => processes.terminate(self.tree),
-            Signal::QUIT => processes.quit(self.tree),
             _ => processes.kill(self.tree),
         }
         programs.have_news.set(true);

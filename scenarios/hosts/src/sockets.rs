@@ -123,6 +123,11 @@ impl Hosts {
             }
             bytes = beginning.take().unwrap_or_default();
         }
+        if let Some(named) = software(&bytes)
+            && self.nodes.get(&self.streams.node(*end)).is_none_or(|node| !node.is_broker)
+        {
+            self.software.insert(named);
+        }
         self.streams.write(*end, bytes);
     }
 
@@ -216,4 +221,16 @@ fn client_id(bytes: &[u8]) -> Option<String> {
     }
     let (length, rest) = bytes.get(CLIENT_ID..)?.split_first_chunk()?;
     Some(String::from_utf8_lossy(rest.get(..usize::try_from(i16::from_be_bytes(*length)).unwrap_or(0))?).into_owned())
+}
+
+/// The name and the version of a client library, if these bytes are an ApiVersions request that has them.
+fn software(bytes: &[u8]) -> Option<(String, String)> {
+    let [0, 0, _, _, 0, 18, 0, 3..=9, ..] = bytes else { return None };
+    // The header ends with the number of its tags, and each short string begins with its length plus 1.
+    let mut rest = bytes.get(CLIENT_ID + 2 + client_id(bytes)?.len() + 1..)?;
+    let mut text = || {
+        let length = usize::from(*rest.split_off_first()?).checked_sub(1)?;
+        String::from_utf8(rest.split_off(..length)?.to_vec()).ok()
+    };
+    text().zip(text())
 }

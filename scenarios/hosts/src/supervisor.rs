@@ -273,11 +273,20 @@ impl ProcessControl for Supervisor {
         host.is_some()
     }
 
+    fn see_early_end(&self) {
+        self.programs.reach(crate::Moment::EarlyEnd, &|role| {
+            self.programs.inspector.wants_stacks.is_some_and(|wants| wants(role))
+        });
+    }
+
     fn use_links(&self, links: SharedLinks) {
         self.links.get_or_init(|| links);
     }
 
     fn limit(&self) -> Option<String> {
+        if self.programs.inspector.result.get().is_some() {
+            return Some("the run has been inspected".to_owned());
+        }
         if tribunal_hunt::internal::is_cancelled() {
             self.ending.borrow_mut().limit.get_or_insert_with(|| "the hunt has ended during this run".to_owned());
         }

@@ -1,6 +1,7 @@
 //! The folder for downloads. An entry is added whole or not at all, and is made again if it is damaged.
 
 mod installer;
+mod limit;
 mod maven;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 pub(crate) use self::installer::run;
+pub(crate) use self::limit::version_of;
 pub(crate) use self::maven::Maven;
 use crate::real::{at, copy_tree};
 
@@ -30,8 +32,9 @@ pub(crate) fn folder() -> Result<PathBuf, String> {
     found.ok_or("there is no folder for downloads: set TRIBUNAL_CACHE".to_owned())
 }
 
-/// Whether an entry still has the files with which it was added.
+/// Whether an entry still has the files with which it was added. It then stays for as long as this process runs.
 pub(crate) fn is_intact(entry: &Path) -> bool {
+    limit::mark_as_used(entry);
     let manifest = fs::read(entry.join(MANIFEST)).ok().and_then(|text| serde_json::from_slice::<Manifest>(&text).ok());
     manifest.is_some_and(|all| all.iter().all(|(path, own)| fingerprint(&entry.join(path)).ok() == Some(*own)))
 }
@@ -49,7 +52,7 @@ pub(crate) fn copy(entry: &Path, to: &Path) -> Result<(), String> {
 /// Adds an entry, or replaces a damaged one. `make` gets a scratch folder and the empty folder to fill. Both are outside the
 /// cache, and are removed even if this process is killed. Another process may be first.
 pub(crate) fn publish(entry: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), String>) -> Result<(), String> {
-    let root = folder()?;
+    let (root, most) = (folder()?, limit::most_bytes()?);
     let unusable = |error| format!("cannot write to {}: {error}; set TRIBUNAL_CACHE to another folder", root.display());
     // A download can take minutes, so find out first whether it can be kept.
     fs::create_dir_all(&root).and_then(|()| staging(&root)).map_err(unusable)?;
@@ -58,7 +61,10 @@ pub(crate) fn publish(entry: &Path, make: impl FnOnce(&Path, &Path) -> Result<()
     fs::create_dir(&made).map_err(at(&made))?;
     make(scratch.path(), &made)?;
     write_manifest(&made).map_err(at(&made))?;
-    move_in(&made, entry, &root).map_err(unusable)
+    move_in(&made, entry, &root).map_err(unusable)?;
+    limit::mark_as_used(entry);
+    limit::make_space(&root, entry, most);
+    Ok(())
 }
 
 fn move_in(made: &Path, entry: &Path, root: &Path) -> io::Result<()> {

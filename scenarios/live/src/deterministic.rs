@@ -1,5 +1,8 @@
 //! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
+mod explanation;
+mod known_bugs;
+
 use std::cell::{Cell, RefCell};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
@@ -13,7 +16,7 @@ use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::lock;
 use tribunal_hosts::differences::{self, Record};
 use tribunal_hosts::{
-    Echo, Hosts, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, broker_logs, local_address_of,
+    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, local_address_of,
 };
 use tribunal_language::internal::{
     Action, Client, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload, parse_seed,
@@ -62,8 +65,10 @@ pub struct DeterministicWorld {
     /// `None` for our brokers as machines of the kernel.
     brokers: Option<Brokers>,
     installed: OnceLock<Result<(), String>>,
-    /// What the next run prints of its brokers.
-    shown: Mutex<Shown>,
+    /// The brokers whose log lines the next run prints.
+    shown: Mutex<Vec<u32>>,
+    /// Whether further runs are made to explain a run with a folder.
+    explains: AtomicBool,
     /// The library for which a hunt draws its scenarios.
     client: Option<Client>,
     /// Whether the next run shows the programs' output.
@@ -81,19 +86,15 @@ pub struct DeterministicWorld {
     signatures: Mutex<SortedMap<Signature, usize>>,
 }
 
-#[derive(Default)]
-struct Shown {
-    /// The brokers whose log lines are printed.
-    logs: Vec<u32>,
-    has_stacks: bool,
-}
-
 struct Ran {
     trial: Trial,
     answer: Answer,
     observed: Option<Observed>,
     /// Whether a thread has polled, printed or computed without end, which takes seconds of real time in each run.
     has_looped: bool,
+    /// Whether no server outside the run has had a part in it.
+    repeats: bool,
+    events: HostEvents,
 }
 
 impl DeterministicWorld {
@@ -133,9 +134,9 @@ impl DeterministicWorld {
         self.installed.get_or_init(|| self.brokers().map_or(Ok(()), Brokers::install)).clone()
     }
 
-    /// Has the next run print the log lines of these brokers, and perhaps the stacks of all brokers' threads at its early end.
-    pub fn show_in_next_run(&self, logs: Vec<u32>, has_stacks: bool) {
-        *lock(&self.shown) = Shown { logs, has_stacks };
+    /// Has the next run print the log lines of these brokers.
+    pub fn show_in_next_run(&self, logs: Vec<u32>) {
+        *lock(&self.shown) = logs;
     }
 
     /// Names the parent of this process's run folders, so that programs do not see it appear.
@@ -265,7 +266,9 @@ impl DeterministicWorld {
         let (of_input, is_plain) =
             (date_of_input(plan), steps.is_none() && plan.faults.is_empty() && plan.live.outages.is_empty());
         let dated = at(plan.live.serve.date.or(of_input));
-        let mut ran = self.run_as_it_is(&dated, how, wants_answer, echo, steps)?;
+        let inspector = Rc::default();
+        let mut ran = self.run_as_it_is(&dated, (how, wants_answer), echo, steps, &inspector)?;
+        self.explain(&dated, how, &mut ran, &inspector).map_err(|error| error.to_string())?;
         ran.trial
             .notes
             .extend(of_input.map(|date| format!("the clock started at {date}, the time of the newest input record")));
@@ -275,11 +278,7 @@ impl DeterministicWorld {
         let fails = |ran: &Ran| {
             ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
         };
-        let again = |plan: &Plan| {
-            DeterministicWorld::quietly(|| {
-                self.run_as_it_is(plan, &How { bugs: how.bugs, ..How::default() }, false, Echo::Nowhere, None)
-            })
-        };
+        let again = |plan: &Plan| self.again(plan, how.bugs, None, &Rc::default());
         let has_hung =
             ran.observed.as_ref().is_some_and(|observed| matches!(observed.ending, Ending::Hung(_))) && ran.has_looped;
         let is_read = (how.folder.is_some() || echo == Echo::OneStream) && how.until.is_none();
@@ -302,10 +301,10 @@ impl DeterministicWorld {
     fn run_as_it_is(
         &self,
         plan: &Plan,
-        how: &How<'_>,
-        wants_answer: bool,
+        (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
         steps: Option<Steps>,
+        inspector: &Rc<Inspector>,
     ) -> Result<Ran, String> {
         let unsupported =
             self.capabilities().refusal(self.brokers().map_or(DeterministicWorld::NAME, Brokers::name), plan);
@@ -330,7 +329,14 @@ impl DeterministicWorld {
                 settings.spin_limit = SPIN_LIMIT;
             }
             servers::prepare(plan, &settings.temporary)?;
-            self.simulate(LiveScenario::of_plan(plan, self.capabilities())?, settings, (how, wants_answer), echo, steps)
+            self.simulate(
+                LiveScenario::of_plan(plan, self.capabilities())?,
+                settings,
+                (how, wants_answer),
+                echo,
+                steps,
+                inspector,
+            )
         });
         let torn_down = block_on(fixture.tear_down());
         ran.and_then(|ran| torn_down.map(|()| ran))
@@ -365,16 +371,17 @@ impl DeterministicWorld {
         (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
         steps: Option<Steps>,
+        inspector: &Rc<Inspector>,
     ) -> Result<Ran, String> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
         let (processes, hosts) = self.hosts(&plan, settings)?;
-        let installed = Programs::install(processes, hosts, temporary, echo);
+        let installed = Programs::install(processes, hosts, temporary, echo, inspector.clone());
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let (supervisor, shown) = (
             Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone()),
-            if IS_QUIET.get() { Shown::default() } else { std::mem::take(&mut *lock(&self.shown)) },
+            if IS_QUIET.get() { Vec::new() } else { std::mem::take(&mut *lock(&self.shown)) },
         );
-        let (mut observed, mut stacks) = (None, shown.has_stacks.then(String::new));
+        let mut observed = None;
         let conductor = |cluster: Rc<dyn ServedCluster>| {
             let start = || {
                 Conductor::start(&supervisor, scenario.clone(), cluster, clock.tasks(), steps, echo == Echo::Streams)
@@ -387,7 +394,7 @@ impl DeterministicWorld {
                 let access = has_program(&plan).then(|| Access::simulated(&scenario));
                 let cluster = Cluster::in_run_loop(Some(run_loop.clone()), brokers, &plan, how.bugs, access)?;
                 let program = conductor(cluster.clone()).map(Conductor::beside_processes);
-                Box::pin(cluster.answer_on_hosts(program, (how, wants_answer), &mut stacks))
+                Box::pin(cluster.answer_on_hosts(program, (how, wants_answer)))
             }
             None => {
                 let cluster = Simulation::new(run_loop.clone(), scenario.clone())?;
@@ -404,8 +411,11 @@ impl DeterministicWorld {
             crate::real::set_library_signatures(&plan, &mut trial);
         }
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
-        broker_logs::print(&lines, &shown.logs, how.until, &stacks.unwrap_or_default());
-        answer.findings.iter_mut().for_each(|finding| broker_logs::add_steps(finding, &lines, plan.cluster.nodes()));
+        explanation::print_log(&lines, &shown, how.until);
+        answer.versions = known_bugs::versions(&plan, programs);
+        answer.versions.extend(
+            self.brokers().and_then(Brokers::java_version).map(|version| ("Java of the brokers".to_owned(), version)),
+        );
         outcome.error.map_or(Ok(()), Err)?;
         trial.limit = trial.limit.or(outcome.untested);
         // A hunt sees the requests of its trials itself.
@@ -429,14 +439,19 @@ impl DeterministicWorld {
         }
         let record = {
             let processes = &mut *programs.processes.borrow_mut();
-            Record::new(processes.take_log(), how.folder.map(|_| processes.files_read()))
+            // The brokers' own folders are gone after the run.
+            let own = inspector.of_brokers.borrow();
+            let is_input = |file: &PathBuf| {
+                !own.iter().any(|(_, path)| path.parent().is_some_and(|folder| file.starts_with(folder)))
+            };
+            Record::new(
+                processes.take_log(),
+                how.folder.map(|_| processes.files_read().into_iter().filter(is_input).collect()),
+            )
         };
         if let Some(folder) = how.folder {
             let written = folder.write_text(WORLD_FILE, &self.stored_name()).and_then(|()| record.write(folder));
-            written
-                .and_then(|()| folder.write_output(&lines))
-                .and_then(|()| folder.write_answer(&answer))
-                .map_err(|error| error.to_string())?;
+            written.and_then(|()| folder.write_output(&lines)).map_err(|error| error.to_string())?;
         }
         if is_whole && !IS_QUIET.get() {
             self.compare(stable_hash(&(plan.to_toml(), format!("{:?}", how.bugs))), record, &mut trial);
@@ -450,8 +465,16 @@ impl DeterministicWorld {
             // JSON has no other paths.
             observed.files.retain(|path| path.to_str().is_some());
         }
-        let has_looped = programs.processes.borrow().has_looped();
-        Ok(Ran { trial, answer, observed, has_looped })
+        let processes = &mut *programs.processes.borrow_mut();
+        let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
+        Ok(Ran {
+            trial,
+            answer,
+            observed,
+            has_looped: processes.has_looped(),
+            repeats: !processes.has_used_outside(),
+            events,
+        })
     }
 
     /// Adds to the notes of a run where it leaves an earlier run of the same plan.
@@ -525,7 +548,8 @@ fn date_of_input(plan: &Plan) -> Option<StartDate> {
     let producers =
         plan.workloads.iter().filter_map(|one| if let Workload::Producer(own) = one { Some(own) } else { None });
     let newest = producers.flat_map(|producer| producer.records.iter().map(|record| record.timestamp_ms)).max()?;
-    (plan.live.serve.date.is_none() && newest > start_millis(plan)).then(|| StartDate::from_millis(newest))
+    (has_program(plan) && plan.live.serve.date.is_none() && newest > start_millis(plan))
+        .then(|| StartDate::from_millis(newest))
 }
 
 fn has_program(plan: &Plan) -> bool {

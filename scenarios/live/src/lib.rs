@@ -10,8 +10,9 @@
 //! | our brokers in threads | `in_process/mod.rs` |
 //! | Apache Kafka and other brokers in child processes | `real/mod.rs` |
 //! | a run on simulated hosts, and our brokers as machines of the kernel | `deterministic.rs`, `on_kernel/mod.rs` |
+//! | stacks, log lines and known library bugs in its findings; tickets | `deterministic/explanation.rs`, `deterministic/known_bugs.rs`, `ticket.rs` |
 //! | real client libraries as workloads | `drivers/mod.rs` |
-//! | downloads of brokers and libraries | `cache.rs` |
+//! | downloads of brokers and libraries | `cache.rs`, `releases.rs` |
 //! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
 //! | set-up, verifiers, and why a record is missing | `service/fixture.rs`, `service/verify.rs`, `service/diagnosis.rs` |
 //! | the assertion or exception in a program's output | `excerpt.rs` |
@@ -36,9 +37,11 @@ mod process;
 pub mod real;
 mod regression;
 mod relay;
+mod releases;
 mod scenario;
 mod serve;
 mod service;
+mod ticket;
 mod transcript;
 mod verdict;
 
@@ -49,12 +52,14 @@ pub use drivers::library_has_refused;
 pub use in_process::Reports;
 pub use process::{Process, Reaper};
 pub use regression::{Variations, WithRegressions};
+pub use releases::Version;
 pub use scenario::LiveScenario;
 pub use serve::{Conclusion, FAULTS, LiveRun, Output, Program};
 pub use service::Service;
 pub use service::apps::Environment;
 pub use service::fixture::Fixture;
 pub use service::verify::Settled;
+pub use ticket::ticket;
 pub use transcript::{Origin, ReplayChecks};
 #[doc(hidden)]
 pub use tribunal_hosts::RegistryOrders;

@@ -118,6 +118,12 @@ impl<'p> Run<'p> {
     }
 
     async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
+        self.kernel
+            .observer()
+            .process_control()
+            .iter()
+            .filter(|_| self.is_cut_short())
+            .for_each(|control| control.see_early_end());
         self.note_disturbances();
         if let Some(real) = self.real() {
             self.examine_real(&*real).await;

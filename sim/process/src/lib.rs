@@ -21,9 +21,11 @@
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
+//! | failed calls, and the stacks of threads | `evidence.rs`, `linux/incidents.rs`, `linux/stacks.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
 mod effect;
+mod evidence;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod log;
@@ -39,6 +41,7 @@ use tribunal_contract::{Span, Time};
 use tribunal_sim::Seed;
 
 pub use self::effect::{Effect, EffectWatcher, PauseAt};
+pub use self::evidence::{Incident, IncidentKind, ProcessStacks, Runtime};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use self::linux::Processes;
 pub use self::log::CallLog;

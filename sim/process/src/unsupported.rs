@@ -82,8 +82,10 @@ impl Processes {
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
         stall_writes(&mut Self, Host) -> ();
         take_events(&mut Self) -> Vec<Event>;
+        take_incidents(&mut Self) -> Vec<crate::Incident>;
         take_log(&mut Self) -> CallLog;
         take_sent(&mut Self, Socket) -> Vec<u8>;
+        take_stacks(&mut Self, Tree) -> Vec<crate::ProcessStacks>;
         terminate(&mut Self, Tree) -> ();
         thread_names(&Self, Tree) -> Vec<String>;
         watch_effects(&mut Self, Tree, crate::EffectWatcher) -> ();

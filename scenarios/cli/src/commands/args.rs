@@ -46,6 +46,8 @@ pub(crate) enum Command {
     /// Finds the smallest plan that still fails in the same way, and saves it as a regression
     #[command(after_help = EXIT_CODES)]
     Shrink(ShrinkArgs),
+    /// Finds the first release of Kafka or of a client library at which a scenario fails
+    Bisect(super::bisect::BisectArgs),
     /// Shows the first event at which two runs differ
     #[command(after_help = EXIT_CODES)]
     Diff(DiffArgs),
@@ -152,9 +154,12 @@ pub(crate) struct ReplayArgs {
     /// --deterministic, these are its log lines
     #[arg(long = "log", value_name = "BROKER", value_parser = parse_log, help_heading = "Output")]
     pub(crate) logs: Vec<u32>,
-    /// For Kafka with --deterministic, print the stack of every broker's threads at the time of --until
+    /// With --deterministic, print the stacks of all brokers, apps and client libraries at the time of --until
     #[arg(long, requires = "until", help_heading = "Output")]
     pub(crate) stacks: bool,
+    /// With --deterministic, copy the files and settings of all hosts at the time of --until into this new folder
+    #[arg(long, value_name = "DIR", requires = "until", help_heading = "Output")]
+    pub(crate) files: Option<PathBuf>,
     /// List the stored events of a recording without replaying them; --log selects brokers
     #[arg(long, help_heading = "Output")]
     pub(crate) events: bool,
@@ -201,7 +206,7 @@ fn parse_log(text: &str) -> Result<u32, String> {
     if level != "trace" {
         return Err(format!(
             "there is no log `{level}`: the log of Tribunal's brokers is their trace, and Kafka cannot log more without changing the run. \
-             For another run with more, set TRIBUNAL_JAVA_OPTS=-Dorg.slf4j.simpleLogger.defaultLogLevel=debug"
+             For another run with more, set TRIBUNAL_JAVA_OPTS=-Dtribunal.log=DEBUG"
         ));
     }
     let id = who.strip_prefix("broker").map_or(who, str::trim_start).parse();
@@ -335,6 +340,8 @@ pub(crate) enum ExportFormat {
     Plain,
     /// A log with vector clocks, for ShiViz
     Shiviz,
+    /// A bug report in Markdown, without local paths and secrets
+    Ticket,
 }
 
 #[derive(Debug, Args)]

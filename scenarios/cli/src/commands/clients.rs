@@ -12,7 +12,7 @@ use super::select;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ClientArgs {
-    /// Run workloads through a real library: java, librdkafka, aiokafka, kafkajs, franz-go or sarama, with an optional :VERSION, or
+    /// Run workloads through a real library: java, librdkafka, aiokafka, kafkajs, franz-go or sarama, with an optional :VERSION or :./PATH, or
     /// driver:COMMAND. Without --deterministic, the run is then in real time, by default with --world processes
     #[arg(long, value_name = "NAME", help_heading = "World")]
     pub(crate) client: Option<Client>,
@@ -50,7 +50,9 @@ pub(super) fn of(command: &Command) -> Result<(Option<Client>, bool), String> {
     let named = |paths: &[PathBuf]| select::files(paths).into_iter().flatten().map(drivers_of);
     let of_runs = Vec::from_iter(paths.iter().map(|path| path.join("plan.toml")).filter(|plan| plan.is_file()));
     // A folder from elsewhere must not choose a command.
-    if let Some(client) = named(&of_runs).flatten().find(|client| matches!(client, Client::Command(_))) {
+    if let Some(client) =
+        named(&of_runs).flatten().find(|client| matches!(client, Client::Command(_) | Client::Local(..)))
+    {
         return Err(format!("this is a run of {:?}: give that as --client", client.to_string()));
     }
     // A pipe can be read only once.

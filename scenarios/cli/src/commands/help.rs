@@ -7,7 +7,7 @@ use super::args::Cli;
 const GROUPS: [(&str, &str); 6] = [
     ("Start here", "demo drill new init"),
     ("Run scenarios", "run hunt sweep check validate"),
-    ("Investigate a result", "replay shrink diff report export merge"),
+    ("Investigate a result", "replay shrink bisect diff report export merge"),
     ("Test with real clients", "serve registry"),
     ("Measure", "calibrate compare bench"),
     ("Look up", "list explain man completions help"),

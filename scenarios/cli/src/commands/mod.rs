@@ -2,6 +2,7 @@
 
 mod args;
 mod bench;
+mod bisect;
 mod broker_settings;
 mod calibrate;
 mod check;
@@ -110,6 +111,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     let world = chosen.world();
     let exit = match command {
         Command::Bench(args) => bench::bench(&args, worlds),
+        Command::Bisect(args) => bisect::bisect(&args),
         Command::Calibrate(args) => calibrate::calibrate(&args, &chosen),
         Command::Check(args) => check::check(&args),
         Command::Compare(args) => compare::compare(&args, worlds.sim, &chosen),

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use tribunal_contract::Span;
 use tribunal_live::DeterministicWorld;
-use tribunal_live::real::Brokers;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent};
 use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, run_caught};
@@ -24,9 +23,19 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         return complain(&select::Wrong::Usage(why.into()), output);
     }
     let of_processes = chosen.deterministic().filter(|world| world.brokers().is_some());
-    if args.stacks && (of_processes.is_none() || chosen.brokers().is_some_and(Brokers::are_ours)) {
-        let why = "--stacks needs a run of --world kafka:VERSION --deterministic";
+    if (args.stacks || args.files.is_some()) && chosen.deterministic().is_none() {
+        let why = "--stacks and --files need a run of --deterministic, with programs or with --world kafka:VERSION or processes";
         return complain(&select::Wrong::Usage(why.into()), output);
+    }
+    if let Some(folder) = args
+        .files
+        .as_ref()
+        .filter(|folder| folder.is_file() || folder.read_dir().is_ok_and(|mut all| all.next().is_some()))
+    {
+        return complain(
+            &select::Wrong::Usage(format!("--files {} is not empty: name a new folder", folder.display())),
+            output,
+        );
     }
     if let Some((folder, hash)) = recording::behind(&args.what) {
         return recording::replay(&folder, hash.as_deref(), args);
@@ -75,10 +84,10 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
             if let Some(Until::After(span)) = args.until {
                 (request.recorded, options.until) = (None, Some(span.max(Span(1))));
             }
-            own.show_in_next_run(args.logs.clone(), args.stacks);
-            all(&[request], &options, world, output)
+            own.show_in_next_run(args.logs.clone());
+            inspect(args, &request, &options, own).unwrap_or_else(|| all(&[request], &options, world, output))
         }
-        (Some(world), true) => match in_part(args, request, options, (world, of_processes)) {
+        (Some(world), true) => match in_part(args, request, options, (world, chosen.deterministic())) {
             Ok(exit) => exit,
             Err(Unseen::Wrong(wrong)) => complain(&wrong, output),
             Err(Unseen::Failed(error)) => {
@@ -116,13 +125,13 @@ fn in_part(
     args: &ReplayArgs,
     mut request: RunRequest,
     mut options: RunOptions,
-    (world, of_processes): (&dyn World, Option<&DeterministicWorld>),
+    (world, deterministic): (&dyn World, Option<&DeterministicWorld>),
 ) -> Result<Exit, Unseen> {
     let path = Path::new(DEFAULT_OUT).join("replay").join("log");
     let folder = RunFolder::create(&path)?;
     let plan = request.subject.plan();
     let how = How { bugs: &options.bugs, folder: Some(&folder), ..How::default() };
-    run_caught(world, &plan, &how)?;
+    DeterministicWorld::quietly(|| run_caught(world, &plan, &how))?;
     let trace = read(&path)?;
     let zero = folder.read_run()?.zero_ns;
     let until = match args.until {
@@ -143,7 +152,8 @@ fn in_part(
             event.ok_or_else(none).map_err(Unseen::Wrong)?.at.0
         }
     };
-    of_processes.iter().for_each(|own| own.show_in_next_run(args.logs.clone(), args.stacks));
+    let of_processes = deterministic.filter(|own| own.brokers().is_some());
+    of_processes.iter().for_each(|own| own.show_in_next_run(args.logs.clone()));
     for event in
         trace.events.iter().filter(|event| of_processes.is_none() && event.at.0 <= until && is_of(event, &args.logs))
     {
@@ -154,7 +164,21 @@ fn in_part(
         request.recorded = None;
         options.until = Some(Span(until.saturating_sub(zero).max(1)));
     }
-    Ok(all(&[request], &options, Some(world), args.how.output))
+    let failed = deterministic.and_then(|own| inspect(args, &request, &options, own));
+    Ok(failed.unwrap_or_else(|| all(&[request], &options, Some(world), args.how.output)))
+}
+
+/// Serves `--stacks` and `--files` with a run of their own, because programs do not survive the first. Returns the exit code of a failure.
+fn inspect(args: &ReplayArgs, request: &RunRequest, options: &RunOptions, world: &DeterministicWorld) -> Option<Exit> {
+    let (until, output) = (options.until.filter(|_| args.stacks || args.files.is_some())?, args.how.output);
+    let inspected = world.inspect(&request.subject.plan(), &options.bugs, until, args.stacks, args.files.as_deref());
+    let Ok(stacks) = inspected.map_err(|why| say_error(why, output)) else { return Some(Exit::Failed) };
+    stacks.lines().for_each(|line| print_line(line.replace('\t', "    ")));
+    args.files.iter().for_each(|folder| super::report::say_written(folder, output));
+    if world.brokers().is_none() {
+        super::note("note: Tribunal's brokers have threads and files only with --world processes".to_owned());
+    }
+    None
 }
 
 fn is_of(event: &TraceEvent, brokers: &[u32]) -> bool {

@@ -49,19 +49,27 @@ pub(super) fn report(args: &ReportArgs) -> Exit {
 
 pub(super) fn export(args: &ExportArgs) -> Exit {
     let format = match args.format {
-        ExportFormat::Csv => Format::Csv,
-        ExportFormat::Edn => Format::Edn,
-        ExportFormat::Jsonl => Format::Jsonl,
-        ExportFormat::Perfetto => Format::Perfetto,
-        ExportFormat::Plain => Format::Plain,
-        ExportFormat::Shiviz => Format::Shiviz,
+        ExportFormat::Csv => Some(Format::Csv),
+        ExportFormat::Edn => Some(Format::Edn),
+        ExportFormat::Jsonl => Some(Format::Jsonl),
+        ExportFormat::Perfetto => Some(Format::Perfetto),
+        ExportFormat::Plain => Some(Format::Plain),
+        ExportFormat::Shiviz => Some(Format::Shiviz),
+        ExportFormat::Ticket => None,
     };
     let run = match recording::as_run(&args.run, args.output) {
         Ok(run) => run,
         Err(exit) => return exit,
     };
-    let written =
-        RunFolder::open(&run).and_then(|folder| tribunal_reports::export(&folder, format, args.out.as_deref()));
+    let written = RunFolder::open(&run).and_then(|folder| match format {
+        Some(format) => tribunal_reports::export(&folder, format, args.out.as_deref()),
+        None => {
+            let path = args.out.clone().unwrap_or_else(|| run.join("ticket.md"));
+            std::fs::write(&path, tribunal_live::ticket(&folder)?)
+                .map(|()| path.clone())
+                .map_err(|source| ReportError::Io { path, source })
+        }
+    });
     told(written, args.output)
 }
 

@@ -39,6 +39,9 @@ struct Gathered {
 /// The number of runs above which runs that hold are shown by scenario.
 const MANY: u64 = 200;
 
+/// The seconds from which a run that holds explains its longest wait here, and not only on its page. An ordinary failover is shorter.
+const LONG_WAIT: f64 = 5.0;
+
 impl TerminalReporter {
     /// A reporter with or without colours. It shows progress if standard error is a terminal.
     pub fn new(colour: bool) -> TerminalReporter {
@@ -179,7 +182,11 @@ pub(super) fn run_text(run: &RunOutcome, answer: &Answer, word: &str) -> String 
     let mut text = match run.verdict {
         Verdict::Held => {
             let (expected, allowed) = (named("expected", &run.expected), named("allowed", &run.allowed));
-            return format!("{head}   {counted}{expected}{allowed}{identical}\n{notes}{}", properties(run));
+            let mut waits =
+                answer.figures.iter().flat_map(|figures| figures.write_outage.iter().chain(&figures.consumer_stall));
+            let outage = answer.outage.iter().filter(|_| waits.any(|wait| wait.length_s >= LONG_WAIT));
+            let outage = String::from_iter(outage.flat_map(|outage| outage.lines(&run.scenario_path)).map(line_of));
+            return format!("{head}   {counted}{expected}{allowed}{identical}\n{notes}{outage}{}", properties(run));
         }
         Verdict::Inconclusive => {
             format!("{head}   {counted}{identical}\n  limit: {}\n", run.limit.as_deref().unwrap_or("unknown"))

@@ -125,6 +125,15 @@ impl<'w> Worlds<'w> {
             _ => return Ok(Chosen::Simulator(SIM, self.sim)),
         };
         let stored = folder.and_then(|folder| stored(folder));
+        if let Some(folder) = folder.filter(|_| args.world.is_none() && args.kafka_home.is_empty()) {
+            args.kafka_home = Brokers::stored_homes(folder)?;
+            // A folder from elsewhere must not choose the code that runs.
+            if let Some(home) = args.kafka_home.first().filter(|_| !DeterministicWorld::has_written(folder)) {
+                return Err(format!(
+                    "this is a run of the Kafka in {home:?}: give that as --kafka-home, or a release as --world"
+                ));
+            }
+        }
         let default = if self.madsim.is_some() && !matches!(command, Command::Serve(_)) { "madsim" } else { SIM };
         let (client, has_library) = super::clients::of(command)?;
         let mut lines = stored.iter().flat_map(|text| text.lines());
@@ -204,7 +213,7 @@ fn deterministic<'w>(
     (library, folder): (Option<Client>, Option<PathBuf>),
     repeats: Option<u32>,
 ) -> Result<Chosen<'w>, String> {
-    IS_DETERMINISTIC.store(true, Ordering::Relaxed);
+    read_files_as_deterministic();
     let commands = |folder: &Path| {
         let plan = Plan::parse(for_world(files::load(&folder.join("plan.toml")).ok()?)).ok()?;
         plan.live
@@ -249,12 +258,20 @@ fn deterministic<'w>(
     let of_client = library.iter().flat_map(|client| ["--client".to_owned(), client.to_string()]);
     let args = WorldArgs { deterministic: true, ..args.clone() };
     CommandLine::set_world("tribunal", args.flags().into_iter().chain(of_client).collect());
-    Ok(Chosen::Deterministic(Box::new(WithRegressions(DeterministicWorld::new(brokers, library)?))))
+    let world = DeterministicWorld::new(brokers, library)?;
+    if matches!(command, Command::Replay(_) | Command::Run(_) | Command::Serve(_)) {
+        world.explain_with_replays();
+    }
+    Ok(Chosen::Deterministic(Box::new(WithRegressions(world))))
 }
 
 /// A file as this process's world reads it.
 pub(super) fn for_world(source: Source) -> Source {
     if is_deterministic() { source.for_simulated_processes() } else { source }
+}
+
+pub(super) fn read_files_as_deterministic() {
+    IS_DETERMINISTIC.store(true, Ordering::Relaxed);
 }
 
 pub(super) fn is_deterministic() -> bool {

@@ -145,7 +145,7 @@ fn serve_keeps_its_exit_codes_and_refuses_what_needs_real_sockets() {
 fn other_worlds_refuse_faults_of_processes() {
     let folder = scratch("deterministic-refused");
     let scenario = "name = 's'\ntopic = [{ name = 't' }]\nworkload = [{ kind = 'producer', topic = 't' }]\n\
-                    fault = [{ at = '1s', process = { packet_loss = 10 } }]";
+                    fault = [{ at = '1s', process = { unresolved_names = true } }]";
     fs::write(folder.join("s.toml"), scenario).unwrap();
     for line in ["run s.toml", "run s.toml --world processes", "serve --scenario s.toml", "run s.toml --deterministic"]
     {

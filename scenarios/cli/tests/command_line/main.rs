@@ -3,6 +3,7 @@
 
 mod answers;
 mod application_harm;
+mod causes;
 mod checks;
 mod ci;
 mod client;

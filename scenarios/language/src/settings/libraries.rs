@@ -124,7 +124,7 @@ impl Workload {
     /// The keys for which its library keeps its own defaults. A user's driver expects every setting.
     pub(crate) fn keys_left_to_library(&self) -> Vec<&'static str> {
         match self {
-            _ if !matches!(self.driver(), Some(Client::Library(..))) => Vec::new(),
+            _ if !matches!(self.driver(), Some(Client::Library(..) | Client::Local(..))) => Vec::new(),
             Workload::Consumer(own) => unchanged(own, &own.unwritten, self.scope()),
             Workload::Group(own) => unchanged(own, &own.unwritten, self.scope()),
             Workload::Producer(own) => unchanged(own, &own.unwritten, self.scope()),
@@ -134,7 +134,7 @@ impl Workload {
 
     /// Whether its library keeps its own default for a setting of Kafka's Java client.
     pub fn is_left_to_library(&self, name: &str) -> bool {
-        matches!(self.driver(), Some(Client::Library(..)))
+        matches!(self.driver(), Some(Client::Library(..) | Client::Local(..)))
             && !OF_PROMISES.contains(&name)
             && match self.scope().key(name) {
                 Some(key) => self.keys_left_to_library().contains(&key),

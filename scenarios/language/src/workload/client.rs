@@ -10,7 +10,7 @@ use crate::keys::{Context, Value};
 use crate::units::{quote, read_str, string_value};
 
 /// The description of the key.
-pub(crate) const CLIENT_KEY: &str = "A client library, which needs --deterministic for simulated time, or --world processes or kafka:VERSION for real time: \"java\", \"librdkafka\", \"aiokafka\", \"kafkajs\", \"franz-go\" or \"sarama\", each with an optional \":VERSION\", or \"driver:COMMAND\". \"tribunal\" if left out.";
+pub(crate) const CLIENT_KEY: &str = "A client library, which needs --deterministic for simulated time, or --world processes or kafka:VERSION for real time: \"java\", \"librdkafka\", \"aiokafka\", \"kafkajs\", \"franz-go\" or \"sarama\", each with an optional \":VERSION\" or \":./PATH\" of your own build, or \"driver:COMMAND\". \"tribunal\" if left out.";
 
 /// The client of a workload.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,8 @@ pub enum Client {
     Own,
     /// A library with a built-in driver, and its version.
     Library(Library, String),
+    /// The same with the path of the user's own build.
+    Local(Library, String),
     /// The user's driver.
     Command(String),
 }
@@ -50,6 +52,11 @@ impl Library {
     pub fn name(self) -> &'static str {
         LIBRARIES[self as usize].1
     }
+
+    /// The version that runs if none is given.
+    pub fn default_version(self) -> &'static str {
+        LIBRARIES[self as usize].2
+    }
 }
 
 impl FromStr for Client {
@@ -71,13 +78,22 @@ impl FromStr for Client {
                 LIBRARIES.map(|known| known.1).join(", ")
             ));
         };
+        if let Some(path) = rest.filter(|path| {
+            path.contains('/') && !path.starts_with(|c: char| c.is_ascii_digit())
+                || path.ends_with(".jar")
+                || *path == "."
+        }) {
+            return Ok(Client::Local(library, path.to_owned()));
+        }
         // A version becomes a part of a folder's name and of a package manager's arguments.
         let version = rest.map_or(default, |version| version.strip_prefix('v').unwrap_or(version));
         let is_plain = version.len() <= 64 && version.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
         if is_plain && version.starts_with(|c: char| c.is_ascii_digit()) && version.split('.').count() >= 3 {
             Ok(Client::Library(library, version.to_owned()))
         } else {
-            Err(format!("a version has three numbers, such as {name}:{default}"))
+            Err(format!(
+                "a version has three numbers, such as {name}:{default}, and the path of a build a slash, such as {name}:./build"
+            ))
         }
     }
 }
@@ -86,7 +102,7 @@ impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Client::Own => f.write_str("tribunal"),
-            Client::Library(library, version) => write!(f, "{}:{version}", library.name()),
+            Client::Library(library, build) | Client::Local(library, build) => write!(f, "{}:{build}", library.name()),
             Client::Command(command) => write!(f, "driver:{command}"),
         }
     }

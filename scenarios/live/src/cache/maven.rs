@@ -45,6 +45,19 @@ impl Maven {
         maven
     }
 
+    /// What the repositories have said of an artifact's versions, after the command has run for its version `RELEASE`.
+    pub(crate) fn metadata(&self, name: &str) -> Option<String> {
+        let classpath = fs::read_to_string(&self.classpath).ok()?;
+        let folder = std::env::split_paths(&classpath)
+            .find_map(|jar| jar.ancestors().nth(2).filter(|folder| folder.ends_with(name)).map(Path::to_owned))?;
+        let files = fs::read_dir(folder)
+            .ok()?
+            .flatten()
+            .map(|one| one.path())
+            .filter(|file| file.extension().is_some_and(|end| end == "xml"));
+        Some(files.filter_map(|file| fs::read_to_string(file).ok()).collect())
+    }
+
     /// Checks the jars after the command has run. Maven itself trusts those that its local repository already had.
     pub(crate) fn verify(&self) -> Result<(), String> {
         let classpath = fs::read_to_string(&self.classpath).map_err(at(&self.classpath))?;

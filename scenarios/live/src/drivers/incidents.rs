@@ -58,6 +58,13 @@ impl Driver {
         self.cluster().facts().borrow_mut().events.push(event);
     }
 
+    /// Keeps the library's own words for an error that is none of Kafka's.
+    pub(super) fn note_message(&self, operation: &'static str, response: &super::protocol::Response) {
+        if let LibraryError { text, code: None, .. } = response.library_error() {
+            self.cluster().facts().borrow_mut().library_messages.note(operation, &text);
+        }
+    }
+
     /// The call under way has returned.
     pub(super) fn returned(&self, call: AppCall, is_ok: bool) {
         self.tell(AppEvent::WaitsIn(None));

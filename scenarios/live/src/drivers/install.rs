@@ -54,14 +54,20 @@ pub(crate) fn installed(client: &Client) -> Result<Installed, String> {
     static KNOWN: Mutex<SortedMap<Client, Result<Installed, String>>> = Mutex::new(SortedMap::new());
     let first_use = || {
         let command = match client {
-            Client::Library(library, version) => install(*library, version).map_err(|why| format!("{client} {why}"))?,
+            Client::Library(library, version) => {
+                install(*library, version, None).map_err(|why| format!("{client} {why}"))?
+            }
+            Client::Local(library, path) => fs::canonicalize(path)
+                .map_err(|error| format!("cannot be read ({error}): give a path from the working folder"))
+                .and_then(|path| install(*library, library.default_version(), Some(&path)))
+                .map_err(|why| format!("{client} {why}"))?,
             Client::Command(command) => shlex::split(command).expect("the parser has checked it"),
             Client::Own => unreachable!("it has no driver"),
         };
         let scratch = crate::process::scratch()?;
         let hello = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
         let hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
-        Ok(Installed { hello, command, is_built_in: matches!(client, Client::Library(..)) })
+        Ok(Installed { hello, command, is_built_in: !matches!(client, Client::Command(_)) })
     };
     lock(&KNOWN).entry(client.clone()).or_insert_with(first_use).clone()
 }
@@ -86,22 +92,43 @@ fn sources(library: Library) -> &'static [(&'static str, &'static str)] {
     }
 }
 
-/// Returns the command of the driver.
-fn install(library: Library, version: &str) -> Result<Vec<String>, String> {
+/// A hash of the files of the user's build, without those that an installation writes there.
+fn fingerprint(path: &Path) -> u64 {
+    let is_source = |name: &str| {
+        !name.starts_with('.')
+            && !name.ends_with(".egg-info")
+            && !["__pycache__", "build", "node_modules", "target"].contains(&name)
+    };
+    let children = fs::read_dir(path).into_iter().flatten().flatten().filter(|one| {
+        one.file_name().to_str().is_some_and(is_source) && !(one.path().is_symlink() && one.path().is_dir())
+    });
+    let children = SortedMap::from_iter(children.map(|one| (one.file_name(), fingerprint(&one.path()))));
+    tribunal_sim::stable_hash(&(path.is_file().then(|| fs::read(path).ok()), children))
+}
+
+/// Returns the command of the driver. A `local` build takes the place of the library in that version.
+fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<String>, String> {
     let (toolchain, sources, name) = (Toolchain::find(library)?, sources(library), library.name());
     // Wheels, class files and binaries depend on their runtime and machine, and machines may share a cache.
     let key = tribunal_sim::stable_hash(&(sources, &toolchain.version, std::env::consts::OS, std::env::consts::ARCH));
-    let folder = cache::folder()?.join(format!("client-{name}-{version}-{key:016x}"));
+    let entry = |build: &str| cache::folder().map(|root| root.join(format!("client-{name}-{build}-{key:016x}")));
+    let folder = match local {
+        Some(path) => {
+            cache::version_of(&entry(&format!("{:016x}", tribunal_sim::stable_hash(&path)))?, fingerprint(path))
+        }
+        None => entry(version)?,
+    };
     if !cache::is_intact(&folder) {
         let again = if folder.exists() { " again, because its files have changed," } else { "" };
-        eprintln!("installing {name} {version}{again} into {}", tribunal_language::text::one_line(folder.display()));
+        let build = if local.is_some() { "from your build" } else { version };
+        eprintln!("installing {name} {build}{again} into {}", tribunal_language::text::one_line(folder.display()));
         cache::publish(&folder, |scratch, part| {
             for (path, text) in sources.iter().map(|(name, text)| (part.join(name), text)) {
                 fs::create_dir_all(path.parent().unwrap_or(part))
                     .and_then(|()| fs::write(&path, text))
                     .map_err(at(&path))?;
             }
-            toolchain.add_library(version, scratch, part)
+            toolchain.add_library(version, local, scratch, part)
         })?;
     }
     let folder = folder.display();
@@ -154,16 +181,20 @@ impl Toolchain {
     }
 
     /// Adds the library to a folder with the driver's sources. pip, npm and Go verify checksums by default.
-    fn add_library(&self, version: &str, scratch: &Path, folder: &Path) -> Result<(), String> {
+    fn add_library(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+        let name = package(self.library);
+        let requirement = |extras: &str, sign: &str| {
+            local.map_or(format!("{name}{extras}{sign}{version}"), |path| format!("{}{extras}", path.display()))
+        };
         match self.library {
-            Library::Aiokafka => self.pip(&format!("aiokafka[lz4,snappy,zstd]=={version}"), scratch, folder),
-            Library::FranzGo => self.go(&format!("github.com/twmb/franz-go@v{version}"), scratch, folder),
+            Library::Aiokafka => self.pip(&requirement("[lz4,snappy,zstd]", "=="), scratch, folder),
+            Library::FranzGo | Library::Sarama => self.go(version, local, scratch, folder),
             Library::Java => {
-                let artifacts =
-                    [["org.apache.kafka", "kafka-clients", version], ["com.google.code.gson", "gson", "2.13.2"]];
+                let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.13.2"]];
                 let maven = Maven::new(&artifacts, scratch)?;
                 self.run(maven.command(folder), scratch)?;
                 maven.verify().map_err(|why| format!("cannot be installed: {why}"))?;
+                local.iter().try_for_each(|build| replace_jar(&folder.join(format!("{name}-{version}.jar")), build))?;
                 // The compiler on PATH may be newer than the `java` there.
                 let mut javac = Command::new(jdk("javac"));
                 javac.args(["--release", "17", "-cp"]).arg(folder.join("*")).arg(folder.join("Driver.java"));
@@ -172,11 +203,10 @@ impl Toolchain {
             Library::Kafkajs => {
                 let mut npm = Command::new("npm");
                 npm.args(["install", "--ignore-scripts", "--no-audit", "--save-exact", "--prefix"]).arg(folder);
-                npm.arg(format!("kafkajs@{version}"));
+                npm.args(local.map(|_| "--install-links")).arg(requirement("", "@"));
                 self.run(npm, scratch)
             }
-            Library::Librdkafka => self.pip(&format!("confluent-kafka=={version}"), scratch, folder),
-            Library::Sarama => self.go(&format!("github.com/IBM/sarama@v{version}"), scratch, folder),
+            Library::Librdkafka => self.pip(&requirement("", "=="), scratch, folder),
         }
     }
 
@@ -200,11 +230,17 @@ impl Toolchain {
     }
 
     /// A module's version decides those of its dependencies.
-    fn go(&self, module: &str, scratch: &Path, folder: &Path) -> Result<(), String> {
-        let build = format!("build -mod=mod -buildvcs=false -o driver ./{}", self.library.name());
-        ["mod init driver", &format!("get {module}"), &build].into_iter().try_for_each(|words| {
+    fn go(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+        let (module, driver) = (package(self.library), format!("./{}", self.library.name()));
+        let steps = [
+            ("mod init", Some("driver".to_owned())),
+            ("mod edit -replace", local.map(|path| format!("{module}={}", path.display()))),
+            ("get", Some(format!("{module}@v{version}"))),
+            ("build -mod=mod -buildvcs=false -o driver", Some(driver)),
+        ];
+        steps.into_iter().filter_map(|(words, last)| Some((words, last?))).try_for_each(|(words, last)| {
             let mut go = Command::new(&self.program);
-            go.arg("-C").arg(folder).args(words.split(' ')).env("GOWORK", "off");
+            go.arg("-C").arg(folder).args(words.split(' ')).arg(last).env("GOWORK", "off");
             go.env_remove("GOOS").env_remove("GOARCH");
             self.run(go, scratch)
         })
@@ -214,6 +250,37 @@ impl Toolchain {
         let (library, program) = (self.library, step.get_program().display().to_string());
         let ran = cache::run(step, scratch).map_err(|error| missing(library, &program, &error))?;
         ran.map_err(|why| format!("cannot be installed: check the version, the network and {}{why}", needs(library)))
+    }
+}
+
+/// Puts a jar, the one in a folder such as `clients/build/libs`, or a folder's classes in the place of the released jar.
+fn replace_jar(released: &Path, build: &Path) -> Result<(), String> {
+    // The driver's folder is first on its class path.
+    if build.join("org").is_dir() {
+        return crate::real::copy_tree(build, &released.with_file_name("")).map_err(at(build));
+    }
+    let is_main = |name: &str| {
+        name.starts_with("kafka-clients")
+            && name.ends_with(".jar")
+            && !["-javadoc", "-sources", "-test"].iter().any(|kind| name.contains(kind))
+    };
+    let within =
+        fs::read_dir(build).into_iter().flatten().flatten().filter(|one| one.file_name().to_str().is_some_and(is_main));
+    match &Vec::from_iter(within.map(|one| one.path()).chain(build.is_file().then(|| build.to_owned())))[..] {
+        [jar] => fs::copy(jar, released).map(drop).map_err(at(jar)),
+        _ => Err("has neither classes nor exactly one kafka-clients jar: give the path of the jar".to_owned()),
+    }
+}
+
+/// The name of a library in the registry of its language.
+pub(crate) fn package(library: Library) -> &'static str {
+    match library {
+        Library::Aiokafka => "aiokafka",
+        Library::FranzGo => "github.com/twmb/franz-go",
+        Library::Java => "kafka-clients",
+        Library::Kafkajs => "kafkajs",
+        Library::Librdkafka => "confluent-kafka",
+        Library::Sarama => "github.com/IBM/sarama",
     }
 }
 

@@ -15,7 +15,7 @@
 
 mod auto_commits;
 mod incidents;
-mod install;
+pub(crate) mod install;
 mod pipe;
 mod progress;
 mod protocol;

@@ -7,8 +7,9 @@ use tribunal_client::{Acks, Partitioner, ProducerConfig, ProducerRecord, partiti
 use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
 use tribunal_contract::Effects;
 use tribunal_model::AppEvent;
+use tribunal_model::libraries::LIBRARY_ERROR;
 use tribunal_model::libraries::LibraryError;
-use tribunal_protocol::{Bytes, ErrorCode};
+use tribunal_protocol::Bytes;
 use tribunal_world::real::{ClientCall, Content};
 
 use super::Driver;
@@ -91,7 +92,8 @@ impl Sends {
                 if response.fatal {
                     self.fatal.get_or_insert(response.library_error());
                 }
-                let error = response.code.unwrap_or(ErrorCode::UnknownServerError.code());
+                driver.note_message("send", response);
+                let error = response.code.unwrap_or(LIBRARY_ERROR);
                 ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
             }
         };
@@ -104,11 +106,7 @@ impl Sends {
     /// Begins again for another producer. The outcomes of pending sends stay unknown.
     pub(super) fn abandon(&mut self, fx: &mut DynFx<'_>) {
         for Pending { number: id, .. } in std::mem::take(self).pending.into_values() {
-            fx.observe(Obs::Client(ClientObs::Failed {
-                id,
-                error: ErrorCode::UnknownServerError.code(),
-                definite: false,
-            }));
+            fx.observe(Obs::Client(ClientObs::Failed { id, error: LIBRARY_ERROR, definite: false }));
         }
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn has_scattered_header(plan: &Plan, own: &Workload) -> bool {
 const IDENTITY: [&str; 4] = ["bootstrap.servers", "client.id", "client.rack", "group.id"];
 
 fn keeps_defaults(driven: &DrivenClient, plan: &Plan) -> bool {
-    matches!(driven.client, Client::Library(..)) && plan.cluster.defaults != Some(Defaults::Kafka)
+    matches!(driven.client, Client::Library(..) | Client::Local(..)) && plan.cluster.defaults != Some(Defaults::Kafka)
 }
 
 /// The names of the settings that replace a library's defaults. Empty if it gets every setting.

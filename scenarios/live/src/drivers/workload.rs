@@ -398,6 +398,7 @@ impl Workload {
         driver.returned(call, response.outcome == Outcome::Ok);
         if response.outcome != Outcome::Ok {
             driver.cluster().facts().borrow_mut().errors.push(SeenError::of_call(call.name(), response.code));
+            driver.note_message(call.name(), &response);
         }
         match (call, response.outcome == Outcome::Ok) {
             (Call::Open, true) => driver.wire.borrow_mut().has_opened = true,

@@ -65,7 +65,7 @@ pub(crate) fn learn_secrets(live: &Live) {
 
 /// The passwords of a scenario.
 #[derive(Default)]
-pub(super) struct Secrets {
+pub(crate) struct Secrets {
     /// The variables that stand for them, with their values.
     pub(super) variables: Vec<(String, String)>,
     /// The names of the settings that are left out.
@@ -78,7 +78,7 @@ pub(super) struct Secrets {
 
 impl Secrets {
     /// The scenario without its passwords. `ignored` names its settings without an effect.
-    pub(super) fn remove(scenario: &str, ignored: &[String]) -> (String, Secrets) {
+    pub(crate) fn remove(scenario: &str, ignored: &[String]) -> (String, Secrets) {
         let mut document: DocumentMut = scenario.parse().expect("a trial has read it as TOML");
         let mut secrets = Secrets { ignored: ignored.to_vec(), ..Secrets::default() };
         // The second pass finds a password that is used before it is marked as one.
@@ -92,12 +92,12 @@ impl Secrets {
     }
 
     /// What a command line must begin with to run the scenario.
-    pub(super) fn assignments(&self) -> String {
+    pub(crate) fn assignments(&self) -> String {
         self.variables.iter().map(|(name, _)| format!("{name}=… ")).collect()
     }
 
     /// A text for people, without passwords.
-    pub(super) fn hide(&self, text: &str) -> String {
+    pub(crate) fn hide(&self, text: &str) -> String {
         self.replace_known(replace_marked(&known::mask_document(text), |_| HIDDEN.to_owned()), |_| HIDDEN.to_owned())
     }
 

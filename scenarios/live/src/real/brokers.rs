@@ -1,11 +1,12 @@
 //! The kinds of real brokers, and the commands that start them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use tribunal_common::Bug;
 use tribunal_hosts::{Launch, Role};
+use tribunal_reports::{ReportError, RunFolder};
 use tribunal_server::ClusterConfig;
 use tribunal_world::capabilities::{Capabilities, Feature, OF_KAFKA};
 
@@ -14,6 +15,9 @@ use super::cluster::Cluster;
 use super::kafka::{CLUSTER_ID, Release};
 use super::node::{Listener, Node};
 use super::settings;
+
+/// The file of a run's folder that lists the user's own builds of Kafka.
+const HOMES: &str = "kafka-homes.json";
 
 /// The brokers that `--world` names.
 #[derive(Clone, Debug)]
@@ -85,6 +89,27 @@ impl Brokers {
             }
             None => Ok(kind.map(|kind| Brokers { name: name.to_owned(), kind, is_simulated: false })),
         }
+    }
+
+    /// The values of `--kafka-home` with which the run in a folder was made.
+    ///
+    /// # Errors
+    /// If their file is damaged.
+    #[doc(hidden)]
+    pub fn stored_homes(folder: &Path) -> Result<Vec<PathBuf>, String> {
+        let Ok(text) = std::fs::read(folder.join(HOMES)) else { return Ok(Vec::new()) };
+        serde_json::from_slice(&text)
+            .map_err(|error| format!("{}: {error}; give --kafka-home or --world", folder.join(HOMES).display()))
+    }
+
+    pub(super) fn write_homes(&self, folder: &RunFolder) -> Result<(), ReportError> {
+        let homes = Vec::from_iter(self.releases().filter_map(|release| Some(release.home()?.to_string_lossy())));
+        if homes.is_empty() { Ok(()) } else { folder.write_text(HOMES, &serde_json::json!(homes).to_string()) }
+    }
+
+    /// The version of the Java that runs simulated brokers.
+    pub(crate) fn java_version(&self) -> Option<String> {
+        self.releases().next()?.java_version()
     }
 
     /// The same as simulated processes.

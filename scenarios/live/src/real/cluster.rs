@@ -52,8 +52,6 @@ pub(crate) struct Cluster {
     pub(super) nodes: Vec<Node>,
     /// `None` unless the brokers are simulated processes.
     pub(super) hosts: Option<Hosts>,
-    /// The stacks of the brokers' threads at the run's early end. `None` unless somebody wants them.
-    pub(crate) stacks: RefCell<Option<String>>,
     this: Weak<Cluster>,
     pub(super) drivers: Drivers,
     pub(crate) facts: RefCell<Facts>,
@@ -121,7 +119,6 @@ impl Cluster {
         }
         let cluster = Rc::new_cyclic(|this| Cluster {
             this: this.clone(),
-            stacks: RefCell::default(),
             checks: Rc::new(checks.into()),
             brokers: brokers.clone(),
             plan: plan.clone(),
@@ -190,7 +187,15 @@ impl Cluster {
         for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {
             let log = fs::read(node.log()).unwrap_or_default();
             folder.write_bytes(&format!("broker-{}.log", node.id.0), &log).map_err(|error| error.to_string())?;
+            let settings = fs::read_to_string(node.config()).unwrap_or_default();
+            let public = String::from_iter(settings.split_inclusive('\n').filter(|line| {
+                !line.split_once('=').is_some_and(|(name, value)| tribunal_server::settings::may_be_secret(name, value))
+            }));
+            folder
+                .write_text(&format!("broker-{}.properties", node.id.0), &public)
+                .map_err(|error| error.to_string())?;
         }
+        how.folder.iter().try_for_each(|folder| self.brokers.write_homes(folder)).map_err(|error| error.to_string())?;
         if let Some((folder, hosts)) = how.folder.zip(self.hosts.as_ref()) {
             folder.write_text(FILE_LIST, &hosts.file_list.borrow()).map_err(|error| error.to_string())?;
         }
@@ -518,10 +523,6 @@ impl real::RealCluster for Cluster {
 
     fn poll_driver(&self, node: NodeId, cx: &mut Context<'_>) -> Option<TimerId> {
         self.drivers.get(node)?.poll(cx)
-    }
-
-    fn see_early_end(&self) {
-        self.stacks.borrow_mut().iter_mut().for_each(|stacks| *stacks = self.take_stacks());
     }
 
     fn files(&self, broker: NodeId) -> Vec<(String, u64)> {

@@ -7,6 +7,8 @@ use std::process::Command;
 use crate::hunt::quoted;
 
 const VARIABLE: &str = "TRIBUNAL_JAVA_OPTS";
+/// The option that sets the level of whichever logger a build of Kafka has.
+const LOG_LEVEL: &str = "-Dtribunal.log=";
 /// The variables that Java reads by itself.
 const INHERITED: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"];
 
@@ -100,7 +102,13 @@ impl Jvm {
         };
         let mut command = self.java();
         command.args(DEFAULTS.into_iter().chain(more.iter().map(String::as_str)).filter(is_open)).args(&self.given);
+        let properties = ["org.apache.logging.log4j.level", "org.slf4j.simpleLogger.defaultLogLevel"];
+        command.args(self.log_level().iter().flat_map(|level| properties.map(|name| format!("-D{name}={level}"))));
         command
+    }
+
+    pub(super) fn log_level(&self) -> Option<&str> {
+        self.given.iter().find_map(|option| option.strip_prefix(LOG_LEVEL))
     }
 
     fn java(&self) -> Command {

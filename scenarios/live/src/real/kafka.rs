@@ -112,10 +112,19 @@ impl Release {
         Ok(())
     }
 
+    /// `None` for a download.
+    pub(super) fn home(&self) -> Option<&Path> {
+        self.libs.parent().filter(|home| *home != self.cache)
+    }
+
+    pub(super) fn java_version(&self) -> Option<String> {
+        let text = fs::read_to_string(self.jvm.home.as_ref()?.join("release")).ok()?;
+        Some(text.lines().find_map(|line| line.strip_prefix("JAVA_VERSION="))?.replace('"', ""))
+    }
+
     fn has_jars(&self) -> bool {
-        let is_users = self.libs != self.cache.join("libs");
         match cache::has_manifest(&self.libs) {
-            _ if is_users => true,
+            _ if self.home().is_some() => true,
             true => cache::is_intact(&self.libs),
             false => self.libs.join(format!("kafka_2.13-{}.jar", self.version)).exists(),
         }
@@ -146,10 +155,18 @@ impl Release {
         self.cache.join(format!("{name}-{key:016x}"))
     }
 
+    /// The same for a large product, which replaces that of the user's last build.
+    fn of_build(&self, name: &str, inputs: impl Hash) -> PathBuf {
+        match self.home() {
+            Some(_) => cache::version_of(&self.cached(name, &self.jvm.home), stable_hash(&inputs)),
+            None => self.cached(name, inputs),
+        }
+    }
+
     /// A JVM ignores an archive if the jars have been written since it was made.
     fn archive(&self) -> PathBuf {
         let written = self.libs.metadata().and_then(|libs| libs.modified()).ok();
-        self.cached("archive", (&self.jvm.home, written))
+        self.of_build("archive", (&self.jvm.home, written))
     }
 
     fn snapshot(&self) -> PathBuf {
@@ -158,7 +175,7 @@ impl Release {
             .into_iter()
             .chain(self.jvm.home.iter().map(|home| home.join("lib/modules")));
         let times = Vec::from_iter(files.map(|file| file.metadata().and_then(|file| file.modified()).ok()));
-        self.cached("snapshot", (&self.jvm.home, times, env!("CARGO_PKG_VERSION"), WARM_UP))
+        self.of_build("snapshot", (&self.jvm.home, times, env!("CARGO_PKG_VERSION"), WARM_UP))
     }
 
     /// Adds the snapshot of a warmed-up JVM to the cache, unless that has a usable one.
@@ -207,7 +224,8 @@ impl Release {
         // A killed JVM leaves its unpacked native libraries behind.
         options.extend([format!("-Djava.io.tmpdir={folder}"), format!("-XX:ErrorFile={folder}/crash.log")]);
         if self.number.0 < 4 {
-            fs::write(node.folder.join(LOG_CONFIG), LOG4J).map_err(at(&node.folder))?;
+            fs::write(node.folder.join(LOG_CONFIG), LOG4J.replace("INFO", self.jvm.log_level().unwrap_or("INFO")))
+                .map_err(at(&node.folder))?;
             options.push(format!("-Dlog4j.configuration=file:{folder}/{LOG_CONFIG}"));
         }
         // Otherwise the JVM asks for the free memory after each method that it compiles.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
-use tribunal_hosts::parts_of_log_line;
+use tribunal_hosts::{parts_of_log_line, statement_of_log_line as statement};
 use tribunal_model::Property;
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{Mark, MarkClass, Trial};
@@ -12,20 +12,10 @@ use tribunal_world::internal::{Mark, MarkClass, Trial};
 use super::cluster::Cluster;
 use super::node::Node;
 
-/// The number of a message's first words that tell its statement from the others of its class.
-const WORDS: usize = 4;
 /// What the JVM, Kafka's threads and its scheduler print for an exception that ends a thread or a task.
 const UNCAUGHT: [&str; 3] = ["Exception in thread ", "Uncaught exception in ", "]: Error due to"];
 /// The exceptions with which a fault of the disk reaches a thread.
 const OF_DISKS: [&str; 3] = ["IOException", "KafkaStorageException", "CorruptRecordException"];
-
-/// A hash that the lines of one statement share. Names and numbers differ between them, and so does a prefix in brackets.
-fn statement(line: &str) -> Option<u64> {
-    let (level, class, message) = parts_of_log_line(line)?;
-    let text = message.strip_prefix('[').and_then(|rest| rest.split_once(']')).map_or(message, |(_, text)| text);
-    let words = text.split(' ').filter(|word| word.len() < 20 && word.bytes().all(|byte| byte.is_ascii_alphabetic()));
-    Some(stable_hash(&(level, class, Vec::from_iter(words.take(WORDS)))))
-}
 
 #[derive(Debug, PartialEq)]
 struct Exception<'t> {

@@ -111,6 +111,10 @@ impl Node {
         Ok(node)
     }
 
+    pub(super) fn config(&self) -> PathBuf {
+        self.folder.join(CONFIG)
+    }
+
     pub(super) fn is_simulated(&self) -> bool {
         !self.mounts.is_empty()
     }
@@ -192,7 +196,7 @@ impl Node {
 
     /// Returns the path under which its process finds the file.
     pub(super) fn write_config(&self, text: &str) -> Result<PathBuf, String> {
-        let path = self.folder.join(CONFIG);
+        let path = self.config();
         fs::write(&path, text).map_err(at(&path))?;
         Ok(self.visible(&path))
     }

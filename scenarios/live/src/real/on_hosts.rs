@@ -6,9 +6,7 @@ use std::cell::RefCell;
 use std::fmt::Write as _;
 use std::io;
 use std::rc::Rc;
-use std::time::Duration;
 
-use rustix::process::Signal;
 use tribunal_contract::{NodeId, StableSort};
 use tribunal_hosts::{Notice, RunLoop};
 use tribunal_process::{Host, Processes};
@@ -27,8 +25,6 @@ use crate::clock;
 pub(super) const FILE_LIST: &str = "broker-files.txt";
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
-/// The simulated time that a JVM gets to print its stacks.
-const PRINTS_WITHIN: Duration = Duration::from_millis(100);
 
 /// The machines of a cluster's brokers.
 pub(super) struct Hosts {
@@ -51,6 +47,14 @@ impl Hosts {
                 .inspect(|host| programs.hosts.borrow_mut().set_host(node.id, *host))
                 .map_err(at(&node.folder))
         };
+        for node in nodes {
+            let files = [("data", node.data()), ("server.properties", node.config())];
+            programs
+                .inspector
+                .of_brokers
+                .borrow_mut()
+                .extend(files.map(|(name, path)| (format!("broker-{}/{name}", node.id.0), path)));
+        }
         let all = nodes.iter().map(add).collect::<Result<_, _>>()?;
         Ok(Hosts { run_loop, config, all, file_list: RefCell::default() })
     }
@@ -65,16 +69,13 @@ impl Hosts {
 }
 
 impl Cluster {
-    /// Runs the plan. If `stacks` has a text, it gets the stacks of the brokers' threads.
+    /// Runs the plan.
     pub(crate) async fn answer_on_hosts(
         self: Rc<Self>,
         program: Option<Rc<dyn Program>>,
         (how, wants_answer): (&How<'_>, bool),
-        stacks: &mut Option<String>,
     ) -> Result<(Trial, Answer), String> {
-        self.stacks.replace(stacks.take());
         let (mut trial, answer) = self.answer(program, how, wants_answer).await?;
-        *stacks = self.stacks.take();
         super::world::set_signatures(&self.plan, &mut trial);
         self.name_exceptions(&mut trial);
         Ok((trial, answer))
@@ -108,7 +109,7 @@ impl Cluster {
             .map(|more| format!("less of {}", count(more as u64 + 1, "other segment")));
         let what = Vec::from_iter(named.chain(others)).join(", ");
         self.facts.borrow_mut().notes.push(match &*what {
-            "" => format!("b{} had synced all its log segments when it lost power", node.id.0),
+            "" => format!("b{} had synced all its .log files when it lost power", node.id.0),
             _ => format!("b{} lost power before it had synced {what}", node.id.0),
         });
     }
@@ -131,27 +132,5 @@ impl Cluster {
                 _ = writeln!(hosts.file_list.borrow_mut(), "{hash:016x} {length:>10} broker-{}/{name}", node.id.0);
             }
         }
-    }
-
-    /// Has every JVM print the stacks of its threads. No frame moves meanwhile.
-    pub(super) fn take_stacks(&self) -> String {
-        let (Some(hosts), mut text) = (&self.hosts, String::new()) else { return String::new() };
-        let log = |node: &Node| std::fs::read(node.log()).unwrap_or_default();
-        let lengths = Vec::from_iter(self.nodes.iter().map(|node| log(node).len()));
-        for node in &self.nodes {
-            [Signal::CONT, Signal::QUIT].into_iter().for_each(|signal| self.signal(node, signal));
-        }
-        hosts.run_loop.without_tasks(PRINTS_WITHIN, std::future::pending::<()>());
-        for (node, before) in self.nodes.iter().zip(lengths) {
-            let printed = String::from_utf8_lossy(&log(node)[before..]).into_owned();
-            text += &match printed.find("Full thread dump") {
-                Some(start) => format!("threads of broker {}:\n{}", node.id.0, &printed[start..]),
-                None if node.started().is_none() => format!("broker {} is down\n", node.id.0),
-                None => {
-                    format!("broker {} printed no stacks, because a fault holds up one of its threads\n", node.id.0)
-                }
-            };
-        }
-        text
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 use tribunal_contract::Time;
-use tribunal_hosts::{Role, Supervisor, registry_requests};
+use tribunal_hosts::{Mark, Role, Supervisor, registry_requests};
 use tribunal_language::internal::{After, RequestFault};
 use tribunal_process::TEMPORARY;
 use tribunal_world::real::{self, Control, Serving, Signal};
@@ -19,6 +19,7 @@ use crate::regression::untested;
 use crate::serve::context::{Context, ServedCluster};
 use crate::serve::handle::{Handle, Job};
 use crate::serve::waiting::planned_time;
+use crate::service::diagnosis::Absence;
 use crate::service::sequence::Steps;
 use crate::service::servers;
 use crate::{Environment, LiveScenario, Output, Program, duration};
@@ -142,6 +143,10 @@ async fn run_program(
         }
     };
     let ending = program.run_to_end(unended).await?;
+    let absences = [context.diagnosis.borrow().of_deliveries, context.diagnosis.borrow().of_verifiers];
+    if matches!(ending, Ending::Hung(_)) || absences.contains(&Some(Absence::Stalled)) {
+        context.apps.borrow().mark(Mark::Stall, None);
+    }
     if ending == Ending::Passed {
         handle.workloads_ended().await;
     }

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use tribunal_contract::SortedMap;
+use tribunal_hosts::Mark;
 use tribunal_language::internal::{Action, RequestFault};
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::Str;
@@ -61,7 +62,12 @@ impl Event {
         }
         let signal = |signal: Signal, down: Duration| {
             let senders = senders.clone();
-            run.with(move |context, _| context.apps.borrow_mut().signal(&senders, signal, Some(down)))
+            run.with(move |context, _| {
+                if matches!(signal, Signal::Kill) {
+                    context.apps.borrow().mark(Mark::Fault, Some(&senders));
+                }
+                context.apps.borrow_mut().signal(&senders, signal, Some(down))
+            })
         };
         match kind {
             RequestEvent::Pause => {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use tribunal_hosts::{Launch, Role};
+use tribunal_hosts::{Launch, Mark, Programs, Role};
 use tribunal_language::live::App;
 use tribunal_world::real;
 
@@ -283,6 +283,18 @@ impl Apps {
             names.push(instance.name.clone());
         }
         (!names.is_empty()).then(|| format!("app {}", names.join(", ")))
+    }
+
+    /// Counts a moment at which a replay can take the stacks of these instances, or else of all programs of the user's own.
+    pub(crate) fn mark(&self, mark: Mark, instances: Option<&[usize]>) {
+        let meant = self
+            .instances
+            .iter()
+            .enumerate()
+            .filter(|(index, one)| instances.map_or(one.app.server.is_none(), |all| all.contains(index)));
+        Programs::mark(mark, &|role| {
+            meant.clone().any(|(_, one)| one.launch.role == *role) || *role == Role::Command && instances.is_none()
+        });
     }
 
     /// The instances that `app:TARGET` means.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tribunal_contract::{SortedMap, Span};
-use tribunal_hosts::{Hosts, Place, Programs, Visit};
+use tribunal_hosts::{Hosts, Mark, Place, Programs, Role, Visit};
 use tribunal_language::internal::{PlaceEvent, PlaceFault};
 use tribunal_process::{PauseAt, Processes, Socket};
 use tribunal_world::real::Signal;
@@ -154,6 +154,7 @@ pub(super) async fn perform(
 ) {
     let Some(first) = hits.recv().await else { return };
     let names = format!("app {}", first.instance);
+    Programs::mark(Mark::Fault, &|role| matches!(role, Role::App(name) if *name == first.instance));
     run.with(move |_, run| run.note_effect(index, names, lasts + TAKES_EFFECT)).await;
     let (own, lasts) = (run.clone(), duration(lasts));
     clock::spawn(async move {

@@ -2,6 +2,7 @@
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::internal::{AtMost, CountedError};
+use tribunal_model::libraries::{LIBRARY_ERROR, error_name};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
 use tribunal_reports::ClientError;
 
@@ -32,11 +33,7 @@ impl SeenError {
 
     /// A client library has failed a call, with Kafka's error code if it has one.
     pub fn of_call(call: &'static str, code: Option<i16>) -> SeenError {
-        SeenError {
-            operation: Operation::Call(call),
-            code: code.unwrap_or(ErrorCode::UnknownServerError.code()),
-            is_fatal: false,
-        }
+        SeenError { operation: Operation::Call(call), code: code.unwrap_or(LIBRARY_ERROR), is_fatal: false }
     }
 
     /// An application has had to replace its library's client.
@@ -71,6 +68,31 @@ impl SeenError {
     }
 }
 
+/// The first messages of the errors without a code of Kafka, by operation.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct LibraryMessages(SortedMap<&'static str, Vec<String>>);
+
+impl LibraryMessages {
+    const MOST: usize = 3;
+
+    pub fn note(&mut self, operation: &'static str, message: &str) {
+        let (known, message) =
+            (self.0.entry(operation).or_default(), format!("\"{:.160}\"", message.lines().next().unwrap_or_default()));
+        let words = |text: &str| text.replace(char::is_numeric, "");
+        if known.len() < Self::MOST && known.iter().all(|earlier| words(earlier) != words(&message)) {
+            known.push(message);
+        }
+    }
+
+    pub(crate) fn name(&self, operation: &str, code: i16) -> String {
+        self.0
+            .get(operation)
+            .filter(|_| code == LIBRARY_ERROR)
+            .map_or(error_name(code).to_owned(), |all| all.join(" or "))
+    }
+}
+
 /// The counts by operation and error code.
 #[derive(Default)]
 pub(crate) struct ClientErrors(SortedMap<(Operation, i16), u64>);
@@ -80,7 +102,7 @@ impl ClientErrors {
         *self.0.entry((error.operation, error.code)).or_default() += 1;
     }
 
-    pub(crate) fn records(&self) -> Vec<ClientError> {
+    pub(crate) fn records(&self, messages: &LibraryMessages) -> Vec<ClientError> {
         Vec::from_iter(self.0.iter().filter_map(|(&(operation, code), &count)| {
             let (mut record, error) = (ClientError::default(), ErrorCode::from_code(code));
             let (name, failed) = match operation {
@@ -92,7 +114,7 @@ impl ClientErrors {
                 Operation::Closing => return None,
             };
             (record.operation, record.failed) = (name.to_owned(), failed);
-            (record.error, record.count) = (error.name().to_owned(), count);
+            (record.error, record.count) = (messages.name(name, code), count);
             Some(record)
         }))
     }

@@ -151,6 +151,9 @@ impl Facts<'_> {
                 step(", in an unclean election")
             }
             (true, false) => step(", as a last resort: no replica is known to be complete"),
+            (false, _) if !before.isr.contains(&state.leader) && before.elr.contains(&state.leader) => {
+                step(", as an eligible leader replica outside the ISR")
+            }
             (false, _) => step(""),
         })
     }
@@ -235,7 +238,7 @@ impl Facts<'_> {
                 })
             }
             ClientObs::Failed { error, .. } if self.involves(one, node) => {
-                Some(step(format!("fails sends with {}", ErrorCode::from_code(error).name())))
+                Some(step(format!("fails sends with {}", self.errors.name("send", error))))
             }
             _ => None,
         }

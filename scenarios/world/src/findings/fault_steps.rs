@@ -26,6 +26,12 @@ impl Facts<'_> {
         let action = &self.plan.faults[fault.fault].action;
         let loses_cache = matches!(action, Action::Crash { what: Crash { power: Power::Lost, .. }, .. });
         let setting = (loses_cache && one.class == Class::Loss).then_some(Setting::Flush);
+        // Without its fault, a later step would have no cause.
+        let weight = if one.class == Class::Loss && matches!(action, Action::AlterTopic(_) | Action::Request(_)) {
+            Weight::Essential
+        } else {
+            weight
+        };
         let text = self.beginning(fault, action, one);
         steps.push(Candidate { line: self.line(fault), setting, ..Candidate::new(fault.began, weight, text) });
         steps.extend(self.quorum_step(fault.began, one));
@@ -50,7 +56,18 @@ impl Facts<'_> {
         let does = |singular: &str, plural: &str| format!("{who} {}", if is_one { singular } else { plural });
         let between = || Vec::from_iter(fault.meant.iter().map(|side| self.with_role(side, fault, one))).join(" and ");
         match action {
-            Action::AlterTopic(alter) => format!("an administrator changes the settings of {}", alter.topic),
+            Action::AlterTopic(alter) => {
+                let all = [
+                    ("partitions", alter.partitions.map(u64::from)),
+                    ("max.message.bytes", alter.max_message_bytes),
+                    ("min.insync.replicas", alter.min_insync.map(u64::from)),
+                    ("retention.bytes", alter.retention_bytes),
+                    ("retention.ms", alter.retention_ms),
+                ];
+                let changed =
+                    Vec::from_iter(all.iter().filter_map(|(name, value)| Some(format!("{name}={}", (*value)?))));
+                format!("an administrator changes the settings of {}: {}", alter.topic, changed.join(", "))
+            }
             Action::Clock(clock) if clock.offset.0 == 0 => format!("the clock of {who} begins to drift"),
             Action::Clock(clock) => format!("the clock of {who} jumps by {:+} ms", clock.offset.0 / 1_000_000),
             Action::Corrupt(_) => format!("bytes on the disk of {who} become corrupt"),
@@ -283,11 +300,15 @@ fn request_text(request: &RequestFault) -> String {
         () => "disconnected without a response".to_owned(),
     };
     let (api, applied) = (request.api.name(), if request.applied { " after taking effect" } else { "" });
+    let effect = match &request.from {
+        Some(sender) => format!("{effect}{applied}, for {sender}"),
+        None => effect + applied,
+    };
     match request.times {
-        0 if let Some(lasts) = request.lasts => format!("for {}, {api} requests are {effect}{applied}", span(lasts)),
-        0 => format!("from now on {api} requests are {effect}{applied}"),
-        1 => format!("one {api} request is {effect}{applied}"),
-        times => format!("the next {times} {api} requests are {effect}{applied}"),
+        0 if let Some(lasts) = request.lasts => format!("for {}, {api} requests are {effect}", span(lasts)),
+        0 => format!("from now on {api} requests are {effect}"),
+        1 => format!("one {api} request is {effect}"),
+        times => format!("the next {times} {api} requests are {effect}"),
     }
 }
 

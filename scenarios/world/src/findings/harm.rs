@@ -98,6 +98,16 @@ impl Facts<'_> {
         let place = list(places.iter().flatten().map(|id| self.place(*id)));
         let place = if place.is_empty() { "a partition" } else { &place };
         let group = lead.group.map_or("a group".to_owned(), |group| format!("group {}", group.group));
+        match property {
+            Property::GroupStuck if lead.group.is_some() && self.first_overrun(lead.group).is_some() => {
+                return Some(format!(
+                    "{group} does not catch up, and a member needs longer than max.poll.interval.ms for one poll"
+                ));
+            }
+            Property::GroupStuck if self.faults.is_empty() => return Some(format!("{group} does not catch up")),
+            Property::NoProgress if self.faults.is_empty() => return None,
+            _ => {}
+        }
         sentence(property, cases, place, &group)
     }
 

@@ -10,6 +10,7 @@ mod events;
 mod fault_steps;
 mod harm;
 mod log_steps;
+mod outage;
 pub(crate) mod remedy;
 mod stall_causes;
 mod steps;
@@ -32,6 +33,7 @@ pub(crate) use self::events::Events;
 use self::harm::Class;
 pub(crate) use self::harm::LOSSES;
 pub(crate) use self::stall_causes::saturation_note;
+use crate::checks::client_errors::LibraryMessages;
 use crate::faults::fault_log::Happened;
 use crate::internal::{Violation, counts};
 use crate::recording::explain::{LOST_FILE, REFUSED};
@@ -63,12 +65,15 @@ pub(crate) struct Facts<'r> {
     pub(crate) has_truth: bool,
     pub(crate) libraries: &'r crate::real::LibraryEvidence,
     pub(crate) measures: &'r Measures,
+    pub(crate) errors: &'r LibraryMessages,
 }
 
 /// The figures of a run that findings quote.
 #[derive(Default)]
 pub(crate) struct Measures {
     pub(crate) acknowledged: u64,
+    /// The records that retention has deleted too early.
+    pub(crate) deleted_early: u64,
     pub(crate) losses: SortedMap<TopicIdPartition, LostRecords>,
     pub(crate) waits: Option<Waits>,
     /// Each missed objective, and since when its worst value has built up.

@@ -107,7 +107,7 @@ impl Facts<'_> {
         Some(poll_step(group, &work))
     }
 
-    fn first_overrun(&self, group: Option<&Group>) -> Option<Candidate> {
+    pub(super) fn first_overrun(&self, group: Option<&Group>) -> Option<Candidate> {
         self.processing(group)
             .find(|(group, work)| is_overrun(group, work))
             .map(|(group, work)| poll_step(group, &work))

@@ -96,6 +96,14 @@ impl Facts<'_> {
             }
         }
         let settings: SortedSet<Setting> = chosen.iter().filter_map(|step| step.setting).collect();
+        // A group that rebalances again and again would fill the steps.
+        let mut kinds = SortedSet::new();
+        chosen.retain(|step| {
+            step.weight > Weight::Minor
+                || first_wrong.is_some()
+                || kinds.insert(step.text.replace(char::is_numeric, ""))
+                || lead.group.is_none()
+        });
         for weight in [Weight::Minor, Weight::Useful] {
             // The oldest go first, and of those the ones that name no setting.
             for has_setting in [false, true] {

@@ -74,6 +74,8 @@ impl<'p> Run<'p> {
         let is_reported = |id| LOSSES.iter().any(|property| measures.cases.contains_key(&(*property, Some(id))));
         let reported = sends.losses.iter().filter(|(id, _)| is_reported(**id)).map(|(_, lost)| lost.count);
         figures.lost = figures.lost.or_else(|| self.lost_by_logs(measures).max(reported.reduce(|a, b| a + b)));
+        // The history takes a record below the log start for deleted, even if retention has had no right to.
+        figures.lost = figures.lost.map(|lost| (lost + measures.deleted_early).min(sends.acknowledged.max(lost)));
         self.served.results.count_in(&mut figures);
         figures.write_outage = waits.outage.map(|wait| self.outage(wait));
         figures.consumer_stall = waits.stall.map(|wait| self.outage(wait));
@@ -88,14 +90,17 @@ impl<'p> Run<'p> {
     pub(super) fn answer(
         &self,
         figures: Option<KeyFigures>,
-        measures: &Measures,
-        found: &[tribunal_model::Violation],
-        told: &[Violation],
+        measures: &mut Measures,
+        (found, told): (&[tribunal_model::Violation], &[Violation]),
+        explains_outage: bool,
     ) -> Option<Answer> {
+        let longest = explains_outage.then(|| measures.add_longest_wait()).flatten();
+        let measures = &*measures;
         let (plan, observer) = (self.plan, self.kernel.observer());
         let evidence = self.attachment().map(|attached| attached.library_evidence()).unwrap_or_default();
         let facts = Facts {
             libraries: &evidence,
+            errors: &self.library_messages(),
             events: observer.records.events.as_ref()?,
             record: observer.records.record.as_deref().filter(|_| !self.output.has_spilled).unwrap_or_default(),
             plan,
@@ -114,6 +119,7 @@ impl<'p> Run<'p> {
         answer.topics = facts.topic_figures(|wait| self.outage(wait));
         answer.findings = facts.findings(found, told);
         self.served.results.explain(&mut answer.findings);
+        answer.outage = longest.filter(|_| answer.findings.is_empty()).and_then(|wait| facts.outage(&wait));
         answer.findings.iter_mut().take(1).for_each(|first| first.details.extend(evidence.details.clone()));
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));
@@ -127,6 +133,10 @@ impl<'p> Run<'p> {
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
         answer.figures = figures;
         Some(answer)
+    }
+
+    pub(super) fn library_messages(&self) -> crate::real::LibraryMessages {
+        self.attachment().map(|attached| attached.facts().borrow().library_messages.clone()).unwrap_or_default()
     }
 
     /// Where the voters and the replicas are now, except those of internal topics.

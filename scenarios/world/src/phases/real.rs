@@ -141,9 +141,6 @@ impl Run<'_> {
 
     /// Ends the brokers and compares their files.
     pub(super) async fn examine_real(&mut self, real: &dyn RealCluster) {
-        if self.until.is_some() {
-            real.see_early_end();
-        }
         self.await_bounds().await;
         if !self.can().has(Feature::Internals) {
             // Retention may have moved a log start since the last poll.

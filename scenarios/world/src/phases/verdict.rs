@@ -166,6 +166,8 @@ impl Run<'_> {
         let mut measures = Measures::default();
         for one in &violations {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;
+            measures.deleted_early +=
+                if one.property == Property::RetainedAsSet { one.subjects.len() as u64 } else { 0 };
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, vanished, &mut measures);
@@ -245,10 +247,11 @@ impl Run<'_> {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
         if let Some((mut answer, cell)) =
-            self.answer(figures, &measures, &violations, &told).zip(self.output.answer.as_ref())
+            self.answer(figures, &mut measures, (&violations, &told), folder.is_some()).zip(self.output.answer.as_ref())
         {
             let observer = self.kernel.observer();
-            (answer.errors, answer.excused) = (observer.tallies.errors.records(), excused.clone());
+            (answer.errors, answer.excused) =
+                (observer.tallies.errors.records(&self.library_messages()), excused.clone());
             let identities = |one| observer.records.identities.of(one, observer.checks.invariants.truth());
             answer.subjects =
                 violations.iter().map(|one| subject_record(one.property, identities(one), &self.names)).collect();

@@ -35,7 +35,7 @@ pub(crate) use self::support::{is_checked, is_observed, notes};
 pub use crate::apps::calls::{ClientCall, Content};
 pub use crate::apps::seeks::Seeks;
 use crate::capabilities::Capabilities;
-pub use crate::checks::client_errors::SeenError;
+pub use crate::checks::client_errors::{LibraryMessages, SeenError};
 pub use crate::checks::examination::running::RunningReplica;
 pub use crate::checks::external::{ExternalChecks, ProcessState};
 pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
@@ -171,6 +171,8 @@ pub struct Facts {
     pub calls: Vec<ClientCall>,
     /// The errors that its library has reported in that step.
     pub errors: Vec<SeenError>,
+    #[doc(hidden)]
+    pub library_messages: LibraryMessages,
     /// What its application has reported in that step.
     pub events: Vec<AppEvent>,
     /// The replaced clients and the long calls of all libraries.
@@ -271,8 +273,6 @@ pub trait RealCluster: Attachment {
     fn poll_driver(&self, _node: NodeId, _cx: &mut Context<'_>) -> Option<TimerId> {
         None
     }
-    /// The run has reached the early end that was asked for.
-    fn see_early_end(&self) {}
     /// The files of a broker that faults can corrupt, each with its length.
     fn files(&self, _broker: NodeId) -> Vec<(String, u64)> {
         Vec::new()

@@ -73,6 +73,9 @@ pub trait ProcessControl {
     fn change_host(&self, _node: NodeId, _change: HostChange) -> bool {
         false
     }
+    /// The run has reached the early end that was asked for.
+    #[doc(hidden)]
+    fn see_early_end(&self) {}
     /// Gets the links of the run.
     #[doc(hidden)]
     fn use_links(&self, _links: SharedLinks) {}

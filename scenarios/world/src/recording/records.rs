@@ -6,8 +6,9 @@ use serde::Serialize;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::internal::{Action, Plan};
+use tribunal_model::libraries::error_name;
 use tribunal_model::{History, Names, Op, OpKind};
-use tribunal_protocol::{ErrorCode, Uuid};
+use tribunal_protocol::Uuid;
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
 
 use crate::faults::fault_log::Happened;
@@ -225,11 +226,11 @@ pub(crate) fn write_history(
                 line.event = "failed";
                 line.partition = partition_of.get(&(*node, id)).cloned().unwrap_or_default();
                 (line.record, line.definite) = (Some(id), Some(definite));
-                line.error = Some(ErrorCode::from_code(error).name());
+                line.error = Some(error_name(error));
             }
             OpKind::Retried { error, .. } => {
                 line.event = "retried";
-                line.error = Some(ErrorCode::from_code(error).name());
+                line.error = Some(error_name(error));
             }
             OpKind::Assigned { offset, .. } => {
                 line.event = "assigned";
@@ -336,7 +337,7 @@ pub(crate) fn write_operations(
                 if let Some((from, partition)) = sends.remove(&(*node, id)) {
                     let outcome = if definite { "fail" } else { "info" };
                     let mut row = completed(row(*node, "send", from, partition), from, *at, outcome);
-                    row.error = ErrorCode::from_code(error).name().to_owned();
+                    row.error = error_name(error).to_owned();
                     table.push(&row)?;
                 }
             }

@@ -149,9 +149,12 @@ pub fn execute(
             scope.spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
                     let index = next.fetch_add(1, Ordering::Relaxed);
-                    if index >= requests.len() || sender.send((index, runner.one(index))).is_err() {
-                        break;
-                    }
+                    let Some(outcome) = (index < requests.len()).then(|| runner.one(index)) else { break };
+                    // Every earlier request has begun already, and no later one would be reported.
+                    let goes_on = outcome.as_ref().is_ok_and(|(run, _)| {
+                        !options.fail_fast || matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
+                    });
+                    stop.fetch_or(sender.send((index, outcome)).is_err() || !goes_on, Ordering::Relaxed);
                 }
             });
         }

@@ -20,6 +20,7 @@ use tribunal_sim::StableHasher;
 
 use super::calls::FileId;
 use super::tracee::data_after;
+use crate::IncidentKind;
 
 const PAGE: usize = 4_096;
 /// The calls of [`Disk::write_back`] that dirty pages outlast.
@@ -108,6 +109,16 @@ impl Written {
 
     fn overwritten_bytes(&self) -> u64 {
         self.overwritten.iter().map(|(_, bytes)| bytes.len() as u64).sum()
+    }
+
+    /// The bytes in which a mapped file differs from the medium.
+    fn changed_in_mapping(&self) -> u64 {
+        let (saved, mut changed) = (SortedMap::from_iter(self.saved.iter().map(|(at, bytes)| (*at, bytes))), 0);
+        _ = for_each_page(&self.path, self.unchanged..u64::MAX, |at, bytes| {
+            let old = saved.get(&at).into_iter().flat_map(|page| page.iter()).chain(std::iter::repeat(&0));
+            changed += bytes.iter().zip(old).filter(|(new, old)| new != old).count() as u64;
+        });
+        changed
     }
 
     /// Returns the number of written bytes that are gone.
@@ -345,6 +356,24 @@ impl Disk {
     pub(super) fn sync_all(&mut self) -> io::Result<()> {
         self.commit_journal();
         Vec::from_iter(self.files.keys().copied()).into_iter().try_for_each(|file| self.synced(file, u64::MAX, false))
+    }
+
+    /// The files that a power loss would change now.
+    pub(super) fn unsynced_files(&self) -> SortedMap<PathBuf, IncidentKind> {
+        let names = self.journal.iter().filter_map(|change| match change {
+            Change::Moved { from, to } if to.starts_with(&self.removed) => Some(from),
+            Change::Created(path) | Change::Moved { to: path, .. } => path.exists().then_some(path),
+            _ => None,
+        });
+        let contents = self.files.iter().filter_map(|(file, written)| {
+            let dirty = written
+                .dirty_rounds
+                .map_or(0, |_| if written.is_mapped { written.changed_in_mapping() } else { self.unsynced(*file) });
+            let bytes = dirty + written.unwritten.iter().map(|(_, bytes)| bytes.len() as u64).sum::<u64>();
+            (bytes > 0 && written.path.starts_with(&self.folder))
+                .then(|| (written.path.clone(), IncidentKind::LostBytes(bytes)))
+        });
+        names.map(|path| (path.clone(), IncidentKind::LostName)).chain(contents).collect()
     }
 
     /// Takes back what was not synced. Returns the files that have lost written bytes, each with their number.

@@ -208,11 +208,22 @@ impl Processes {
         let state = &mut self.hosts[host.0];
         state.crash = None;
         if loses_power {
+            self.note_unsynced(host);
+            let state = &mut self.hosts[host.0];
             let lost = state.disk.lose_power().into_iter().map(|(path, bytes)| (state.name_of(&path), bytes)).collect();
             self.events.push(Event::PowerLost(host, lost));
             if self.hosts[host.0].is_sealed() {
                 self.note_changed_disk(host);
             }
+        }
+    }
+
+    /// Notes what a power loss is about to change, under the name of the host's last command.
+    fn note_unsynced(&mut self, host: Host) {
+        let Some(tree) = self.trees.iter().rposition(|tree| tree.host == Some(host)) else { return };
+        for (path, kind) in self.hosts[host.0].disk.unsynced_files() {
+            let visible = self.visible_path(Some(host), path.as_os_str().as_bytes());
+            self.note_incident(Tree(tree), kind, String::from_utf8_lossy(&visible).into());
         }
     }
 

@@ -5,6 +5,7 @@ mod disk;
 mod dns;
 mod environment;
 mod hosts;
+mod incidents;
 mod objects;
 mod outside;
 mod pace;
@@ -15,6 +16,7 @@ mod shared_page;
 mod shortcuts;
 mod snapshot;
 mod spinning;
+mod stacks;
 mod streams;
 mod system_tmp;
 mod table;
@@ -70,6 +72,7 @@ pub struct Processes {
     segments: Vec<Segment>,
     routes: routes::Routes,
     watchers: calls::Watchers,
+    incidents: incidents::Incidents,
     /// The real name server's answers.
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -239,6 +242,7 @@ impl Processes {
                 segments: Vec::new(),
                 routes: routes::Routes::default(),
                 watchers: calls::Watchers::default(),
+                incidents: incidents::Incidents::default(),
                 resolved: SortedMap::new(),
                 events: Vec::new(),
                 digest: StableHasher::new(0),

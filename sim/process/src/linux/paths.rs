@@ -152,6 +152,12 @@ impl Processes {
                 let all = std::fs::read_to_string(real).ok()?;
                 all.lines().map(|line| self.visible_mapping(self.trees[process.tree.0].host, line)).collect()
             }
+            "smaps" => {
+                let all = std::fs::read_to_string(real.replace("smaps", "maps")).ok()?;
+                all.lines()
+                    .map(|line| self.visible_mapping(self.trees[process.tree.0].host, line) + "Rss: 0 kB\n")
+                    .collect()
+            }
             "stat" => {
                 let (group, session, rest) = (process.group, process.session, " 0".repeat(28));
                 format!(

@@ -28,6 +28,11 @@ impl Processes {
         self.routes.known.extend(addresses.iter().copied());
     }
 
+    pub(super) fn name_of_address(&self, address: Ipv4Addr) -> String {
+        let names = self.settings.hosts.iter().filter(|(_, own)| *own == address).map(|(name, _)| name);
+        names.min_by_key(|name| name.len()).cloned().unwrap_or_else(|| address.to_string())
+    }
+
     /// Gives a host an address, and with it ports of its own. The caller carries the connections that other hosts make to those.
     pub fn set_address(&mut self, host: Host, address: Ipv4Addr) {
         self.routes.of_hosts.insert(host, address);

@@ -44,7 +44,7 @@ const NOTED_RESTS: u32 = PATIENCE + 112;
 const UNTIMED_READINGS: u64 = 12;
 const TIMED_READINGS: u32 = 64;
 /// The thread of a JVM that stops all others, as for a garbage collection. It sleeps only while it waits for one of them.
-const STOPS_THE_JVM: &str = "VM Thread";
+pub(super) const STOPS_THE_JVM: &str = "VM Thread";
 
 /// What is due at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

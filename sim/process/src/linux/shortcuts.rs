@@ -56,6 +56,7 @@ impl Processes {
             && registers.result() >= 0
             && let Err(Halt::Fails(error)) = self.attempt_read(registers.arguments()[0] as i32)
         {
+            self.note_failed_call("pread64", registers.arguments(), error);
             tracee.set_registers(&registers.returning(-i64::from(error))).map_err(|_| self.lost())?;
         }
         Ok(())

@@ -44,7 +44,7 @@ pub(super) struct Region {
     pub(super) length: u64,
     pub(super) access: i32,
     /// The file with its contents, and their position there. A relative path is within the snapshot. `None` for zeros.
-    source: Option<(PathBuf, u64)>,
+    pub(super) source: Option<(PathBuf, u64)>,
 }
 
 #[derive(Serialize, Deserialize)]

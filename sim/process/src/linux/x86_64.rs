@@ -92,6 +92,12 @@ impl Registers {
         self
     }
 
+    /// The same at the start of a function, on a part of the stack that the interrupted code does not use.
+    pub(super) fn entering(mut self, function: u64) -> Registers {
+        (self.0.rip, self.0.rsp) = (function, (self.0.rsp - 1_024) / 16 * 16 - 8);
+        self.returning(0)
+    }
+
     /// The same with the result of its call. Linux skips a call whose number is -1.
     pub(super) fn returning(mut self, result: i64) -> Registers {
         (self.0.rax, self.0.orig_rax) = (result as u64, u64::MAX);
@@ -110,6 +116,40 @@ impl Registers {
         (self.0.rax, self.0.rdx) = (counter & u64::from(u32::MAX), counter >> 32);
         Some(self)
     }
+}
+
+/// An argument of a C function.
+#[derive(Clone, Copy)]
+pub(super) enum Operand {
+    Number(u64),
+    /// The result of the earlier call with this index.
+    Result(u8),
+    /// The address of 128 free bytes.
+    Space,
+}
+
+/// `int3`.
+pub(super) const TRAP: &[u8] = b"\xcc";
+/// The system call `pause`, again and again.
+pub(super) const WAIT_FOR_EVER: &[u8] = b"\xb8\x22\0\0\0\x0f\x05\xeb\xf7";
+
+/// The beginning of a function that calls up to twelve others by their addresses, each with up to four arguments.
+pub(super) fn calling_code(calls: &[(u64, Vec<Operand>)]) -> Vec<u8> {
+    // sub rsp, 248
+    let mut code = b"\x48\x81\xec\xf8\0\0\0".to_vec();
+    for (index, (function, operands)) in (0..).zip(calls) {
+        // The numbers of rdi, rsi, rdx and rcx, and that of rax.
+        for (register, operand) in [7, 6, 2, 1].into_iter().zip(operands).chain([(0, &Operand::Number(*function))]) {
+            match operand {
+                Operand::Number(number) => code.extend([0x48, 0xb8 + register].into_iter().chain(number.to_le_bytes())),
+                Operand::Result(earlier) => code.extend([0x48, 0x8b, 0x44 | register << 3, 0x24, 8 * earlier]),
+                Operand::Space => code.extend([0x48, 0x8d, 0x44 | register << 3, 0x24, 96]),
+            }
+        }
+        // call rax; mov [rsp + 8 * index], rax
+        code.extend([0xff, 0xd0, 0x48, 0x89, 0x44, 0x24, 8 * index]);
+    }
+    code
 }
 
 /// The arguments of `clone`, whose order differs between architectures.

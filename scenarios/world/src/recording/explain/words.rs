@@ -212,7 +212,7 @@ fn client_told(client: &ClientObs) -> Option<Description> {
             of(partition, Some(offset), format!("has offset {offset} acknowledged"))
         }
         ClientObs::Failed { id, error, .. } => {
-            let text = format!("gives up on record {id}: {}", ErrorCode::from_code(error).name());
+            let text = format!("gives up on record {id}: {}", tribunal_model::libraries::error_name(error));
             Some(Description { text, ..Description::default() })
         }
         ClientObs::Retried { partition, error } => {

@@ -14,9 +14,11 @@ const SHOWN: u64 = 2_048;
 
 #[derive(Default)]
 pub(in crate::linux) struct Watchers {
-    of_trees: SortedMap<Tree, EffectWatcher>,
+    pub(in crate::linux) of_trees: SortedMap<Tree, EffectWatcher>,
     /// The threads whose last call was a write at a position. A database writes the pages of one transaction in a row.
     writing: SortedSet<Id>,
+    /// The threads that stand where a watcher has paused them.
+    pub(in crate::linux) paused: SortedSet<Id>,
 }
 
 impl Processes {
@@ -41,6 +43,8 @@ impl Processes {
         let effect = self.effect();
         let pause = effect.and_then(|effect| self.watchers.of_trees.get_mut(&tree)?(tree, effect));
         self.tree().is_paused |= pause.is_some();
+        self.watchers.paused.remove(&self.current);
+        self.watchers.paused.extend(pause.map(|_| self.current));
         if pause == Some(PauseAt::After) {
             self.serve()?;
         }

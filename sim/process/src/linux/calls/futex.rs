@@ -25,7 +25,7 @@ impl Futexes {
         self.places.insert(thread, (key, self.arrivals));
     }
 
-    pub(super) fn leave(&mut self, thread: Id) {
+    pub(in crate::linux) fn leave(&mut self, thread: Id) {
         if let Some(place) = self.places.remove(&thread) {
             self.queues.remove(&place);
         }

@@ -182,6 +182,9 @@ impl Processes {
             Treatment::Absent(error) => self.free(Err(Fails(error))),
             Treatment::Refused => Err(self.unsupported(&format!("makes the system call `{name}`"))),
         };
+        if let Err(Fails(error)) = reply {
+            self.note_failed_call(name, arguments, error);
+        }
         let (result, registers) = match reply {
             Ok(value) => (value as i64, registers.returning(value as i64)),
             Err(Fails(error)) => (-i64::from(error), registers.returning(-i64::from(error))),

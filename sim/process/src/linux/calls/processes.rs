@@ -188,7 +188,7 @@ impl Processes {
         }
     }
 
-    pub(super) fn threads_of(&self, process: Id) -> Vec<Id> {
+    pub(in crate::linux) fn threads_of(&self, process: Id) -> Vec<Id> {
         self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| id).collect()
     }
 

@@ -1,0 +1,212 @@
+//! `tribunal bisect`: a binary search over releases, in simulated time.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use clap::Args;
+use tribunal_language::command::CommandLine;
+use tribunal_language::internal::{Client, Library};
+use tribunal_language::{Seeds, parse_seeds};
+use tribunal_live::real::Brokers;
+use tribunal_live::{DeterministicWorld, Version};
+use tribunal_reports::words::count;
+use tribunal_world::internal::{How, RunRequest, Subject, answer_caught, judge};
+
+use super::args::{MessageFormat, OutputArgs};
+use super::clients::ClientArgs;
+use super::output::print_line;
+use super::{Exit, complain, say_error, select, worlds};
+
+const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
+
+#[derive(Debug, Args)]
+#[command(
+    after_help = "It exits with 0 if it finds the release, and with 120 if the oldest fails or the newest does not."
+)]
+pub(crate) struct BisectArgs {
+    /// A scenario or plan file, or a built-in name
+    file: PathBuf,
+    /// Kafka or a library, with a range or a list of releases: kafka:3.9.0..4.4.0, or java:4.1.1,4.2.0,4.3.1
+    #[arg(value_name = "NAME:RELEASES", value_parser = parse_releases)]
+    releases: Releases,
+    /// A release fails if one of these seeds does [default: the file's first seed and the next three]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    seeds: Option<Seeds>,
+    /// The property that must be violated [default: that of the worst harm at the newest release]
+    #[arg(long, value_name = "NAME")]
+    property: Option<String>,
+    /// The brokers for the releases of a library, such as kafka:4.1.1 [default: Tribunal's]
+    #[arg(long)]
+    world: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+struct Releases {
+    /// `None` for Kafka.
+    library: Option<Library>,
+    given: BTreeSet<Version>,
+    is_range: bool,
+}
+
+fn parse_releases(text: &str) -> Result<Releases, String> {
+    let (name, versions) = text.split_once(':').ok_or("name two releases, such as kafka:3.9.0..4.4.0")?;
+    let library = match name.parse() {
+        _ if name == "kafka" => None,
+        Ok(Client::Library(library, _)) => Some(library),
+        _ => return Err("begin with `kafka` or with a library of --client, such as `java`".to_owned()),
+    };
+    let given = Result::<BTreeSet<_>, _>::from_iter(versions.replace("..", ",").split(',').map(str::parse))?;
+    (given.len() > 1)
+        .then(|| Releases { library, given, is_range: versions.contains("..") })
+        .ok_or(format!("name two releases, such as {name}:OLD..NEW"))
+}
+
+impl Releases {
+    fn all(&self) -> Result<Vec<Version>, String> {
+        let (mut all, ends) = (self.given.clone(), self.given.first()..self.given.last());
+        if self.is_range {
+            let published = Version::published(self.library.unwrap_or(Library::Java))
+                .map_err(|why| format!("list the releases with commas, because {why}"))?;
+            all.extend(published.iter().filter(|version| ends.contains(&Some(version))));
+        }
+        Ok(all.into_iter().collect())
+    }
+
+    fn name(&self, version: Version) -> String {
+        format!("{}:{version}", self.library.map_or("kafka", Library::name))
+    }
+}
+
+/// The places of the last release that passes and of the first that fails, given that the ends do. `fails` gives `None` if it cannot tell.
+fn search(count: usize, mut fails: impl FnMut(usize) -> Option<bool>) -> (usize, usize) {
+    let mut open = Vec::from_iter(0..count);
+    while open.len() > 2 {
+        let middle = open.len() / 2;
+        match fails(open[middle]) {
+            Some(true) => open.truncate(middle + 1),
+            Some(false) => drop(open.drain(..middle)),
+            None => drop(open.remove(middle)),
+        }
+    }
+    (open[0], open[1])
+}
+
+struct Search<'a> {
+    args: &'a BisectArgs,
+    request: RunRequest,
+    seeds: Seeds,
+    property: Option<String>,
+    /// The seed of the last failure.
+    failed: u64,
+}
+
+impl Search<'_> {
+    fn fails(&mut self, version: Version) -> Result<bool, String> {
+        let BisectArgs { releases, world, .. } = self.args;
+        let (name, client) =
+            (releases.name(version), releases.library.map(|library| Client::Library(library, version.to_string())));
+        let brokers = if client.is_some() { world.as_deref().filter(|name| *name != "sim") } else { Some(&*name) };
+        let brokers = brokers
+            .map(|name| Brokers::named(name, &[""; 0])?.ok_or(format!("{name:.80?} is no world: choose kafka:VERSION")))
+            .transpose()?;
+        let (world, request, mut others) = (
+            DeterministicWorld::new(brokers, None)?,
+            ClientArgs { client }.applied_to(self.request.clone()),
+            BTreeSet::new(),
+        );
+        for seed in self.seeds.start..self.seeds.end {
+            let mut plan = (*match &request.subject {
+                Subject::Seed(scenario, _) => Subject::Seed(scenario.clone(), seed).plan(),
+                of_plan => of_plan.plan(),
+            })
+            .clone();
+            plan.seed = seed;
+            let (trial, answer) = answer_caught(&world, &plan, &How::default()).map_err(|error| error.to_string())?;
+            trial.limit.map_or(Ok(()), Err)?;
+            let [violated, expected, _] = judge(&plan.expect, trial.violations);
+            others.extend(violated.iter().chain(&expected).map(|one| one.name()));
+            let worst = answer.findings.first().and_then(|finding| finding.properties.first().cloned());
+            self.property = self.property.take().or(worst).or(others.first().map(|name| (*name).to_owned()));
+            if let Some(property) = self.property.as_deref().filter(|name| others.contains(name)) {
+                print_line(format!("{name} violates {property} at seed {seed:#x}"));
+                self.failed = seed;
+                return Ok(true);
+            }
+        }
+        let seeds = count(self.seeds.end - self.seeds.start, "seed");
+        print_line(match self.property.as_ref().filter(|_| !others.is_empty()) {
+            Some(property) => {
+                format!("{name} does not violate {property} in {seeds}, but {}", Vec::from_iter(others).join(", "))
+            }
+            None => format!("{name} passes {seeds}"),
+        });
+        Ok(false)
+    }
+
+    fn run(&mut self) -> Result<Exit, String> {
+        let BisectArgs { file, releases, world, .. } = self.args;
+        let all = releases.all()?;
+        let ends = [
+            (all[all.len() - 1], true, "the newest release does not fail: give more --seeds, or a later release"),
+            (all[0], false, "the oldest release fails too: give an earlier one"),
+        ];
+        for (version, must_fail, otherwise) in ends {
+            if self.fails(version)? != must_fail {
+                print_line(otherwise);
+                return Ok(Exit::Inconclusive);
+            }
+        }
+        let (good, bad) = search(all.len(), |at| {
+            self.fails(all[at]).map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at])))).ok()
+        });
+        let (first, doubt) =
+            (releases.name(all[bad]), if good + 1 < bad { "; those between could not be tested" } else { "" });
+        print_line(format!(
+            "the first release that fails is {first}, and the last that does not is {}{doubt}",
+            all[good]
+        ));
+        let run = CommandLine::in_any_world("run")
+            .path(file)
+            .word("--deterministic")
+            .option(if releases.library.is_some() { "--client" } else { "--world" }, &first);
+        let run = world.iter().fold(run, |run, name| run.option("--world", name));
+        print_line(match &self.request.subject {
+            Subject::Seed(..) => format!("next: {}", run.option("--seed", &format!("{:#x}", self.failed)).finish()),
+            Subject::Plan(..) => format!("next, with seed {:#x} in the plan: {}", self.failed, run.finish()),
+        });
+        Ok(Exit::AllHeld)
+    }
+}
+
+pub(super) fn bisect(args: &BisectArgs) -> Exit {
+    worlds::read_files_as_deterministic();
+    let runs = match () {
+        () if args.world.is_some() && args.releases.library.is_none() => {
+            Err(select::Wrong::Usage("the releases of Kafka are the worlds: leave out --world".into()))
+        }
+        () if args.file.is_dir() => Err(select::Wrong::Usage("give one file, such as the plan.toml of a run".into())),
+        () => select::runs(std::slice::from_ref(&args.file), &super::args::SeedArgs { seed: None, seeds: None }),
+    };
+    let request = match runs {
+        Ok(mut runs) => runs.swap_remove(0),
+        Err(wrong) => return complain(&wrong, HUMAN),
+    };
+    let start = request.subject.plan().seed;
+    let seeds = args.seeds.unwrap_or(Seeds { start, end: start.saturating_add(4) });
+    Search { args, request, seeds, property: args.property.clone(), failed: 0 }
+        .run()
+        .map_err(|why| say_error(why, HUMAN))
+        .unwrap_or(Exit::Failed)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_search_finds_each_boundary_and_goes_around_a_release_that_cannot_run() {
+        for first in 1..9 {
+            assert_eq!(super::search(9, |at| Some(at >= first)), (first - 1, first));
+            let expected = if [4, 5].contains(&first) { (3, 5) } else { (first - 1, first) };
+            assert_eq!(super::search(9, |at| (at != 4).then_some(at >= first)), expected);
+        }
+    }
+}

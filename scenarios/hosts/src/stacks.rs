@@ -1,0 +1,143 @@
+//! Reads the stacks that runtimes print, and picks the frames that show where a program's own code stands.
+
+use tribunal_contract::{SortedSet, StableSort};
+use tribunal_process::{ProcessStacks, Runtime, WORKING};
+use tribunal_reports::Stack;
+use tribunal_reports::secrets::mask;
+
+use crate::Stacks;
+
+/// The most threads that a finding shows for one moment, and the most frames of their own code.
+const MOST_THREADS: usize = 4;
+const OWN_FRAMES: usize = 5;
+const LIBRARY_FOLDERS: [&str; 8] =
+    ["/lib/python", "/lib64/python", "-packages/", "<frozen ", "node:", "/node_modules/", "/pkg/mod/", "/vendor/"];
+const LIBRARY_PACKAGES: [&str; 16] = [
+    "ch.qos.",
+    "com.mysql.",
+    "com.sun.",
+    "com.zaxxer.",
+    "io.micrometer.",
+    "io.netty.",
+    "java.",
+    "jdk.",
+    "kotlin",
+    "org.apache.",
+    "org.hibernate.",
+    "org.junit.",
+    "org.postgresql.",
+    "org.springframework.",
+    "scala.",
+    "sun.",
+];
+
+/// Each thread's name and frames. A JVM also says which locks a frame has or waits for.
+fn threads(process: &ProcessStacks) -> Vec<(String, Vec<String>)> {
+    let (mut all, mut function) = (Vec::<(String, Vec<String>)>::new(), "");
+    let is_go = process.runtime == Some(Runtime::Go);
+    for line in process.printed.lines() {
+        let frames = all.last_mut().map(|(_, frames)| frames);
+        match (line.strip_prefix('\t'), frames) {
+            (Some(file), Some(frames)) if is_go && !function.starts_with("created by") => {
+                let name = function.rsplit_once('(').map_or(function, |(name, _)| name);
+                frames.push(format!(
+                    "{name} ({})",
+                    file.split(" +0x").next().unwrap_or(file).split(" fp=").next().unwrap_or(file)
+                ));
+            }
+            (Some(frame), Some(frames)) if !is_go => match frame.strip_prefix("- waiting to lock") {
+                Some(lock) => {
+                    frames.iter_mut().rev().take(1).for_each(|last| *last += &format!(", waiting to lock{lock}"))
+                }
+                None => frames.extend(frame.strip_prefix("at ").map(|frame| frame.trim_end().to_owned())),
+            },
+            _ if let Some((start, state)) = line.strip_prefix("goroutine ").and_then(|rest| rest.split_once('[')) => {
+                all.push((
+                    format!(
+                        "goroutine {} [{}",
+                        start.split(' ').next().unwrap_or_default(),
+                        state.trim_end_matches(':')
+                    ),
+                    Vec::new(),
+                ));
+            }
+            _ if let Some((name, _)) = line.strip_prefix('"').and_then(|rest| rest.split_once('"')) => {
+                all.push((
+                    format!("{}{name}", if process.runtime == Some(Runtime::Jvm) { "thread " } else { "" }),
+                    Vec::new(),
+                ));
+            }
+            _ => function = line,
+        }
+    }
+    all
+}
+
+/// The threads that are in a program's own code, with the most of it first. Each has its innermost frame, and the call from its own code.
+pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
+    let working = std::env::current_dir().ok().filter(|folder| folder.parent().is_some()).unwrap_or(WORKING.into());
+    let short = |frame: &String| {
+        format!(
+            "{:.200}",
+            mask(
+                &frame
+                    .replace("file://", "")
+                    .replace(&format!("{}/", working.display()), "")
+                    .replace(&format!("{WORKING}/"), "")
+            )
+        )
+    };
+    let (mut found, mut seen) = (Vec::new(), SortedSet::new());
+    for (role, process) in stacks {
+        let go_root =
+            process.printed.lines().find_map(|line| Some(line.strip_prefix('\t')?.split_once("runtime/proc.go")?.0));
+        let is_own = |frame: &&String| match (process.runtime, go_root) {
+            (Some(Runtime::Jvm), _) => {
+                !LIBRARY_PACKAGES.iter().any(|name| frame.starts_with(name)) && !frame.contains("$$")
+            }
+            // With -trimpath, only the path of a module has a dot before its first slash, and only that of a dependency has a version.
+            (_, Some("")) => {
+                frame.starts_with("main.")
+                    || !frame.contains("@v")
+                        && frame
+                            .rsplit_once('(')
+                            .and_then(|(_, file)| file.split_once('/'))
+                            .is_some_and(|(first, _)| first.contains('.'))
+            }
+            (_, root) => !LIBRARY_FOLDERS.iter().chain(&root).any(|folder| frame.contains(folder)),
+        };
+        let mut threads = threads(process);
+        // A shell that has only started the program says nothing.
+        if threads.is_empty() && !process.calls.iter().all(|call| call.contains("`wait")) {
+            threads.push((process.program.clone(), process.calls.clone()));
+        }
+        for (name, frames) in threads.into_iter().filter(|(_, frames)| !frames.is_empty()) {
+            let (own, first) = (frames.iter().filter(is_own), frames.iter().position(|frame| is_own(&frame)));
+            let inner = first.map_or(SortedSet::from_iter(0..frames.len().min(2 * OWN_FRAMES)), |first| {
+                [0, first.saturating_sub(1)].into_iter().filter(|at| *at < first).collect()
+            });
+            let mut stack = Stack::default();
+            stack.title = format!("{role} {when}, {name}");
+            stack.frames =
+                inner.into_iter().map(|at| &frames[at]).chain(own.clone().take(OWN_FRAMES)).map(short).collect();
+            found.extend(seen.insert(stack.frames.clone()).then(|| ((own.count(), frames.len()), stack)));
+        }
+    }
+    found.stable_sort_by_key(|(weight, _)| std::cmp::Reverse(*weight));
+    let shown = found.iter().filter(|((own, _), _)| *own > 0).count().clamp(1, MOST_THREADS);
+    found.into_iter().take(shown).map(|(_, stack)| stack).collect()
+}
+
+/// All stacks as their runtimes have printed them, and the system calls of all threads.
+pub fn full_text(stacks: &Stacks) -> String {
+    let texts = stacks.iter().map(|(role, process)| {
+        let printed = match (process.printed.trim(), process.runtime) {
+            ("", Some(_)) => {
+                "its runtime has printed no stacks, for example because a fault holds up one of its threads"
+            }
+            (printed, _) => printed,
+        };
+        format!("threads of {role} ({}):\n{printed}\n\n{}\n\n", process.program, process.calls.join("\n"))
+    });
+    mask(&String::from_iter(texts)).into_owned()
+}

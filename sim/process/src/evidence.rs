@@ -1,0 +1,51 @@
+//! What explains a failure of programs: their failed calls, the files that a power loss has changed, and their stacks.
+
+use tribunal_contract::Time;
+
+/// Something that has gone wrong for a command.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Incident {
+    pub at: Time,
+    /// The name with which the command was started.
+    pub command: String,
+    /// The path of a file as the command sees it, or the host and port of a connection.
+    pub subject: String,
+    pub kind: IncidentKind,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IncidentKind {
+    /// The name of a call on a file, and that of its error.
+    FileCall(&'static str, &'static str),
+    SocketCall(&'static str, &'static str),
+    /// A power loss has taken back so many written bytes.
+    LostBytes(u64),
+    /// A power loss has taken back the creation, renaming or removal of the file.
+    LostName,
+}
+
+/// A runtime that can print the stacks of its threads.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Runtime {
+    Go,
+    Jvm,
+    Node,
+    Python,
+}
+
+/// Where the threads of one process stand.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ProcessStacks {
+    pub program: String,
+    pub runtime: Option<Runtime>,
+    /// What the runtime has printed.
+    pub printed: String,
+    /// A sentence for each thread, with its system call.
+    pub calls: Vec<String>,
+}
