@@ -21,6 +21,8 @@ const ENDS_WITHIN: Duration = Duration::from_secs(60);
 const LASTS: Span = Span::from_secs(4);
 /// What a fault adds to its rank for each earlier role that has it too.
 const PER_ROLE: u32 = 15;
+/// The highest rank of a role's first fault. The next ones follow it, so that a short hunt meets every role.
+const FIRST_OF_ROLE: u32 = 6;
 /// With at most so many requests, hardly any follows a fault.
 const FEW: usize = 4;
 
@@ -42,7 +44,7 @@ pub(crate) fn add_single_faults(scope: &mut HuntScope, world: &dyn World) -> Res
     let Some(library) = &mut scope.library else { return Ok(()) };
     let (mut ranked, mut roles_with) = (Vec::new(), SortedMap::new());
     for (role, client) in roles(library) {
-        let role = Arc::new(role);
+        let (role, first) = (Arc::new(role), ranked.len());
         for class in classes(&role, world)? {
             for (rank, fault) in faults(&class.example) {
                 let is_last = class.selector.api == "Produce" && class.occurrences.len() <= FEW;
@@ -54,6 +56,9 @@ pub(crate) fn add_single_faults(scope: &mut HuntScope, world: &dyn World) -> Res
                 *earlier += 1;
             }
         }
+        let mut own = ranked.split_off(first);
+        own.stable_sort_by_key(|(rank, _)| *rank);
+        ranked.extend(own.into_iter().zip(FIRST_OF_ROLE..).map(|((rank, single), most)| (rank.min(most), single)));
     }
     ranked.stable_sort_by_key(|(rank, _)| *rank);
     library.single_faults = ranked.into_iter().map(|(_, single)| single).collect();
