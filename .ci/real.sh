@@ -113,6 +113,16 @@ whole_services() {
         on_hosts faults && on_hosts databases && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
 }
 
+# Hunts find the bugs that are planted in three services, and blame no correct service.
+planted_services() {
+    local part installed=$PWD/target/interop
+    tests/interop/install.sh python_clients postgresql || return
+    for part in tuning held-out correct; do
+        PATH=$installed/python/bin:$PATH PYTHONPATH=$installed/psycopg \
+            python3 scenarios/bench/services/run.py "$part" --tribunal "$release" --folder "$work/planted-services" || return
+    done
+}
+
 # Apache Kafka gives the same trace, log and files twice, with a power loss in the run.
 kafka_repeats() {
     "$release" run tests/deterministic/power-loss.toml --world kafka:4.1.1 --deterministic --check-determinism --out "$work/kafka"

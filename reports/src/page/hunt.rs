@@ -37,6 +37,8 @@ struct ShownFinding<'h> {
     /// How often it has occurred, in words.
     frequency: String,
     replay: &'h str,
+    /// Where the report of its run may be. The page links to it if it is there, in or below the page's folder.
+    report: Option<PathBuf>,
     /// Further HTML.
     details: String,
 }
@@ -55,7 +57,12 @@ impl HuntPage<'_> {
             escaped(&self.facts),
             pre(self.problem.unwrap_or_default()),
         );
-        let findings = self.findings.iter().enumerate().map(finding).reduce(|all, one| all + &one);
+        let page = match record.with_extension("html") {
+            _ if record.is_dir() => record.join("hunt.html"),
+            page if page == record => record.with_added_extension("html"),
+            page => page,
+        };
+        let findings = self.findings.iter().enumerate().map(|(n, found)| finding(n, found, &page)).reduce(|all, one| all + &one);
         let mut sections =
             vec![Section { id: "findings", title: "Findings", body: findings.unwrap_or_else(|| NONE.into()) }];
         sections.extend((self.coverage.possible() > 0).then(|| Section {
@@ -64,11 +71,6 @@ impl HuntPage<'_> {
             body: self.coverage(),
         }));
         sections.extend(self.sections);
-        let page = match record.with_extension("html") {
-            _ if record.is_dir() => record.join("hunt.html"),
-            page if page == record => record.with_added_extension("html"),
-            page => page,
-        };
         std::fs::write(&page, page_of_charts("Hunt", &head, &sections, self.panels)).map_err(ReportError::io(&page))?;
         Ok(page)
     }
@@ -86,16 +88,23 @@ impl HuntPage<'_> {
     }
 }
 
-fn finding((n, found): (usize, &ShownFinding<'_>)) -> String {
+fn link(report: &Path, page: &Path) -> Option<String> {
+    let (report, folder) = (report.canonicalize().ok()?, page.with_file_name(".").canonicalize().ok()?);
+    let path = report.strip_prefix(folder).ok()?.to_str()?.replace('%', "%25").replace('#', "%23").replace('?', "%3F");
+    Some(format!("<p><a href=\"./{}\">Report of this run</a></p>", escaped(&path)))
+}
+
+fn finding(n: usize, found: &ShownFinding<'_>, page: &Path) -> String {
     format!(
         "<div class=\"violation\"><p><strong>{}</strong></p>{}<p class=\"hint\">Signature <code>{}</code>, {}</p>\
          <div class=\"replay\"><code id=\"replay-{n}\">{}</code>\
-         <button class=\"copy\" type=\"button\" data-of=\"replay-{n}\">copy</button></div>{}</div>",
+         <button class=\"copy\" type=\"button\" data-of=\"replay-{n}\">copy</button></div>{}{}</div>",
         escaped(&found.harm),
         found.steps,
         escaped(found.signature),
         found.frequency,
         escaped(found.replay),
+        found.report.as_ref().and_then(|report| link(report, page)).unwrap_or_default(),
         found.details,
     )
 }

@@ -22,6 +22,7 @@ impl ProgramHunt {
             Section { id: "left-out", title: "Faults left out", body: attempts(&left) },
             Section { id: "traffic", title: "Places without faults", body: table(&["place", "#count"], &traffic) },
         ];
+        let folder = record.parent().filter(|_| !record.is_dir()).unwrap_or(record);
         let page = HuntPage {
             subject: &self.subject,
             facts: format!(
@@ -31,7 +32,7 @@ impl ProgramHunt {
                 self.healthy_s
             ),
             problem: self.problem.as_deref(),
-            findings: self.findings.iter().map(finding).collect(),
+            findings: self.findings.iter().map(|found| finding(found, folder)).collect(),
             coverage: &self.coverage,
             warnings: &self.warnings,
             sections,
@@ -41,7 +42,15 @@ impl ProgramHunt {
     }
 }
 
-fn finding(found: &Finding) -> ShownFinding<'_> {
+impl Finding {
+    /// The report of the finding with this saved scenario, in the folder of the hunt's record.
+    #[doc(hidden)]
+    pub fn report_in(folder: &Path, scenario: &Path) -> PathBuf {
+        folder.join(scenario.with_extension("html").file_name().unwrap_or_default())
+    }
+}
+
+fn finding<'h>(found: &'h Finding, folder: &Path) -> ShownFinding<'h> {
     let faults = found.faults.iter().map(|(request, fault)| escaped(&format!("{fault} at {request}")));
     let faults: String = faults.map(|fault| format!("<p class=\"cause\">{fault}</p>")).collect();
     let remedies: String = found.remedies.iter().map(|remedy| format!("<p>Remedy: {}</p>", escaped(remedy))).collect();
@@ -51,6 +60,7 @@ fn finding(found: &Finding) -> ShownFinding<'_> {
         signature: &found.signature,
         frequency: format!("reproduced {} of {}", found.reproduced.0, found.reproduced.1),
         replay: &found.replay,
+        report: Some(Finding::report_in(folder, Path::new(&found.scenario))),
         details: if found.output.is_empty() { String::new() } else { format!("<h3>Output</h3>{}", pre(&found.output)) },
     }
 }

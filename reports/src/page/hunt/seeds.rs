@@ -96,6 +96,7 @@ fn finding(failure: &FailureRecord) -> ShownFinding<'_> {
         signature: &failure.signature,
         frequency: format!("in {}", count(failure.seeds.len() as u64, "seed")),
         replay: &first.replay,
+        report: Some(Path::new(&first.folder).join("report.html")),
         details: out,
     }
 }

@@ -209,6 +209,7 @@ fn simulated_template(args: &HuntArgs, scenario: Option<Source>, flags: &Cluster
     (more.seed, more.out, more.has_report) =
         (args.seeds.map(|seeds| seeds.start), runs_folder(args), !args.how.no_report);
     let scenario = scenario.unwrap_or_else(|| Source::new(Template::FLAGS, "name = \"hunt\"\n"));
+    more.record_folder = places(args.how.out.as_deref()).1.parent().map(Path::to_owned);
     Ok(Template::simulated(scenario, flags, more).map_err(LoadError::from)?)
 }
 

@@ -43,7 +43,7 @@ impl Hunter<'_> {
             };
             let mut episodes = || (!is_short).then(|| state.episodes.next_trial())?.map(Draft::Episodes);
             let draft = match (state.taken + drafts.len()) % REQUESTS_EVERY {
-                1 => requests().or_else(episodes),
+                2 => requests().or_else(episodes),
                 _ => episodes().or_else(requests),
             };
             let Some(draft) = draft else { break };

@@ -66,6 +66,8 @@ pub struct Simulated {
     pub out: PathBuf,
     /// Whether those get a report.
     pub has_report: bool,
+    /// The folder of the hunt's record, which gets a copy of each report.
+    pub record_folder: Option<PathBuf>,
 }
 
 impl Template {

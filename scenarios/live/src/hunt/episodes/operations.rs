@@ -140,12 +140,14 @@ impl Profile<'_> {
             rank: 26,
             ..scaled.clone()
         };
+        // An app that asks a database for work goes on sending while it is cut off, and is usually declared last.
+        let rank = if self.own_apps().filter(|one| self.is_client(one)).last() == Some(app) { 12 } else { 15 };
         let cut = |seconds: u64| {
             let fault = format!("no connection to the brokers for {seconds} s");
             let keys =
                 format!("partition = {{ groups = [[{}], [\"all\"]] }}\nheal_after = \"{seconds}s\"", target(&app.name));
             let episode =
-                self.operation(app, ("brokers unreachable", 15), fault, seconds, self.suspect("network trouble", app));
+                self.operation(app, ("brokers unreachable", rank), fault, seconds, self.suspect("network trouble", app));
             Episode { generator: Generator::Cluster, ..episode }.step(self.lead_ms(), keys)
         };
         let mut all =
@@ -371,14 +373,14 @@ impl Profile<'_> {
             (
                 InputKind::Tombstones,
                 "tombstones",
-                ("tombstone", 20),
+                ("tombstone", 9),
                 "records without a value",
                 Circumstance::Tombstone,
             ),
             (
                 InputKind::Malformed,
                 "malformed",
-                ("malformed record", 20),
+                ("malformed record", 9),
                 "records whose value is cut short",
                 Circumstance::MalformedRecord,
             ),

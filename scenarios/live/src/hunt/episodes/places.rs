@@ -214,7 +214,8 @@ impl Profile<'_> {
                         if fault == (Fault::Kill { applied: true }) { 1 } else { 2 - u32::from(is_rare) },
                         8 + rank,
                     )));
-                    let own = at(middle, rank);
+                    // Only before the first commit does `auto.offset.reset` decide where a new process begins.
+let own = at(if fault == (Fault::Kill { applied: false }) { class.occurrences[0] } else { middle }, rank);
                     all.push(Episode {
                         kind: "fault at the own input",
                         place: format!("{} of the own input", own.place),

@@ -7,10 +7,12 @@ use tribunal_hosts::Place;
 use tribunal_language::internal::Circumstance;
 use tribunal_sim::stable_hash;
 
-use super::{Episode, Generator, Position, Suspect};
+use super::{Episode, Generator, Position, RESTART, Suspect};
 
 /// What an episode adds to its rank for each earlier one of its kind, so that every kind comes early.
-const PER_REPEAT: u32 = 5;
+const PER_REPEAT: u32 = 10;
+/// The same for a kill at a place, where each place can have a mistake of its own.
+const PER_KILL: u32 = 5;
 /// What it adds if it is like one that has failed, and for each setback.
 const POSTPONED: u32 = 200;
 const PER_SETBACK: u32 = 15;
@@ -45,7 +47,8 @@ impl EpisodeQueue {
         new.stable_sort_by_key(|one| one.rank);
         for one in &mut new {
             let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
-            (one.rank, *count) = (one.rank + *count * PER_REPEAT, *count + 1);
+            let is_kill = one.generator == Generator::Places && one.position == Position::Any && one.suspects[0].0 == RESTART;
+(one.rank, *count) = (one.rank + *count * if is_kill { PER_KILL } else { PER_REPEAT }, *count + 1);
         }
         self.listed += new.len();
         self.waiting.extend(new);
