@@ -46,9 +46,11 @@ MISTAKES = {
 }
 # The affected version, the fixed one, the number of seeds, and what a hunt says.
 KNOWN_BUGS = [
-    ("aiokafka:0.12.0", "aiokafka:0.13.0", 16, "FAIL served-in-time"),
-    ("java:3.2.1", "java:3.2.3", 16, "a clean rebalance repeats"),
-    ("sarama:1.45.0", "sarama:1.45.1", 16, "keeps rebalancing"),
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", 400, "FAIL served-in-time"),
+    ("franz-go:1.20.6", "franz-go:1.20.7", 32, "FAIL lost-write: idempotent producer"),
+    ("java:3.2.1", "java:3.2.3", 400, "a clean rebalance repeats"),
+    ("sarama:1.45.0", "sarama:1.45.1", 400, "keeps rebalancing"),
+    ("sarama:1.60.0", "sarama:1.60.1", 32, "FAIL served-in-time: idempotent producer"),
 ]
 REBALANCE = """name = "rebalance"
 duration = "4s"

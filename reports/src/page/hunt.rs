@@ -62,7 +62,8 @@ impl HuntPage<'_> {
             page if page == record => record.with_added_extension("html"),
             page => page,
         };
-        let findings = self.findings.iter().enumerate().map(|(n, found)| finding(n, found, &page)).reduce(|all, one| all + &one);
+        let findings =
+            self.findings.iter().enumerate().map(|(n, found)| finding(n, found, &page)).reduce(|all, one| all + &one);
         let mut sections =
             vec![Section { id: "findings", title: "Findings", body: findings.unwrap_or_else(|| NONE.into()) }];
         sections.extend((self.coverage.possible() > 0).then(|| Section {

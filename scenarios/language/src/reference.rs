@@ -12,6 +12,7 @@ use super::random::RandomFaults;
 use super::recovery::{ErrorHandler, RetryTopics};
 use super::request_action::RequestFault;
 use super::scenario::ScenarioKeys;
+use super::service_action::{ExtraInstance, Input, PlaceFault};
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::WhenKeys;
 use super::workload::Outbox;
@@ -37,6 +38,9 @@ pub fn reference() -> String {
     section::<SlowLink>(&mut out, "slow_link = { … }");
     section::<RequestFault>(&mut out, "request = { … }");
     section::<super::process_action::ProcessFault>(&mut out, "process = { … }");
+    section::<PlaceFault>(&mut out, "place = { … }");
+    section::<ExtraInstance>(&mut out, "extra_instance = { … }");
+    section::<Input>(&mut out, "input = { … }");
     section::<DiskFault>(&mut out, "disk = { … }");
     section::<SlowDisk>(&mut out, "slow_disk = { … }");
     section::<StallDisk>(&mut out, "stall_disk = { … }");

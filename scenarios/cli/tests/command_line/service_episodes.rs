@@ -95,7 +95,11 @@ fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
         Vec::from_iter(record(&folder).attempts.into_iter().map(|one| (one.faults, one.outcome)))
     });
     assert_eq!(attempts[0], attempts[1]);
-    assert!(fs::read_to_string(folder.join("target/tribunal/hunt/hunt.html")).unwrap().contains("href=\"./kill-after-a-call-"));
+    assert!(
+        fs::read_to_string(folder.join("target/tribunal/hunt/hunt.html"))
+            .unwrap()
+            .contains("href=\"./kill-after-a-call-")
+    );
     let of_power =
         attempts[0].iter().flat_map(|(faults, _)| faults).filter(|(_, fault)| fault.starts_with("power loss"));
     assert_eq!(of_power.map(|(place, _)| place.contains("mover")).max(), Some(false));

@@ -147,7 +147,9 @@ impl Hunter<'_> {
         let _end = Watchdog::of_process(&replay)?;
         let status = replay.wait(&|| self.is_too_late(), Duration::ZERO);
         // The next finding replaces the run folder.
-        if let Some(folder) = simulated.record_folder.as_ref().filter(|_| simulated.has_report && status.code() == Some(VIOLATED)) {
+        if let Some(folder) =
+            simulated.record_folder.as_ref().filter(|_| simulated.has_report && status.code() == Some(VIOLATED))
+        {
             _ = fs::copy(simulated.out.join("latest/report.html"), Finding::report_in(folder, run.0));
         }
         Ok((!replay.is_stopping()).then(|| status.code() == Some(VIOLATED)))

@@ -191,7 +191,7 @@ struct State {
     taken: usize,
     /// The number of all trials before this round.
     trials_before: usize,
-    /// The number of single faults that have passed in this round, and are not yet in the record.
+    /// The number of faults and combinations that have passed in this round, and are not yet in the record.
     passed_in_round: usize,
     /// The seconds and the number of the trials with fixed input.
     fixed_trials: (f64, u32),

@@ -108,8 +108,8 @@ impl Search for Hunter<'_> {
             && trial.failure().is_none()
         {
             lock(self.state).passed_in_round += match (draft, &trial.observed.turns) {
-                (Draft::Combination(_), _) => 0,
-                (Draft::Episodes(episodes), _) => episodes.iter().filter(|one| one.is_single()).count(),
+                (Draft::Combination(_), _) => 1,
+                (Draft::Episodes(episodes), _) => episodes.len(),
                 (Draft::Requests(_), Some(turns)) => {
                     turns.fates.iter().filter(|fate| matches!(fate, Fate::Hit(_))).count()
                 }

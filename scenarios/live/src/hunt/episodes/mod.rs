@@ -116,7 +116,7 @@ impl Episode {
         self
     }
 
-    pub(super) fn is_single(&self) -> bool {
+    fn is_single(&self) -> bool {
         self.generator != Generator::Combinations
     }
 

@@ -146,8 +146,13 @@ impl Profile<'_> {
             let fault = format!("no connection to the brokers for {seconds} s");
             let keys =
                 format!("partition = {{ groups = [[{}], [\"all\"]] }}\nheal_after = \"{seconds}s\"", target(&app.name));
-            let episode =
-                self.operation(app, ("brokers unreachable", rank), fault, seconds, self.suspect("network trouble", app));
+            let episode = self.operation(
+                app,
+                ("brokers unreachable", rank),
+                fault,
+                seconds,
+                self.suspect("network trouble", app),
+            );
             Episode { generator: Generator::Cluster, ..episode }.step(self.lead_ms(), keys)
         };
         let mut all =
@@ -370,13 +375,7 @@ impl Profile<'_> {
         }
         let kinds = [
             (InputKind::HotKey, "hot-key", ("hot key", 7), "40 records of one key", Circumstance::HotKey),
-            (
-                InputKind::Tombstones,
-                "tombstones",
-                ("tombstone", 9),
-                "records without a value",
-                Circumstance::Tombstone,
-            ),
+            (InputKind::Tombstones, "tombstones", ("tombstone", 9), "records without a value", Circumstance::Tombstone),
             (
                 InputKind::Malformed,
                 "malformed",

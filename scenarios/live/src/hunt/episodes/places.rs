@@ -215,7 +215,8 @@ impl Profile<'_> {
                         8 + rank,
                     )));
                     // Only before the first commit does `auto.offset.reset` decide where a new process begins.
-let own = at(if fault == (Fault::Kill { applied: false }) { class.occurrences[0] } else { middle }, rank);
+                    let own =
+                        at(if fault == (Fault::Kill { applied: false }) { class.occurrences[0] } else { middle }, rank);
                     all.push(Episode {
                         kind: "fault at the own input",
                         place: format!("{} of the own input", own.place),

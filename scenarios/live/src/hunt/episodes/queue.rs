@@ -47,8 +47,9 @@ impl EpisodeQueue {
         new.stable_sort_by_key(|one| one.rank);
         for one in &mut new {
             let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
-            let is_kill = one.generator == Generator::Places && one.position == Position::Any && one.suspects[0].0 == RESTART;
-(one.rank, *count) = (one.rank + *count * if is_kill { PER_KILL } else { PER_REPEAT }, *count + 1);
+            let is_kill =
+                one.generator == Generator::Places && one.position == Position::Any && one.suspects[0].0 == RESTART;
+            (one.rank, *count) = (one.rank + *count * if is_kill { PER_KILL } else { PER_REPEAT }, *count + 1);
         }
         self.listed += new.len();
         self.waiting.extend(new);
