@@ -43,7 +43,7 @@ impl Hunter<'_> {
             };
             let mut episodes = || (!is_short).then(|| state.episodes.next_trial())?.map(Draft::Episodes);
             let draft = match (state.taken + drafts.len()) % REQUESTS_EVERY {
-                1 => requests().or_else(episodes),
+                2 => requests().or_else(episodes),
                 _ => episodes().or_else(requests),
             };
             let Some(draft) = draft else { break };
@@ -108,8 +108,8 @@ impl Search for Hunter<'_> {
             && trial.failure().is_none()
         {
             lock(self.state).passed_in_round += match (draft, &trial.observed.turns) {
-                (Draft::Combination(_), _) => 0,
-                (Draft::Episodes(episodes), _) => episodes.iter().filter(|one| one.is_single()).count(),
+                (Draft::Combination(_), _) => 1,
+                (Draft::Episodes(episodes), _) => episodes.len(),
                 (Draft::Requests(_), Some(turns)) => {
                     turns.fates.iter().filter(|fate| matches!(fate, Fate::Hit(_))).count()
                 }
