@@ -103,6 +103,15 @@ on_hosts() {
     python3 tests/deterministic/hosts.py "$release" "$work/hosts" "$@"
 }
 
+findings() {
+    python3 tests/deterministic/findings.py "$release" "$work/findings" "$@"
+}
+
+# Findings show stacks and the causes of the listed bugs, and the search over releases finds both regressions.
+ways_to_fixes() {
+    tests/interop/install.sh postgresql && findings stacks && findings files && findings causes && findings libraries && findings releases
+}
+
 postgresql_and_apps() {
     on_hosts databases postgres && on_hosts faults simulator ours app && on_hosts schemas
 }

@@ -27,9 +27,13 @@ const TELLING: [&str; 9] = [
     "unable to",
     "unclean partition",
 ];
-/// A line with these only repeats that a peer is away.
-const OF_CONNECTIONS: [&str; 3] =
-    ["could not be established", "Error in response for fetch", "Error connecting to node"];
+/// A line with these only repeats what other steps say.
+const REPEATING: [&str; 4] = [
+    "could not be established",
+    "Error in response for fetch",
+    "Error connecting to node",
+    "Performing controller activation",
+];
 
 /// The level, the class and the message of a line of Kafka.
 pub fn parts_of_log_line(line: &str) -> Option<(&str, &str, &str)> {
@@ -102,8 +106,14 @@ impl HostEvents {
         lines.map(statement).chain(calls.map(call_of)).collect()
     }
 
-    /// `usual` has the complaints of a healthy run, which are left out.
-    pub fn add_steps(&self, finding: &mut Finding, period: &RangeInclusive<f64>, usual: &SortedSet<u64>) {
+    /// `usual` has the complaints of a healthy run, which are left out. So are the steps that another finding has `told`.
+    pub fn add_steps(
+        &self,
+        finding: &mut Finding,
+        period: &RangeInclusive<f64>,
+        usual: &SortedSet<u64>,
+        told: &mut SortedSet<String>,
+    ) {
         let partition = finding.partition.as_ref().map(|name| name.replace('/', "-"));
         let is_about = |text: &str| {
             partition.as_ref().is_some_and(|name| {
@@ -114,7 +124,10 @@ impl HostEvents {
         let incidents = Vec::from_iter(self.incidents.iter().filter(|one| period.contains(&self.seconds(one.at))));
         let of_incidents = power_losses(&incidents, &is_about).into_iter().chain(failed_calls(&incidents, usual));
         let all = of_incidents.map(|(at, text)| (self.seconds(at), text)).chain(self.logged(period, usual, &is_about));
-        finding.steps.extend(all.map(|(at, text)| Step::new(Step::cut_time(at), text, None)));
+        finding.steps.extend(
+            all.filter(|(_, text)| told.insert(text.clone()))
+                .map(|(at, text)| Step::new(Step::cut_time(at), text, None)),
+        );
         finding.steps.stable_sort_by(|a, b| a.time_s.total_cmp(&b.time_s));
     }
 
@@ -134,7 +147,7 @@ impl HostEvents {
                 || line.text.starts_with("Exception in");
             let lower = ((is_new || is_own) && is_first).then(|| line.text.to_lowercase())?;
             let rank = match () {
-                () if OF_CONNECTIONS.iter().any(|text| line.text.contains(text)) => return None,
+                () if REPEATING.iter().any(|text| line.text.contains(text)) => return None,
                 () if TELLING.iter().any(|text| lower.contains(text)) && is_of_broker(&line.process) => 0,
                 () if !is_new => return None,
                 () if level == LogLevel::Error => 1,
@@ -258,7 +271,7 @@ mod tests {
         };
         let mut finding = Finding::default();
         finding.partition = Some("orders/1".to_owned());
-        events.add_steps(&mut finding, &(1.0..=3.0), &events.complaints(&(0.0..=1.0)));
+        events.add_steps(&mut finding, &(1.0..=3.0), &events.complaints(&(0.0..=1.0)), &mut SortedSet::new());
         let expected = [
             r#"app billing/0 logs: {"level":"warn","msg":"pool is empty"}"#,
             "broker 1 logs in LogManager: no space; java.io.IOException: full, at Log.scala:7",

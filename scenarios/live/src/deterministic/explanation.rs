@@ -131,8 +131,9 @@ impl DeterministicWorld {
             // A run that has passed is not worth a second one.
             let usual =
                 self.usual_complaints(plan, how.bugs, ran, folder.filter(|_| ran.answer.outage.is_none()).map(|_| end));
+            let mut told = SortedSet::new();
             for (finding, period) in ran.answer.findings.iter_mut().chain(&mut ran.answer.outage).zip(&periods) {
-                ran.events.add_steps(finding, period, &usual);
+                ran.events.add_steps(finding, period, &usual, &mut told);
             }
         }
         if let Some(folder) = folder.filter(|_| !ran.answer.findings.is_empty())

@@ -9,6 +9,7 @@ use tribunal_host::lock;
 use tribunal_hunt::internal::reduce;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::program_hunt::Finding;
+use tribunal_reports::{RunFolder, Stack};
 use tribunal_sim::stable_hash;
 
 use super::baseline::flaky;
@@ -215,13 +216,23 @@ impl Hunter<'_> {
             .flatten();
         let reproduced =
             again.map_or(reproduced, |has_failed| (reproduced.0 + u32::from(has_failed), reproduced.1 + 1));
+        let folder = options
+            .template
+            .simulated
+            .as_ref()
+            .filter(|_| again == Some(true))
+            .and_then(|simulated| RunFolder::open(&simulated.out.join("latest")).ok());
+        let explained = folder.and_then(|folder| folder.read_answer().ok()).unwrap_or_default().findings;
+        let stacks = explained
+            .iter()
+            .flat_map(|finding| finding.stacks.iter().flat_map(Stack::lines).chain(finding.known_bug.clone()));
         Ok(Finding {
             signature: blame.signature,
             property: (!trial.observed.violations.is_empty()).then(|| kind.to_owned()),
             detail,
             faults: blame.faults,
             reproduced,
-            next: blame.steps,
+            next: blame.steps.into_iter().chain(stacks.map(|line| secrets.hide(&line))).collect(),
             output: secrets.hide(&trial.output),
             remedies: blame.remedies,
             scenario: path.display().to_string(),

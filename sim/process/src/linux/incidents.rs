@@ -21,6 +21,8 @@ const MOST: usize = 20_000;
 #[derive(Default)]
 pub(super) struct Incidents {
     all: Vec<Incident>,
+    /// The number of those whose time is certain.
+    dated: usize,
     last: SortedMap<(Tree, IncidentKind, String), u64>,
 }
 
@@ -31,8 +33,19 @@ impl Processes {
         std::mem::take(&mut self.incidents.all)
     }
 
+    /// A power loss comes between two turns, while the time is still that of the earlier one.
+    pub(super) fn date_power_losses(&mut self) {
+        let Incidents { all, dated, .. } = &mut self.incidents;
+        let known = std::mem::replace(dated, all.len());
+        let losses = all
+            .iter_mut()
+            .skip(known)
+            .filter(|one| matches!(one.kind, IncidentKind::LostBytes(_) | IncidentKind::LostName));
+        losses.for_each(|one| one.at = Time(self.now));
+    }
+
     pub(super) fn note_incident(&mut self, tree: Tree, kind: IncidentKind, subject: String) {
-        let Incidents { all, last } = &mut self.incidents;
+        let Incidents { all, last, .. } = &mut self.incidents;
         if all.len() < MOST
             && last.insert((tree, kind, subject.clone()), self.now).is_none_or(|at| at + REPEATS_WITHIN < self.now)
         {

@@ -132,6 +132,7 @@ impl Processes {
     /// If a program does what cannot be simulated. No program may run afterwards.
     pub fn run(&mut self, now: Time) -> Result<Option<Time>, Unsupported> {
         self.now = self.now.max(now.0.next_multiple_of(CALL));
+        self.date_power_losses();
         let end = now.0.saturating_add(SLICE);
         loop {
             self.fire_timers();
