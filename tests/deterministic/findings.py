@@ -93,10 +93,10 @@ fault = [{{ at = '500ms', place = {{ of = 'app:a', call = 'write', to = 'out', e
 
 def files(args):
     """Kafka's dump tool and PostgreSQL read the state of the chosen time, and every host has its threads listed."""
-    script = "psql -c 'create table t as select 41 as n'; sleep 3; psql -c 'update t set n = 42'"
+    script = "psql -c 'create table t as select 41 as n'; sleep 3; psql -c 'update t set n = 42'; : </dev/tcp/b1/9092"
     run(args, f"""name = 's'\nduration = '4s'\ncluster = {{ brokers = 1 }}\ntopic = [{{ name = 't', partitions = 1 }}]
 workload = [{{ kind = 'producer', topic = 't', at = ['500ms', '3s'] }}]
-app = [{{ name = 'db', server = 'postgres' }}]\nserve = {{ command = {["sh", "-c", script]} }}""", *KAFKA)
+app = [{{ name = 'db', server = 'postgres' }}]\nserve = {{ command = {["bash", "-c", script]} }}""", *KAFKA)
     with tempfile.TemporaryDirectory() as state:
         said = call(args, args.tribunal, "replay", "runs/latest", "--until", "2s", "--files", state, "--stacks")
         assert "KafkaRequestHandler" in said and "threads of app db/0" in said, said

@@ -172,11 +172,14 @@ impl HostEvents {
     fn quoted(&self, index: usize) -> String {
         let (OutputLine { process, .. }, text) =
             (&self.lines[index], without_data_folder(&self.lines[index].plain_text()));
-        let Some((_, class, message)) = parts_of_log_line(&text).filter(|_| is_of_broker(process)) else {
+        let Some((_, class, message)) =
+            parts_of_log_line(&text).filter(|(level, ..)| is_of_broker(process) || ["ERROR", "WARN"].contains(level))
+        else {
             return format!("{process} logs: {text:.MOST_CHARACTERS$}");
         };
         let later = self.lines[index + 1..].iter().filter(|line| line.process == *process).map(|line| &*line.text);
-        let trace = Vec::from_iter(later.take_while(|text| !text.starts_with(char::is_numeric)));
+        let trace =
+            Vec::from_iter(later.take_while(|text| is_of_broker(process) && !text.starts_with(char::is_numeric)));
         let cause = &trace[trace.iter().rposition(|text| text.starts_with("Caused by: ")).unwrap_or(0)..];
         let method = cause.iter().find_map(|text| {
             Some(

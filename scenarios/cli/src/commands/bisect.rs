@@ -1,6 +1,6 @@
 //! `tribunal bisect`: a binary search over releases, in simulated time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -18,6 +18,8 @@ use super::output::print_line;
 use super::{Exit, complain, say_error, select, worlds};
 
 const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
+/// The seeds after which the search goes on. Only the last release that passes gets the others, because passing is expensive.
+const FIRST_SEEDS: u64 = 3;
 
 #[derive(Debug, Args)]
 #[command(
@@ -29,7 +31,7 @@ pub(crate) struct BisectArgs {
     /// Kafka or a library, with a range or a list of releases: kafka:3.9.0..4.4.0, or java:4.1.1,4.2.0,4.3.1
     #[arg(value_name = "NAME:RELEASES", value_parser = parse_releases)]
     releases: Releases,
-    /// A release fails if one of these seeds does [default: the file's first seed and the next three]
+    /// A release fails if one of these seeds does [default: 16, from the file's first]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seeds: Option<Seeds>,
     /// The property that must be violated [default: that of the worst harm at the newest release]
@@ -77,18 +79,22 @@ impl Releases {
     }
 }
 
-/// The places of the last release that passes and of the first that fails, given that the ends do. `fails` gives `None` if it cannot tell.
-fn search(count: usize, mut fails: impl FnMut(usize) -> Option<bool>) -> (usize, usize) {
-    let mut open = Vec::from_iter(0..count);
-    while open.len() > 2 {
-        let middle = open.len() / 2;
-        match fails(open[middle]) {
-            Some(true) => open.truncate(middle + 1),
-            Some(false) => drop(open.drain(..middle)),
-            None => drop(open.remove(middle)),
+/// The places of the last release that passes, if any, and of the first that fails, given that the newest does. `fails` takes a place
+/// and whether to try all seeds, and gives `None` if it cannot tell.
+fn search(count: usize, mut fails: impl FnMut(usize, bool) -> Option<bool>) -> (Option<usize>, usize) {
+    let (mut open, mut bad, mut passed) = (Vec::from_iter(0..count - 1), count - 1, BTreeSet::new());
+    while let Some(&last) = open.last() {
+        let untried = open.iter().rposition(|place| passed.contains(place)).map_or(0, |at| at + 1);
+        let place = open[untried.midpoint(open.len()).min(open.len() - 1)];
+        match fails(place, place == last) {
+            Some(true) => bad = place,
+            Some(false) if place == last => return (Some(last), bad),
+            Some(false) => _ = passed.insert(place),
+            None => open.retain(|other| *other != place),
         }
+        open.retain(|other| *other < bad);
     }
-    (open[0], open[1])
+    (None, bad)
 }
 
 struct Search<'a> {
@@ -98,10 +104,12 @@ struct Search<'a> {
     property: Option<String>,
     /// The seed of the last failure.
     failed: u64,
+    /// For each release, the first seed that it has not passed.
+    untried: BTreeMap<Version, u64>,
 }
 
 impl Search<'_> {
-    fn fails(&mut self, version: Version) -> Result<bool, String> {
+    fn fails(&mut self, version: Version, tries_all: bool) -> Result<bool, String> {
         let BisectArgs { releases, world, .. } = self.args;
         let (name, client) =
             (releases.name(version), releases.library.map(|library| Client::Library(library, version.to_string())));
@@ -114,7 +122,9 @@ impl Search<'_> {
             ClientArgs { client }.applied_to(self.request.clone()),
             BTreeSet::new(),
         );
-        for seed in self.seeds.start..self.seeds.end {
+        let end =
+            if tries_all { self.seeds.end } else { self.seeds.end.min(self.seeds.start.saturating_add(FIRST_SEEDS)) };
+        for seed in self.untried.insert(version, end).unwrap_or(self.seeds.start)..end {
             let mut plan = (*match &request.subject {
                 Subject::Seed(scenario, _) => Subject::Seed(scenario.clone(), seed).plan(),
                 of_plan => of_plan.plan(),
@@ -133,7 +143,7 @@ impl Search<'_> {
                 return Ok(true);
             }
         }
-        let seeds = count(self.seeds.end - self.seeds.start, "seed");
+        let seeds = count(end - self.seeds.start, "seed");
         print_line(match self.property.as_ref().filter(|_| !others.is_empty()) {
             Some(property) => {
                 format!("{name} does not violate {property} in {seeds}, but {}", Vec::from_iter(others).join(", "))
@@ -146,19 +156,19 @@ impl Search<'_> {
     fn run(&mut self) -> Result<Exit, String> {
         let BisectArgs { file, releases, world, .. } = self.args;
         let all = releases.all()?;
-        let ends = [
-            (all[all.len() - 1], true, "the newest release does not fail: give more --seeds, or a later release"),
-            (all[0], false, "the oldest release fails too: give an earlier one"),
-        ];
-        for (version, must_fail, otherwise) in ends {
-            if self.fails(version)? != must_fail {
-                print_line(otherwise);
-                return Ok(Exit::Inconclusive);
-            }
+        if !self.fails(all[all.len() - 1], true)? {
+            print_line("the newest release does not fail: give more --seeds, or a later release");
+            return Ok(Exit::Inconclusive);
         }
-        let (good, bad) = search(all.len(), |at| {
-            self.fails(all[at]).map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at])))).ok()
-        });
+        let fails = |at: usize, tries_all| {
+            self.fails(all[at], tries_all)
+                .map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at]))))
+                .ok()
+        };
+        let (Some(good), bad) = search(all.len(), fails) else {
+            print_line("no release passes: begin with an earlier one");
+            return Ok(Exit::Inconclusive);
+        };
         let (first, doubt) =
             (releases.name(all[bad]), if good + 1 < bad { "; those between could not be tested" } else { "" });
         print_line(format!(
@@ -192,8 +202,8 @@ pub(super) fn bisect(args: &BisectArgs) -> Exit {
         Err(wrong) => return complain(&wrong, HUMAN),
     };
     let start = request.subject.plan().seed;
-    let seeds = args.seeds.unwrap_or(Seeds { start, end: start.saturating_add(4) });
-    Search { args, request, seeds, property: args.property.clone(), failed: 0 }
+    let seeds = args.seeds.unwrap_or(Seeds { start, end: start.saturating_add(16) });
+    Search { args, request, seeds, property: args.property.clone(), failed: 0, untried: BTreeMap::new() }
         .run()
         .map_err(|why| say_error(why, HUMAN))
         .unwrap_or(Exit::Failed)
@@ -202,11 +212,13 @@ pub(super) fn bisect(args: &BisectArgs) -> Exit {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_search_finds_each_boundary_and_goes_around_a_release_that_cannot_run() {
-        for first in 1..9 {
-            assert_eq!(super::search(9, |at| Some(at >= first)), (first - 1, first));
-            let expected = if [4, 5].contains(&first) { (3, 5) } else { (first - 1, first) };
-            assert_eq!(super::search(9, |at| (at != 4).then_some(at >= first)), expected);
+    fn the_search_finds_each_boundary_despite_rare_failures_and_a_release_that_cannot_run() {
+        for first in 0..9_usize {
+            let exact = (first.checked_sub(1), first);
+            assert_eq!(super::search(9, |at, _| Some(at >= first)), exact);
+            assert_eq!(super::search(9, |at, tries_all| Some(at >= first && tries_all)), exact);
+            let expected = if [4, 5].contains(&first) { (Some(3), 5) } else { exact };
+            assert_eq!(super::search(9, |at, _| (at != 4).then_some(at >= first)), expected);
         }
     }
 }

@@ -115,17 +115,24 @@ impl Cluster {
         }
     }
 
-    /// Puts off a poll of a simulated Kafka broker while `activity` stays what it was at the last two polls. Polls would otherwise
-    /// be half of the requests of a run with a light workload.
-    async fn wait_while_idle(&self, earlier: &mut [u64; 2], activity: impl Fn() -> u64) {
+    /// Puts off a poll of a simulated Kafka broker while its log is as long as at the last two polls: Kafka logs each change of
+    /// its roles and ISRs. Polls would otherwise be half of the requests of a run with a light workload.
+    async fn wait_while_idle(
+        &self,
+        earlier: &mut [u64; 2],
+        node: &Node,
+        mut meanwhile: impl AsyncFnMut() -> Option<()>,
+    ) -> Option<()> {
         for _ in 0..SPARED_POLLS {
             let is_starting = self.facts.borrow().names.is_none();
-            if self.hosts.is_none() || self.brokers.are_ours() || is_starting || *earlier != [activity(); 2] {
+            if self.hosts.is_none() || self.brokers.are_ours() || is_starting || *earlier != [node.log_length(); 2] {
                 break;
             }
+            meanwhile().await?;
             sleep(POLL).await;
         }
-        *earlier = [earlier[1], activity()];
+        *earlier = [earlier[1], node.log_length()];
+        Some(())
     }
 
     pub(super) fn see_process(&self, node: &Node) {
@@ -154,9 +161,7 @@ impl Cluster {
         self.checks.borrow_mut().see_restart(node.id);
         // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
         let (mut roles, mut listed) = (SortedMap::new(), SortedSet::new());
-        // Kafka logs each change of its roles and ISRs.
-        let activity = || node.log_length() + self.view.borrow().produced.get(&node.id).unwrap_or(&0);
-        let mut earlier = [0; 2];
+        let (mut earlier, mut produced) = ([0; 2], [None; 2]);
         loop {
             let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
@@ -192,7 +197,18 @@ impl Cluster {
                 self.poll_offsets(node.id, &mut caller, &led).await?;
             }
             sleep(POLL).await;
-            self.wait_while_idle(&mut earlier, activity).await;
+            // Records change only offsets, and most partitions are those of internal topics.
+            led.retain(|(topic, _)| !["__consumer_offsets", "__transaction_state"].contains(&topic.as_str()));
+            let follow_records = async || {
+                let (before, now) = (produced, self.view.borrow().produced.get(&node.id).copied());
+                produced = [before[1], now];
+                if before == [now; 2] || led.is_empty() {
+                    Some(())
+                } else {
+                    self.poll_offsets(node.id, &mut caller, &led).await
+                }
+            };
+            self.wait_while_idle(&mut earlier, node, follow_records).await?;
         }
     }
 
@@ -359,7 +375,7 @@ impl Cluster {
         loop {
             sleep(POLL * 2).await;
             if stale.is_none() {
-                self.wait_while_idle(&mut earlier, || node.log_length()).await;
+                self.wait_while_idle(&mut earlier, node, async || Some(())).await?;
             }
             let topics =
                 vec![TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![PartitionData::default()] }];

@@ -20,6 +20,10 @@ pub(super) type Variables = SortedMap<OsString, OsString>;
 /// The folders that a shortened PATH always has.
 const OF_THE_SYSTEM: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
 
+/// Compiling takes no simulated time, so a JVM would optimise every warm method at once. That is most of the cost of its start.
+const JAVA_OPTION: &str = "-XX:TieredStopAtLevel=1";
+const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
+
 fn folder_with(name: &OsStr, search: &OsStr) -> Option<PathBuf> {
     let runs = |file: std::fs::Metadata| file.is_file() && file.permissions().mode() & 0o111 != 0;
     split_paths(search).find(|folder| !name.as_bytes().contains(&b'/') && folder.join(name).metadata().is_ok_and(runs))
@@ -50,6 +54,10 @@ impl Processes {
 
     /// Takes what differs between shells and folders out of a command's variables. Returns the path of its program.
     pub(super) fn settle_variables(&mut self, program: &OsStr, variables: &mut Variables) -> PathBuf {
+        // The last option counts, and the command line comes after the variable.
+        let options =
+            Vec::from_iter([JAVA_OPTION.into()].into_iter().chain(variables.remove(OsStr::new(JAVA_OPTIONS))));
+        variables.insert(JAVA_OPTIONS.into(), options.join(OsStr::new(" ")));
         let search = variables.get(OsStr::new("PATH")).cloned().unwrap_or_default();
         let found = folder_with(program, &search).unwrap_or_default().join(program);
         self.note_executed(&found);
@@ -71,6 +79,12 @@ impl Processes {
             *value = OsString::from_vec(Vec::from_iter(parts).join(&b':'));
         }
         found
+    }
+
+    /// Whether a JVM is about to say that it has got our option, and no other. A script may read the first line of `java -version`.
+    pub(super) fn announces_java_option(&self, address: u64, length: u64) -> bool {
+        let line = ["Picked up ", JAVA_OPTIONS, ": ", JAVA_OPTION, "\n"].concat();
+        length == line.len() as u64 && self.load(address, length).is_ok_and(|bytes| bytes == line.as_bytes())
     }
 
     /// The path by which Linux is to start a program in the working folder. It puts that path on the program's stack.

@@ -282,6 +282,11 @@ impl Processes {
     }
 
     pub(in crate::linux) fn write(&mut self, fd: i32, buffers: &[Buffer]) -> Reply {
+        if let (2, &[(address, length)]) = (fd, buffers)
+            && self.announces_java_option(address, length)
+        {
+            return self.free(Ok(length));
+        }
         let Some(id) = self.simulated(fd) else { return self.write_file(fd, buffers, None) };
         if self.objects.endpoint(id).is_some() {
             return self.send(fd, buffers, 0, (0, 0));
