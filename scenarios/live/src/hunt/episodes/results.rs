@@ -384,6 +384,14 @@ fn remedies_of(episode: &Episode, trial: &Trial) -> Vec<String> {
         Some(remedy) => vec![remedy.to_string()],
         // The requests show what has become of a record only if one app both reads and writes it, and the disk keeps its writes.
         None if run.survey.clients.len() > 1 || episode.has(Circumstance::PowerLoss) => Vec::new(),
+        // The process may have destroyed a result that it had stored before its commit.
+        None if property == Some(AtLeastOnce)
+            && episode.generator == Generator::Places
+            && episode.request.is_none()
+            && episode.has(Circumstance::Restart) =>
+        {
+            Vec::new()
+        }
         None => remedies(run, episode.request.as_slice(), kind),
     }
 }
