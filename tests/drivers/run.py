@@ -47,7 +47,7 @@ MISTAKES = {
 # The affected version, the fixed one, the number of seeds, and what a hunt says.
 KNOWN_BUGS = [
     ("aiokafka:0.12.0", "aiokafka:0.13.0", 400, "FAIL served-in-time"),
-    ("franz-go:1.20.6", "franz-go:1.20.7", 32, "FAIL lost-write: idempotent producer"),
+    ("franz-go:1.20.6", "franz-go:1.20.7", 32, "FAIL lost-write: idempotent producer → REQUEST_TIMED_OUT"),
     ("java:3.2.1", "java:3.2.3", 400, "a clean rebalance repeats"),
     ("sarama:1.45.0", "sarama:1.45.1", 400, "keeps rebalancing"),
     ("sarama:1.60.0", "sarama:1.60.1", 32, "FAIL served-in-time: idempotent producer"),

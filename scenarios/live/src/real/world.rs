@@ -144,6 +144,12 @@ pub(crate) fn set_library_signatures(plan: &Plan, trial: &mut Trial) {
             .split(' ')
             .filter(|word| !["for", "of"].contains(word) && !names.iter().any(|name| name == word));
         let how = has_kinds.then(|| first_words(&Vec::from_iter(words).join(" "), 5));
+        // A library handles each error after an append separately, so a fix for one can leave the others.
+        let error = plan
+            .request_faults()
+            .find_map(|(_, fault)| fault.error.filter(|_| fault.applied && fault.api == ApiKey::Produce));
+        let how =
+            how.or(error.filter(|_| violation.property == Property::LostWrite).map(|error| error.name().to_owned()));
         violation.signature.tuple = roles.iter().cloned().chain(how).collect();
     }
 }
