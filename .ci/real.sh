@@ -112,6 +112,13 @@ ways_to_fixes() {
     tests/interop/install.sh postgresql && findings stacks && findings files && findings causes && findings libraries && findings releases
 }
 
+# A hunt on Kafka and one in a service each end under Slurm, although a task is killed. The first run fills the cache.
+slurm_hunts() {
+    tests/interop/install.sh python_clients slurm &&
+        "$release" run latest-is-before-an-open-transaction --world kafka:4.1.1 --deterministic --out "$work/slurm" &&
+        bash tests/deterministic/slurm.sh "$release" "$work/slurm"
+}
+
 postgresql_and_apps() {
     on_hosts databases postgres && on_hosts faults simulator ours app && on_hosts schemas
 }

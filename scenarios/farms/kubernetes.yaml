@@ -20,12 +20,9 @@ spec:
           args:
             - |
               tribunal hunt --seeds 0..1000000 --budget 50m \
-                --partition "hash:$((JOB_COMPLETION_INDEX + 1))/16" --junit "/farm/part-$((JOB_COMPLETION_INDEX + 1)).xml" \
-                --out "/farm/part-$((JOB_COMPLETION_INDEX + 1)).json" --regressions /farm/regressions
-              status=$?
-              # A find is a result, not a failure of the Job.
-              [ "$status" -eq 100 ] && exit 0
-              exit "$status"
+                --partition "hash:$((JOB_COMPLETION_INDEX + 1))/16" --shared /farm --regressions /farm/regressions
+              # A finding is a result. Only a task that has not finished fails its pod, and then continues in the next.
+              [ -e "/farm/task-$((JOB_COMPLETION_INDEX + 1))-of-16.done" ]
           resources:
             requests: { cpu: "2", memory: 512Mi }
           volumeMounts:
@@ -49,9 +46,9 @@ spec:
           command: ["/bin/sh", "-c"]
           args:
             - |
-              tribunal merge /farm/part-*.json --out /farm/merged.json --junit /farm/junit.xml
+              tribunal merge /farm --out /farm/merged.json --junit /farm/junit.xml
               status=$?
-              [ "$status" -eq 100 ] && exit 0
+              [ "$status" -ge 100 ] && [ "$status" -le 120 ] && exit 0
               exit "$status"
           volumeMounts:
             - { name: farm, mountPath: /farm }

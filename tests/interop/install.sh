@@ -154,6 +154,14 @@ postgresql() {
     python3 -m pip --quiet --disable-pip-version-check install --upgrade --no-deps --target "$to/psycopg" psycopg==3.3.11
 }
 
+slurm() {
+    command -v sbatch slurmctld slurmd munged ip | wc -l | grep -qx 5 && return
+    need apt-get "install Slurm and MUNGE by hand"
+    apt-get -qq -o DPkg::Lock::Timeout=120 update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends \
+        iproute2 munge slurm-client slurmctld slurmd >/dev/null
+}
+
 # MariaDB and Redis, which simulated runs start themselves.
 other_databases() {
     [[ -x /usr/sbin/mariadbd ]] && command -v redis-server >/dev/null && return

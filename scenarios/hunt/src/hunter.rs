@@ -192,6 +192,7 @@ impl<'h> Search for Hunter<'h> {
         self.note_progress();
         let (HuntOptions { seeds, budget, part, .. }, record) = (self.options, self.record());
         let seeds = seeds.end.checked_sub(seeds.start).filter(|_| budget.is_none());
+        self.pool.reached_elsewhere.extend(reporter.share(&record, &self.excuses));
         reporter.round(&record, record.runs_done(), seeds.map(|seeds| seeds / part.1));
         Ok(())
     }

@@ -78,6 +78,12 @@ pub struct HuntOptions {
 
 /// Shows the progress of a hunt to people or programs.
 pub trait HuntReporter {
+    /// Gets the results after a round, and returns the marks that other shards have reached.
+    #[doc(hidden)]
+    fn share(&mut self, _record: &HuntRecord, _excuses: &tribunal_reports::HuntExcuses) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Called after each round. `seeds_done` of `seeds` have been run; `seeds` is none without a number of seeds.
     fn round(&mut self, record: &HuntRecord, seeds_done: u64, seeds: Option<u64>);
     /// Called after each run, with the number of the round's runs that have ended and of all its runs.

@@ -85,6 +85,8 @@ pub(super) struct Pool {
     catalog: Catalog,
     budget: Budget,
     marks: BTreeSet<Mark>,
+    /// The marks of other shards, as records name them. A run that brings only those is not worth a variation here.
+    pub(super) reached_elsewhere: BTreeSet<String>,
     /// The number of runs in which a fault of this name has met this activity.
     pairs: BTreeMap<(Activity, &'static str), u64>,
     /// The newest runs that brought new marks, and those of them that reached each activity.
@@ -199,18 +201,19 @@ impl Pool {
     /// Learns from a run, and returns its new marks. Called in the order of the seeds.
     pub(super) fn take(&mut self, draft: Draft, trial: &mut Trial) -> Vec<Mark> {
         let new = Vec::from_iter(trial.marks.iter().copied().filter(|mark| self.marks.insert(*mark)));
+        let unknown = new.iter().filter(|mark| !self.reached_elsewhere.contains(&mark.to_string())).count();
         let parent =
             Arc::new(Parent { draft, activities: std::mem::take(&mut trial.activities), events: trial.events });
         let Parent { draft, activities, events } = &*parent;
         activities.pairs.iter().for_each(|pair| *self.pairs.entry(*pair).or_default() += 1);
         if let Some(generator) = draft.generator {
-            self.budget.charge(generator, if self.scope.is_some() { 0 } else { *events }, new.len() as u64);
+            self.budget.charge(generator, if self.scope.is_some() { 0 } else { *events }, unknown as u64);
             self.by_generator.entry(generator).or_default().push(&parent, KEPT);
         }
         // What a catalog scenario expects may not hold with other faults.
         // A single fault may be one that the rules for drawn faults would drop.
         let is_single = draft.generator.is_none() && self.scope.is_some();
-        if new.is_empty() || is_single || draft.generator == Some(Generator::Catalog) {
+        if unknown == 0 || is_single || draft.generator == Some(Generator::Catalog) {
             return new;
         }
         self.parents.push(&parent, KEPT_FOR_NEIGHBOURS);

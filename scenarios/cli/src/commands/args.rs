@@ -113,7 +113,7 @@ pub(crate) struct RunArgs {
     /// A set of options: `ci` checks determinism and continues after a violation
     #[arg(long, value_enum, default_value_t = Profile::Default, help_heading = "Running")]
     pub(crate) profile: Profile,
-    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
+    /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     #[command(flatten)]
@@ -351,7 +351,7 @@ pub(crate) struct SweepArgs {
     /// These seeds for each value, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
-    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
+    /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Also write plots as PNG, beside the SVG

@@ -48,7 +48,7 @@ pub(crate) struct DrillArgs {
     /// Exit with 100 if writes or consumers stop because of a risk; with `=any`, also if they stop by Kafka's design
     #[arg(long, value_enum, value_name = "STOPS", num_args = 0..=1, require_equals = true, default_missing_value = "risk", help_heading = "Running")]
     fail_on_stop: Option<Stops>,
-    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
+    /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(super) jobs: Option<NonZeroUsize>,
     /// Folder for the page, the scenario files and their runs [default: target/tribunal/drill/NAME]

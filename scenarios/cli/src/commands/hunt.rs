@@ -19,6 +19,7 @@ use tribunal_world::internal::{Refined, RunError, World};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
+use super::hunt_task::Task;
 use super::output::print_line;
 use super::select::{self, Selection, Wrong};
 use super::shrink::{INTERRUPTED, catch_interrupts, explain, with_progress};
@@ -35,7 +36,7 @@ const SAVES_WITHIN: Duration = Duration::from_secs(5);
 const SHOWN_ERRORS: usize = 5;
 
 /// Hunts, shrinks the finds, and reports the result.
-pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
+pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) -> Exit {
     let output = args.how.output;
     let Some(world) = chosen.world() else {
         say_error("this build has no world to run plans in", output);
@@ -54,7 +55,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
     let (folder, file) = places(args.how.out.as_deref());
     let refined = Refined(world);
     let world: &dyn World = if args.how.check_refinement { &refined } else { world };
-    match done(args, &files, &folder, &file, world) {
+    match done(args, &files, &folder, &file, world, task) {
         Ok(exit) => exit,
         Err(error) => {
             say_error(error, output);
@@ -69,11 +70,12 @@ fn done(
     folder: &Path,
     file: &Path,
     world: &dyn World,
+    task: Option<&Task>,
 ) -> Result<Exit, RunError> {
     let output = args.how.output;
     let options = options(args, folder);
     std::fs::create_dir_all(folder).map_err(|error| RunError::new(format!("{}: {error}", folder.display())))?;
-    let mut progress = Progress::new(output, &options, !args.how.no_report);
+    let mut progress = Progress { task, ..Progress::new(output, &options, !args.how.no_report) };
     let mut hunted = tribunal_hunt::internal::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
@@ -278,7 +280,8 @@ fn beside(path: &Path, seed: u64) -> PathBuf {
 }
 
 /// Reports the progress of a hunt.
-struct Progress {
+struct Progress<'t> {
+    task: Option<&'t Task>,
     output: OutputArgs,
     bar: ProgressBar,
     /// What the completed rounds have done.
@@ -286,8 +289,8 @@ struct Progress {
     wants_reports: bool,
 }
 
-impl Progress {
-    fn new(output: OutputArgs, options: &HuntOptions, wants_reports: bool) -> Progress {
+impl Progress<'_> {
+    fn new(output: OutputArgs, options: &HuntOptions, wants_reports: bool) -> Self {
         let Seeds { start, end } = options.seeds;
         match output.message_format {
             MessageFormat::Human if options.budget.is_some() => print(&format!("hunting from seed {start:#x} on\n")),
@@ -300,11 +303,20 @@ impl Progress {
             }),
         }
         let bar = super::progress::spinner().with_message("the first runs are under way");
-        Progress { output, bar, of_rounds: String::new(), wants_reports }
+        Progress { task: None, output, bar, of_rounds: String::new(), wants_reports }
     }
 }
 
-impl HuntReporter for Progress {
+impl HuntReporter for Progress<'_> {
+    fn share(&mut self, record: &HuntRecord, excuses: &tribunal_reports::HuntExcuses) -> Vec<String> {
+        let save = |file: &Path| record.write_with(excuses, file).map_err(|error| error.to_string());
+        self.task
+            .and_then(|task| task.share(record.failures.len(), save))
+            .into_iter()
+            .flat_map(|others| others.marks)
+            .collect()
+    }
+
     fn wants_reports(&self) -> bool {
         self.wants_reports
     }

@@ -26,10 +26,19 @@ pub(crate) struct HuntArgs {
     /// One shard of the seeds or of a program's faults, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
     #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "divisible", help_heading = "Selection")]
     pub(crate) partition: Option<Part>,
+    /// Spread the hunt over this many tasks of a Slurm cluster, each with the whole budget, and wait for their combined result
+    #[arg(long, value_name = "TASKS", value_parser = clap::value_parser!(u64).range(1..=10_000), help_heading = "Cluster")]
+    pub(crate) slurm: Option<u64>,
+    /// An option for sbatch, such as --sbatch=--cpus-per-task=8; may be given several times
+    #[arg(long, value_name = "OPTION", requires = "slurm", allow_hyphen_values = true, help_heading = "Cluster")]
+    pub(crate) sbatch: Vec<String>,
+    /// In place of --out, the folder in which the shards save and share their progress. A shard that starts again continues from there
+    #[arg(long, value_name = "DIR", requires = "partition", help_heading = "Cluster")]
+    pub(crate) shared: Option<PathBuf>,
     /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
-    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
+    /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Fail runs that violate this property, even if their scenario does not name it; `list properties` has the names
@@ -111,7 +120,7 @@ pub(crate) struct DiffArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct MergeArgs {
-    /// Results that `hunt` wrote: hunt.json files, or their folders
+    /// Results that `hunt` wrote: hunt.json files, their folders, or the folder of --shared
     #[arg(required = true)]
     pub(crate) shards: Vec<PathBuf>,
     /// File for the combined result [default: target/tribunal/hunt/merged.json]

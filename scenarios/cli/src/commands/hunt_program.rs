@@ -19,18 +19,17 @@ use tribunal_server::admin::NewTopic;
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
 use super::hunt::{DEFAULT_BUDGET, fresh_seeds, places};
 use super::hunt_args::{HuntArgs, MachineArgs, MergeArgs, Part, parse_budget};
+use super::hunt_task::Task;
 use super::output::{one_line, print_line};
 use super::select::Wrong;
 use super::serve_args::listen_address;
+use super::shrink::INTERRUPTED;
 use super::worlds::Chosen;
 use super::{Exit, broker_settings, json, print, say_error, serve_simulated};
 
 const ANY_PORT: &str = "127.0.0.1:0";
 const MAX_DELAY: Duration = Duration::from_secs(6);
 const MAX_JOBS: usize = 256;
-
-/// Set by Ctrl-C or SIGTERM. The hunt then ends its trials itself, so that nothing is left behind.
-static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Your own program")]
@@ -90,7 +89,7 @@ pub(crate) struct ProgramArgs {
     accept: Option<PathBuf>,
     /// Continue the hunt of this record: retry its findings, and skip the faults that it has passed. A missing file starts a new hunt
     #[arg(long = "continue", value_name = "RECORD", requires = "live")]
-    earlier: Option<PathBuf>,
+    pub(super) earlier: Option<PathBuf>,
     /// Also inject errors that clients do not retry, and faults of admin requests
     #[arg(long, requires = "live")]
     all_faults: bool,
@@ -114,7 +113,7 @@ fn parse_topic(text: &str) -> Result<String, String> {
     text.parse::<NewTopic>().map(|_| text.to_owned())
 }
 
-pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
+pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) -> Exit {
     let (output, brokers) = (args.how.output, chosen.brokers());
     let options = options(args, brokers, chosen.deterministic().is_some());
     let (more, options) = match options.and_then(|options| Ok((more_options(args, &options)?, options))) {
@@ -131,6 +130,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
         return Exit::Failed;
     }
     let _reaper = Reaper::install(false);
+    // The hunt ends its trials itself, also at a second signal, so that nothing is left behind.
     let _ = ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed));
     let (is_human, is_simulated) = (output.message_format == MessageFormat::Human, chosen.deterministic().is_some());
     let bar = super::progress::bar(1, "faults");
@@ -141,6 +141,15 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
     let (is_announced, shown) = (AtomicBool::new(false), AtomicUsize::new(0));
     let (warned, seen) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let progress = |record: &ProgramHunt, waiting: usize, activity: &str| {
+        if let Some(task) = task.filter(|_| !record.attempts.is_empty() || !record.findings.is_empty()) {
+            let save = |file: &Path| {
+                let mut record = record.clone();
+                record.wall_s = task.started.elapsed().as_secs_f64();
+                record.write(file)
+            };
+            let signatures = task.share(record.findings.len(), save).into_iter().flat_map(|others| others.signatures);
+            tribunal_host::lock(&more.found_elsewhere).extend(signatures);
+        }
         bar.set_length((record.attempts.len() + waiting) as u64);
         bar.set_position(record.attempts.len() as u64);
         bar.set_message(one_line(activity));
@@ -171,7 +180,9 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
             }
         }
     };
-    let (record, problem) = tribunal_live::hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
+    let (mut record, problem) = tribunal_live::hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
+    // The next start of a task does what this one could not.
+    record.problem.take_if(|_| task.is_some() && INTERRUPTED.load(Ordering::Relaxed));
     bar.finish_and_clear();
     if is_human && is_simulated && !record.findings.is_empty() {
         print_line(format!(
@@ -356,7 +367,7 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
 }
 
 /// Combines the parts of a hunt in a program. `None` if no record is of that kind.
-pub(super) fn merge(args: &MergeArgs, out: &Path) -> Option<Exit> {
+pub(super) fn merge(args: &MergeArgs, out: &Path, unfinished: Option<String>) -> Option<Exit> {
     let records: Vec<_> = args.shards.iter().map(|path| ProgramHunt::read(path)).collect();
     let mut whole = records
         .iter()
@@ -364,7 +375,7 @@ pub(super) fn merge(args: &MergeArgs, out: &Path) -> Option<Exit> {
         .min_by_key(|record| record.is_err())?
         .clone()
         .unwrap_or_else(|_| ProgramHunt::default());
-    let mut wrong = Vec::new();
+    let mut wrong = Vec::from_iter(unfinished);
     for (path, record) in args.shards.iter().zip(records) {
         let record = record.unwrap_or_else(|| Err(format!("{}: no record of a hunt in a program", path.display())));
         wrong.extend(record.and_then(|record| whole.merge(record)).err());
@@ -377,6 +388,14 @@ pub(super) fn merge(args: &MergeArgs, out: &Path) -> Option<Exit> {
     whole.problem = whole.problem.into_iter().chain(wrong.clone()).reduce(|all, why| format!("{all}; {why}"));
     if args.output.message_format == MessageFormat::Human {
         whole.findings.iter().for_each(print_finding);
+    }
+    // The page links to the reports of findings that are beside it.
+    for (found, shard) in whole.findings.iter().flat_map(|found| args.shards.iter().map(move |shard| (found, shard))) {
+        let folders = [if shard.is_dir() { Some(&**shard) } else { shard.parent() }, out.parent()];
+        let [from, to] =
+            folders.map(|folder| Finding::report_in(folder.unwrap_or(Path::new("")), found.scenario.as_ref()));
+        _ = std::fs::read(from)
+            .and_then(|page| std::fs::create_dir_all(to.with_file_name("")).and_then(|()| std::fs::write(&to, page)));
     }
     let exit = conclude(&whole, out, true, &args.machines, args.output);
     Some(if wrong.is_empty() { exit } else { Exit::BadFile })

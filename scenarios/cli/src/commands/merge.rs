@@ -1,26 +1,46 @@
 //! `tribunal merge`.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use tribunal_reports::hunt::HuntRecord;
+use tribunal_reports::words::list;
 use tribunal_reports::{HuntExcuses, ReportError, ReportOptions, write_hunt_page};
 
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt::{exit_of, report};
 use super::hunt_args::MergeArgs;
+use super::hunt_task::SharedFolder;
 use super::output::print_line;
 use super::{Exit, say_error};
 
 /// Combines the parts of a hunt. A part that is missing or unreadable fails the command, after the findings of the others
 /// are reported.
 pub(super) fn merge(args: &MergeArgs) -> Exit {
+    let (mut shards, mut unfinished) = (Vec::new(), BTreeSet::new());
+    for folder in args.shards.iter().cloned().map(SharedFolder) {
+        let records = folder.records();
+        unfinished.extend(records.iter().filter(|(part, _)| folder.exit_of(*part).is_none()).map(|(part, _)| part.0));
+        shards.extend(
+            records.is_empty().then_some(folder.0).into_iter().chain(records.into_iter().map(|(_, path)| path)),
+        );
+    }
+    let unfinished = (!unfinished.is_empty()).then(|| format!("these tasks have not finished: {}", list(unfinished)));
+    merge_records(
+        &MergeArgs { shards, out: args.out.clone(), machines: args.machines.clone(), output: args.output },
+        unfinished,
+    )
+}
+
+fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     let output = args.output;
     let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("hunt/merged.json"));
-    if let Some(exit) = super::hunt_program::merge(args, &out) {
+    if let Some(exit) = super::hunt_program::merge(args, &out, unfinished.clone()) {
         return exit;
     }
     let mut whole: Option<(HuntRecord, PathBuf)> = None;
-    let (mut complete, mut excuses) = (true, HuntExcuses::default());
+    let (mut complete, mut excuses) = (unfinished.is_none(), HuntExcuses::default());
+    unfinished.iter().for_each(|why| say_error(why, output));
     for shard in &args.shards {
         let path = if shard.is_dir() { shard.join("hunt.json") } else { shard.clone() };
         let record = match HuntRecord::read(&path).and_then(|record| Ok((record, HuntExcuses::read(&path)?))) {

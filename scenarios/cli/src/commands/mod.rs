@@ -20,6 +20,7 @@ mod help;
 mod hunt;
 mod hunt_args;
 mod hunt_program;
+mod hunt_task;
 mod hunt_text;
 mod import;
 mod init;
@@ -46,6 +47,7 @@ mod serve_args;
 mod serve_simulated;
 mod serving;
 mod shrink;
+mod slurm;
 mod sweep;
 mod terminal;
 mod variations;
@@ -120,8 +122,10 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Diff(args) => diff::diff(&args, world),
         Command::Drill(args) => drill::drill(&args, &chosen),
         Command::Explain(args) => explain::explain(&args),
-        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args, &chosen),
-        Command::Hunt(args) => hunt::hunt(&args, &chosen),
+        Command::Hunt(args) if args.shared.is_some() => hunt_task::hunt(*args, &chosen),
+        Command::Hunt(args) if let Some(tasks) = args.slurm => slurm::hunt(&args, tasks, &chosen),
+        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args, &chosen, None),
+        Command::Hunt(args) => hunt::hunt(&args, &chosen, None),
         Command::Init(args) => init::init(&args),
         Command::List(args) => list::list(args),
         Command::Man(args) => manual::man(&args),

@@ -31,8 +31,8 @@ const SIM: &str = "sim";
 const SIMULATORS: [&str; 3] = [SIM, "turmoil", "madsim"];
 /// The budget of a hunt on real brokers, if none is given.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
-/// The most clusters of simulated processes that run at once by default. Each needs about a gigabyte.
-const SIMULATED_CLUSTERS: NonZeroUsize = NonZeroUsize::new(4).expect("it is not 0");
+/// The memory that a cluster of simulated processes is allowed by default. Most need half of it.
+const BYTES_OF_A_CLUSTER: u64 = 2 << 30;
 
 /// Whether this process's runs take wall-clock time.
 static RUNS_IN_REAL_TIME: AtomicBool = AtomicBool::new(false);
@@ -307,7 +307,9 @@ fn fit(command: &mut Command, brokers: &Brokers, is_simulated: bool) -> Result<(
         _ => return Ok(()),
     };
     let processors = std::thread::available_parallelism().ok().filter(|_| is_simulated).unwrap_or(NonZeroUsize::MIN);
-    jobs.into_iter().for_each(|jobs| _ = jobs.get_or_insert(processors.min(SIMULATED_CLUSTERS)));
+    let clusters = tribunal_world::run::memory_of_machine()
+        .and_then(|bytes| NonZeroUsize::new((bytes / BYTES_OF_A_CLUSTER) as usize));
+    jobs.into_iter().for_each(|jobs| _ = jobs.get_or_insert(processors.min(clusters.unwrap_or(NonZeroUsize::MIN))));
     let flags = [
         ("--check-determinism", !is_simulated && how.is_some_and(|how| how.check_determinism)),
         ("--check-refinement", how.is_some_and(|how| how.check_refinement)),

@@ -306,3 +306,27 @@ fn impossible_hunts_are_refused_with_the_reason() {
         assert!(err(&output).contains(said), "{arguments:?}: {}", err(&output));
     }
 }
+
+#[test]
+fn the_commands_of_the_kubernetes_job_continue_a_task_and_wait_for_it() {
+    let folder = scratch("hunt-kubernetes");
+    let manifest = include_str!("../../../farms/kubernetes.yaml").replace("/farm", "farm").replace("16", "2");
+    let scripts = Vec::from_iter(
+        manifest
+            .split("- |\n")
+            .skip(1)
+            .map(|rest| Vec::from_iter(rest.lines().take_while(|line| line.starts_with("              "))).join("\n")),
+    );
+    let run = |script: usize, index: &str, seeds: &str| {
+        let script = scripts[script].replace("tribunal ", "\"$TRIBUNAL\" ").replace("0..1000000", seeds);
+        let variables = [("TRIBUNAL", env!("CARGO_BIN_EXE_tribunal")), ("JOB_COMPLETION_INDEX", index)];
+        std::process::Command::new("sh").args(["-c", &script]).envs(variables).current_dir(&folder).output().unwrap()
+    };
+    assert!(run(0, "0", "0..8").status.success() && run(0, "1", "0..4").status.success());
+    // The second task has died after half of the seeds.
+    std::fs::remove_file(folder.join("farm/task-2-of-2.done")).unwrap();
+    let early = run(1, "", "");
+    assert!(!early.status.success() && err(&early).contains("these tasks have not finished: 2"), "{}", err(&early));
+    assert!(run(0, "1", "0..8").status.success() && run(1, "", "").status.success());
+    assert_eq!(tribunal_reports::hunt::HuntRecord::read(&folder.join("farm/merged.json")).unwrap().runs_done(), 8);
+}

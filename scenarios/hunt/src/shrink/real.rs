@@ -1,8 +1,9 @@
 //! Shrinking where a run starts programs. It takes seconds, so only large parts are tried, each once.
 
-use tribunal_contract::{SortedMap, Span, StableSort};
+use tribunal_contract::{SortedMap, SortedSet, Span, StableSort};
 use tribunal_language::internal::{Action, Plan, Producer, Trigger, Workload};
 use tribunal_model::PropertyKind;
+use tribunal_world::internal::{How, answer_caught};
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -20,6 +21,7 @@ const MOST_PERIODS: usize = 10;
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     search.max_runs = search.max_runs.min(if search.world.starts_brokers() { MAX_RUNS } else { MAX_SIMULATED_RUNS });
     if search.world.starts_brokers() && search.best.live == Default::default() {
+        keep_faults_of_finding(search)?;
         narrow_period(search)?;
         remove_kinds(search)?;
     }
@@ -30,6 +32,29 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
         input(search)?;
     }
     if search.world.runs_in_real_time() { Ok(()) } else { super::plain::lengths(search) }
+}
+
+/// Tries only the faults that the steps of the finding name. They often suffice, and halving needs many runs to get there.
+fn keep_faults_of_finding(search: &mut Search<'_>) -> Result<(), RunError> {
+    if search.has_few_faults() || search.is_over() || search.world.runs_in_real_time() {
+        return Ok(());
+    }
+    // A step names its fault by its line, which drawn faults share.
+    let mut numbered = search.best.clone();
+    (1..).zip(&mut numbered.faults).for_each(|(line, fault)| fault.line = line);
+    let (_, answer) = answer_caught(
+        search.world,
+        &numbered,
+        &How { bugs: search.bugs, ends_at: search.ends_at(), ..How::default() },
+    )?;
+    search.runs += 1;
+    let own =
+        answer.findings.iter().filter(|finding| finding.properties.iter().any(|name| name == search.violation.name()));
+    let named = SortedSet::from_iter(own.flat_map(|finding| &finding.steps).filter_map(|step| step.line));
+    let faults = Vec::from_iter(
+        (1..).zip(&search.best.faults).filter(|(line, _)| named.contains(line)).map(|(_, fault)| fault.clone()),
+    );
+    search.change(|plan| plan.faults = faults).map(drop)
 }
 
 /// Keeps only the faults of a part of the run. This comes first, because it makes all later runs cheaper.
@@ -120,7 +145,7 @@ mod tests {
     use tribunal_language::internal::Scenario;
     use tribunal_reports::ReportError;
     use tribunal_world::KernelWorld;
-    use tribunal_world::internal::{How, Trial, World};
+    use tribunal_world::internal::{Trial, World};
 
     use super::*;
 

@@ -129,6 +129,8 @@ pub struct MoreOptions {
     pub accepted: Accepted,
     /// The record of the hunt that this one continues.
     pub earlier: Option<ProgramHunt>,
+    /// The signatures of the findings that other shards have saved so far. Such a failure is not shrunk and saved again.
+    pub found_elsewhere: std::sync::Arc<Mutex<std::collections::BTreeSet<String>>>,
     /// Whether the user has left the number of jobs open.
     pub has_default_jobs: bool,
 }
@@ -486,6 +488,7 @@ impl Hunter<'_> {
             return causes
                 .iter()
                 .find_map(|cause| state.causes.get(cause))
+                .or(lock(&self.more.found_elsewhere).get(signature))
                 .map(|signature| format!("duplicate: {signature}"));
         };
         if state.accepted.insert(signature.to_owned()) {

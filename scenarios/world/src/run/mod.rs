@@ -29,7 +29,7 @@ pub use execute::RunError;
 pub use marks::{Mark, MarkClass, Marks};
 pub(crate) use monitor::Monitor;
 #[doc(hidden)]
-pub use monitor::{guard_memory, show_progress};
+pub use monitor::{guard_memory, memory_of_machine, show_progress};
 pub use outcome::{AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Verdict, Violation};
 pub use seeds::seeds;
 pub use tally::Tally;

@@ -20,6 +20,12 @@ const IDLE: Span = Span::from_secs(1_800);
 
 static PROGRESS: OnceLock<fn(&str)> = OnceLock::new();
 
+/// The bytes that this process and its children can have, where the system says.
+#[doc(hidden)]
+pub fn memory_of_machine() -> Option<u64> {
+    *PHYSICAL
+}
+
 /// The memory of the machine or container. Beyond it the system kills the process.
 static PHYSICAL: LazyLock<Option<u64>> = LazyLock::new(|| {
     let group = read_to_string("/proc/self/cgroup").unwrap_or_default();
