@@ -50,7 +50,7 @@ pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> St
         step.map(|step| step.time_s).or(data.verdict.violations.first().map(|first| first.time_s)).unwrap_or(0.0);
     format!(
         "<p class=\"hint\">{}, in time order with faults and violations. Drag over a chart to see only that time, or click a step to go \
-         there. The same lines are in <code>{FILE}</code> in the run's folder.</p><div class=\"bar log-filters\">\
+         there. The same lines are in <code>{FILE}</code> in the run's folder.</p><div class=\"log-filters\">\
          <select id=\"log-host\" aria-label=\"host\"><option value=\"\">all hosts</option></select>\
          <select id=\"log-level\" aria-label=\"level\"><option value=\"0\">all levels</option><option value=\"1\">info and above</option>\
          <option value=\"2\">warnings and errors</option><option value=\"3\">errors</option></select>\

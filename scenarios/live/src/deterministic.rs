@@ -389,7 +389,7 @@ impl DeterministicWorld {
             has_program(&plan).then(start).inspect(|conductor| observed = Some(conductor.observed.clone()))
         };
         let run_loop = RunLoop::new(supervisor.clone(), clock.tasks());
-        let phases: Pin<Box<dyn Future<Output = Result<(Trial, Answer), String>>>> = match &self.brokers {
+        let phases: Pin<Box<dyn Future<Output = _>>> = match &self.brokers {
             Some(brokers) => {
                 let access = has_program(&plan).then(|| Access::simulated(&scenario));
                 let cluster = Cluster::in_run_loop(Some(run_loop.clone()), brokers, &plan, how.bugs, access)?;

@@ -66,7 +66,11 @@ pub(crate) fn installed(client: &Client) -> Result<Installed, String> {
         };
         let scratch = crate::process::scratch()?;
         let hello = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
-        let hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
+        let mut hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
+        if let Client::Local(library, path) = client {
+            // The version that it reports may be that of the release whose place it takes.
+            hello.library = format!("{} from {path}", library.name());
+        }
         Ok(Installed { hello, command, is_built_in: !matches!(client, Client::Command(_)) })
     };
     lock(&KNOWN).entry(client.clone()).or_insert_with(first_use).clone()
