@@ -1,6 +1,5 @@
 // The log viewer. The page has every line, but only those around the visible ones are elements.
 "use strict";
-/* exported showLog */
 
 /** @typedef {[time: number, kind: string, host: string, level: number, text: string]} LogRow */
 
@@ -78,3 +77,5 @@ function showLog(view) {
   });
   filter();
 }
+
+Object.assign(globalThis, { showLog });

@@ -14,7 +14,7 @@ def _tribunal_stacks() -> None:
 
     own = [sys._getframe(0).f_code, sys._getframe(1).f_code]
     # An import would let other threads move on.
-    stacks = {}
+    stacks: dict[str, list[tuple[str, str, int]]] = {}
     names = {one.ident: one.name for one in getattr(sys.modules.get("threading"), "_active", {}).values()}
     for number, frame in sys._current_frames().items():
         stacks[f"thread {names.get(number, len(stacks))}"] = callers(frame)
