@@ -64,7 +64,7 @@ impl Processes {
         let kind = name(OF_FILES)
             .map(|error| IncidentKind::FileCall(call, error))
             .or(name(OF_SOCKETS).map(|error| IncidentKind::SocketCall(call, error)))?;
-        let (tracee, tree) = (self.thread().tracee, self.process().tree);
+        let (tracee, tree) = (self.thread().tracee, self.thread().tree);
         let subject = match kind {
             IncidentKind::SocketCall(..) => self.subject_of(first)?,
             _ if call == "msync" => "a mapped file".to_owned(),

@@ -79,7 +79,7 @@ pub struct Processes {
     digest: StableHasher,
     log: CallLog,
     /// The numbers of the log's descriptions, by system call and file.
-    described: SortedMap<(i64, Vec<u8>), u32>,
+    described: Table<SortedMap<Vec<u8>, u32>>,
     notes: SortedSet<String>,
     has_used_outside: bool,
     has_looped: bool,
@@ -91,6 +91,8 @@ pub struct Processes {
 struct Thread {
     tracee: Tracee,
     process: Id,
+    /// That of its process, which each system call needs several times.
+    tree: Tree,
     name: String,
     /// The number of its description in the log.
     description: u32,
@@ -247,7 +249,7 @@ impl Processes {
                 events: Vec::new(),
                 digest: StableHasher::new(0),
                 log: CallLog::default(),
-                described: SortedMap::new(),
+                described: Table::new(),
                 notes: SortedSet::new(),
                 has_used_outside: false,
                 has_looped: false,
@@ -391,6 +393,7 @@ impl Processes {
         let thread = Thread {
             tracee,
             process,
+            tree: self.processes[&process].tree,
             name: String::new(),
             description: 0,
             call: None,
@@ -440,7 +443,7 @@ impl Processes {
     }
 
     fn tree(&mut self) -> &mut TreeState {
-        let tree = self.process().tree;
+        let tree = self.thread().tree;
         &mut self.trees[tree.0]
     }
 

@@ -261,7 +261,7 @@ impl Processes {
     }
 
     fn is_to_be_delayed(&mut self) -> bool {
-        let tree = self.process().tree;
+        let tree = self.thread().tree;
         let delay = self.trees[tree.0].delay.as_ref();
         delay.is_some_and(|delay| self.now < delay.until && delay.means(&self.threads[self.current].name))
     }
@@ -273,7 +273,7 @@ impl Processes {
             delay.points = points;
             return None;
         }
-        let event = Event::Delayed(self.process().tree, self.describe_thread(self.current));
+        let event = Event::Delayed(self.thread().tree, self.describe_thread(self.current));
         self.announce(event);
         Some(self.tree().delay.take()?.until)
     }

@@ -228,7 +228,7 @@ impl Processes {
     }
 
     fn restore_descriptor(&mut self, fd: i32, saved: &SavedDescriptor) -> io::Result<()> {
-        let (tree, host) = (self.process().tree, self.tree().host);
+        let (tree, host) = (self.thread().tree, self.tree().host);
         let (opened, object) = match saved {
             SavedDescriptor::File { visible, position } => {
                 let real = self.path_for_command(host, visible);

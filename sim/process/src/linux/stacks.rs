@@ -188,7 +188,7 @@ impl Processes {
         // Its output may go to a file or a pipe.
         for fd in [1, 2] {
             let endpoint =
-                Endpoint::new(self.process().tree, Family::Pipe { is_writer: true }, Peer::Output(Output::Standard));
+                Endpoint::new(self.thread().tree, Family::Pipe { is_writer: true }, Peer::Output(Output::Standard));
             let object = self.objects.add_endpoint(endpoint);
             self.process().descriptors.insert(fd, Descriptor { object, closes_on_exec: false });
         }

@@ -1,4 +1,4 @@
-//! Values by the id of their thread. Each system call looks up its thread dozens of times, which is too often for a tree.
+//! Values by a small number, such as the id of their thread. Each system call looks up its thread dozens of times, which is too often for a tree.
 
 use std::ops::{Index, IndexMut};
 

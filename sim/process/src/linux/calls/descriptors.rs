@@ -77,7 +77,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn pipe(&mut self, to: u64, flags: i32) -> Reply {
-        let tree = self.process().tree;
+        let tree = self.thread().tree;
         self.open_pair(
             [false, true].map(|is_writer| Endpoint::new(tree, Family::Pipe { is_writer }, Peer::None)),
             to,

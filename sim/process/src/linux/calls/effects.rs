@@ -36,7 +36,7 @@ impl Processes {
 
     /// Whether the current thread's turn ends at the call that it has just entered.
     pub(in crate::linux) fn pauses_at_effect(&mut self) -> Result<bool, Halt> {
-        let tree = self.process().tree;
+        let tree = self.thread().tree;
         if !self.watchers.of_trees.contains_key(&tree) {
             return Ok(false);
         }

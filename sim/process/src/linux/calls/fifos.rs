@@ -34,7 +34,7 @@ impl Processes {
         if is_writer && other.is_none() && flags & O_NONBLOCK != 0 {
             return Err(Fails(libc::ENXIO));
         }
-        let tree = self.process().tree;
+        let tree = self.thread().tree;
         let id = own
             .unwrap_or_else(|| self.objects.add_endpoint(Endpoint::new(tree, Family::Pipe { is_writer }, Peer::None)));
         self.hold(id);

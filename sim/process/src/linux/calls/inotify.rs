@@ -27,7 +27,7 @@ impl Processes {
     pub(in crate::linux) fn inotify_init(&mut self, flags: i32) -> Reply {
         // The limit on instances counts those of other runs too, so a failure must not reach the program.
         let real = tracee::inotify().map_err(|error| self.unsupported(&format!("watches files ({error})")))?;
-        let endpoint = Endpoint::new(self.process().tree, Family::Unix, Peer::None);
+        let endpoint = Endpoint::new(self.thread().tree, Family::Unix, Peer::None);
         let id = self.objects.add_endpoint(Endpoint { datagrams: Some(Default::default()), ..endpoint });
         self.objects.inotify.insert(id, Inotify { real, cookie: (0, 0) });
         self.open_existing(id, flags)

@@ -217,8 +217,11 @@ impl Processes {
         if !call.is_unchanged || call.returned != Some(result) {
             tracee.set_registers(&registers).map_err(|_| self.lost())?;
         }
+        if !self.described.contains(number as i32) {
+            self.described.insert(number as i32, Default::default());
+        }
         let described =
-            *self.described.entry((number, call.subject)).or_insert_with_key(|(_, subject)| match &subject[..] {
+            *self.described[number as i32].entry(call.subject).or_insert_with_key(|subject| match &subject[..] {
                 [] => self.log.describe(&format!("`{name}`")),
                 file => self.log.describe(&format!("`{name}` on {}", String::from_utf8_lossy(file))),
             });

@@ -140,7 +140,7 @@ impl Processes {
 
     pub(in crate::linux) fn kill_call(&mut self, id: i32, number: i32) -> Reply {
         let signal = Signal { number, code: libc::SI_USER, source: self.thread().process, value: 0 };
-        let (group, tree) = (self.process().group, self.process().tree);
+        let (group, tree) = (self.process().group, self.thread().tree);
         let meant = self.processes.iter().filter(|(own, process)| match id {
             1.. => **own == id,
             0 => process.group == group,

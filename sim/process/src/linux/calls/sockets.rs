@@ -122,7 +122,7 @@ impl Processes {
         };
         let keeps_messages = kind & 0xf == libc::SOCK_SEQPACKET;
         let mut endpoint =
-            Endpoint { datagrams, keeps_messages, ..Endpoint::new(self.process().tree, family, Peer::None) };
+            Endpoint { datagrams, keeps_messages, ..Endpoint::new(self.thread().tree, family, Peer::None) };
         // Until it connects, it has the credentials that its peer will get.
         if family == Family::Unix {
             let (user, group) = self.visible_ids();
