@@ -9,7 +9,7 @@ use tribunal_world::run::RunError;
 use super::Search;
 use super::chunks::reduce;
 
-/// The limit on the number of runs.
+/// The limit on the number of runs. A plan on simulated brokers that still has many faults gets as many again.
 const MAX_RUNS: u64 = 30;
 /// The same where only the clients are processes.
 const MAX_SIMULATED_RUNS: u64 = 150;
@@ -17,9 +17,11 @@ const MAX_SIMULATED_RUNS: u64 = 150;
 const SHORT_PERIOD: Span = Span::from_secs(10);
 const AFTERWARDS: Span = Span::from_secs(4);
 const MOST_PERIODS: usize = 10;
+const OTHER_SEEDS: u64 = 2;
 
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
-    search.max_runs = search.max_runs.min(if search.world.starts_brokers() { MAX_RUNS } else { MAX_SIMULATED_RUNS });
+    let allowed = search.max_runs;
+    search.max_runs = allowed.min(if search.world.starts_brokers() { MAX_RUNS } else { MAX_SIMULATED_RUNS });
     if search.world.starts_brokers() && search.best.live == Default::default() {
         keep_faults_of_finding(search)?;
         narrow_period(search)?;
@@ -31,7 +33,31 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     if live.serve.command.is_none() && live.apps.iter().all(|app| app.verify.is_none()) {
         input(search)?;
     }
-    if search.world.runs_in_real_time() { Ok(()) } else { super::plain::lengths(search) }
+    if search.world.runs_in_real_time() {
+        return Ok(());
+    }
+    // An interruption has set the limit to 0.
+    if search.world.starts_brokers() && !search.has_few_faults() && search.max_runs > 0 {
+        search.max_runs = allowed.min(search.runs + MAX_RUNS);
+        remove_with_other_seeds(search)?;
+    }
+    super::plain::lengths(search)
+}
+
+/// Some faults stay only because they decide a race, which another seed may decide in the same way.
+fn remove_with_other_seeds(search: &mut Search<'_>) -> Result<(), RunError> {
+    let faults = search.best.faults.clone();
+    let fails = |rest: &[_]| {
+        for step in 1..=OTHER_SEEDS {
+            if !search.has_few_faults()
+                && search.change(|plan| (plan.faults, plan.seed) = (rest.to_vec(), plan.seed.wrapping_add(step)))?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    };
+    reduce(faults, fails).map(drop)
 }
 
 /// Tries only the faults that the steps of the finding name. They often suffice, and halving needs many runs to get there.

@@ -5,7 +5,7 @@ import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.core.KafkaTemplate;
 
-/** A Spring Boot service with a web server, which passes each order on. The benchmark of hunts uses it. */
+/** A Spring Boot service with a web server, which passes each order on. To measure its start, run `mvn package`, and then shipping.toml. */
 @SpringBootApplication
 public class Shipping {
     private final KafkaTemplate<String, String> kafka;
