@@ -1,11 +1,12 @@
 """Hunts the planted bugs of bugs.toml, or the services without a bug, with default flags and one job.
 
-The printed CPU time includes the runs that shrink and save a finding, which may outlast the budget.
+A bug is found if a trial fails within 60 CPU seconds, and becomes a finding. The second time in a row includes shrinking and saving.
 It needs Go, PostgreSQL, and a python3 with confluent-kafka and psycopg.
 """
 
 import argparse
 import json
+import math
 import os
 import resource
 import shutil
@@ -18,6 +19,7 @@ import tomllib
 HERE = Path(__file__).resolve().parent
 BUGS = tomllib.loads((HERE / "bugs.toml").read_text())["bug"]
 AIM = 0.9
+CPU_SECONDS = 60
 
 
 def cpu_seconds() -> float:
@@ -25,19 +27,36 @@ def cpu_seconds() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def cpu_seconds_of(pid: int) -> float:
+    """Those of a running hunt, with the trials that have ended."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
 def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
-    """Returns whether a bug was found within the default budget of 60 s, or a correct service has passed."""
+    """Returns whether a bug was found in time, or a correct service has passed."""
     out, before = args.folder / "hunts" / (bug or service), cpu_seconds()
     out.mkdir(parents=True, exist_ok=True)
     command = [args.tribunal, "hunt", "--deterministic", "--scenario", f"{service}.toml", "-j", "1", "--out", out, "--regressions", out]
-    flags = ["--fail-fast"] if bug else ["--budget", args.budget]
-    with (out / "output").open("w") as output:
-        done = subprocess.run(command + flags, cwd=args.folder, env={**os.environ, "BUG": bug}, stdout=output, stderr=output, check=False)
+    command += ["--fail-fast", "--budget", "10m"] if bug else ["--budget", args.budget]
+    environment, failed_at = {**os.environ, "BUG": bug}, math.inf
+    with (
+        (out / "output").open("w") as output,
+        subprocess.Popen(command, cwd=args.folder, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process,
+    ):
+        is_searching = bool(bug)
+        for line in process.stdout or []:
+            print(line, end="", file=output, flush=True)
+            if is_searching and ((used := cpu_seconds_of(process.pid)) > CPU_SECONDS or line.startswith("a trial has failed")):
+                is_searching, failed_at = False, used
+                if args.quick or used > CPU_SECONDS:
+                    process.terminate()
     seconds, record = cpu_seconds() - before, json.loads((out / "hunt.json").read_text())
-    causes = [finding["signature"] for finding in record["findings"]]
-    is_right = bool(causes) if bug else done.returncode == 0
+    causes = [finding["detail" if args.quick else "signature"] for finding in record["findings"]]
+    is_right = bool(causes) and failed_at <= CPU_SECONDS if bug else process.returncode == 0
     result = "; ".join(causes) or record["problem"] or "nothing found"
-    print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {seconds:4.0f} CPU s  {result}", flush=True)
+    times = f"{min(failed_at, seconds):3.0f} of {seconds:3.0f} CPU s"
+    print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {times}  {result}", flush=True)
     return is_right
 
 
@@ -48,6 +67,7 @@ def main() -> int:
     parser.add_argument("--tribunal", type=os.path.abspath, default="target/release/tribunal")
     parser.add_argument("--folder", type=lambda text: Path(text).resolve(), default="target/planted-services")
     parser.add_argument("--budget", default="5m", help="for each correct service [default: 5m]")
+    parser.add_argument("--quick", action="store_true", help="interrupt each hunt at its first failure, which is then not shrunk")
     args = parser.parse_args()
     shutil.copytree(HERE, args.folder, dirs_exist_ok=True)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", args.folder, "./archive"], cwd=HERE.parents[1] / "examples/go", check=True)

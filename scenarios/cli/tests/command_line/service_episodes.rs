@@ -106,6 +106,18 @@ fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
 }
 
 #[test]
+fn a_trial_can_end_after_its_present_episode() {
+    let folder = scratch("episode-last");
+    write_service(&folder, &kill_at_removal(true), "");
+    let mut trial = command(&folder, &[&SERVE[..], &["--observed=seen.json"]].concat());
+    let mut trial = trial.env("ROLE", "0").stdout(Stdio::null()).spawn().unwrap();
+    fs::write(folder.join(format!("tmp/tribunal-last-episode-{}", trial.id())), "").unwrap();
+    trial.wait().unwrap();
+    let seen: serde_json::Value = serde_json::from_slice(&fs::read(folder.join("seen.json")).unwrap()).unwrap();
+    assert_eq!(["episodes", "violations"].map(|key| seen[key].as_array().unwrap().len()), [1, 0], "{seen}");
+}
+
+#[test]
 fn an_endless_trial_ends_with_its_hunt() {
     let (folder, endless) = (scratch("episode-endless"), "while :; do echo > alive; done");
     let hunt = |budget| ["hunt", "--deterministic", "--no-report", budget, "--", "sh", "-c", endless];

@@ -8,7 +8,7 @@ use super::explain::broken_check;
 use super::observed::{Ending, Observed};
 use super::program_files::ProgramFiles;
 use super::targets::{Class, Injection, StableNames};
-use super::trial::{Trial, quoted};
+use super::trial::{Course, Trial, quoted};
 use super::{Options, Problem};
 use crate::serve::unconnected::CONNECT;
 use crate::serve::waiting::{planned_time, recovery_time};
@@ -70,8 +70,9 @@ impl Baseline {
         for run in 1..=3 {
             // The time limit of a simulated run does not bound its real time.
             let overrun = || options.budget.filter(|budget| options.is_simulated() && began.elapsed() > *budget);
-            let Some(trial) =
-                Trial::run(options, &options.scenario(&[], limit), None, &|| is_cancelled() || overrun().is_some())?
+            let Some(trial) = Trial::run(options, &options.scenario(&[], limit), Course::Whole, &|| {
+                is_cancelled() || overrun().is_some()
+            })?
             else {
                 return overrun()
                     .map_or(Ok(None), |budget| Err(Problem::Unhealthy(too_long("over ", budget / run, budget))));

@@ -14,7 +14,7 @@ use super::queue::{Schedule, is_fair};
 use super::reruns::Rerun;
 use super::singles::{Batch, Single, schedule};
 use super::targets::Injection;
-use super::trial::Trial;
+use super::trial::{Course, Trial};
 use super::{Hunter, Problem, Tried};
 use crate::service::sequence::{Fate, Step, Steps, Turns};
 
@@ -28,8 +28,6 @@ const LAST_TURN: f64 = 3.0;
 const SPLITS_WITHIN: Duration = Duration::from_secs(30);
 /// The time past the budget that a sequence has to reach its verifier.
 const VERIFIES_WITHIN: Duration = Duration::from_secs(10);
-/// The time past its deadline that a sequence has for its checks and tear-down. If it is cancelled, all its turns are lost.
-const ENDS_WITHIN: Duration = Duration::from_secs(20);
 /// The most faults that a program is blamed for together.
 const BLAMED: usize = 4;
 /// The note of a fault that has passed in a sequence.
@@ -135,7 +133,7 @@ impl Hunter<'_> {
         is_split: bool,
         is_void: &dyn Fn() -> bool,
     ) -> Result<Option<Trial>, Problem> {
-        let end = self.options.budget.map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
+        let end = self.budget().map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
         let deadline = end.map(|end| end.saturating_sub(self.started.elapsed()).as_secs_f64());
         // Without its verifier a whole sequence would count for nothing.
         let (usual, reserve, grace) = match self.options.checks_each_turn() {
@@ -164,11 +162,11 @@ impl Hunter<'_> {
             asked_at: SystemTime::now(),
         };
         // The trial keeps its deadline itself, unless its service is still starting.
-        let ends_within =
-            |end: Duration| if self.options.is_simulated() { ENDS_WITHIN.min(end / 4) } else { ENDS_WITHIN };
-        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + ends_within(end));
+        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + self.ends_within(end));
         let scenario = self.options.scenario(&[], timeout);
-        let trial = Trial::run(self.options, &scenario, Some(&steps), &|| self.is_stopped() || is_late() || is_void())?;
+        let trial = Trial::run(self.options, &scenario, Course::Sequence(&steps), &|| {
+            self.is_stopped() || is_late() || is_void()
+        })?;
         lock(self.state).record.trials += usize::from(trial.is_some());
         Ok(trial.map(|trial| self.excuse_recovery(trial)).inspect(|trial| self.files.add_read(trial)))
     }

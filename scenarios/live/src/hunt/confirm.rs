@@ -166,7 +166,9 @@ impl Hunter<'_> {
     ) -> Result<String, Problem> {
         let signature = blame.signature.clone();
         if lock(self.state).causes.insert(blame.cause.clone(), signature.clone()).is_none() {
+            let began = Instant::now();
             let finding = self.finding(blame, scenario, trial, reproduced)?;
+            lock(self.state).saving += began.elapsed();
             let findings = &mut lock(self.state).record.findings;
             match findings.iter_mut().find(|kept| kept.signature == signature) {
                 Some(of_earlier_hunt) => *of_earlier_hunt = finding,

@@ -61,13 +61,15 @@ use self::program_files::ProgramFiles;
 use self::queue::{Queue, Schedule};
 use self::targets::{Injection, described};
 pub use self::template::{ClusterFlags, Simulated, Template};
-use self::trial::Trial;
+use self::trial::{Course, Trial};
 pub(crate) use self::trial::{quoted, tail};
 
 /// Two runs without faults, a refused send, and a short sequence.
 const FEW_RUNS: f64 = 4.5;
 /// The time past the budget after which even the trials that confirm a failure are cancelled.
 const CONFIRMS_WITHIN: Duration = Duration::from_secs(90);
+/// The time past its deadline that a trial with many faults has for its checks and tear-down. A cancelled one has no results.
+const ENDS_WITHIN: Duration = Duration::from_secs(20);
 const SLOW: &str = "slow: a client or the program waited out a timeout";
 
 /// What to hunt, and how.
@@ -197,6 +199,8 @@ struct State {
     fixed_trials: (f64, u32),
     /// The simulated seconds after which a sequence of this round begins no more turns.
     sequence_s: f64,
+    /// The time of the runs that have saved and explained findings.
+    saving: Duration,
 }
 
 /// Hunts until the budget or the schedules are used up, or `interrupted` is set.
@@ -360,9 +364,19 @@ impl Hunter<'_> {
             || (self.options.fail_fast && !state.record.findings.is_empty())
     }
 
+    /// The time after which the search ends. Saving a finding takes several runs, and must leave time to find a second bug.
+    fn budget(&self) -> Option<Duration> {
+        let saving = lock(self.state).saving.min(CONFIRMS_WITHIN / 3);
+        self.options.budget.map(|budget| budget + saving.min(budget / 2))
+    }
+
+    fn ends_within(&self, budget: Duration) -> Duration {
+        if self.options.is_simulated() { ENDS_WITHIN.min(budget / 4) } else { ENDS_WITHIN }
+    }
+
     /// Whether the hunt is stopped, or has exceeded its budget by `grace`.
     fn is_past(&self, grace: Duration) -> bool {
-        self.is_stopped() || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + grace)
+        self.is_stopped() || self.budget().is_some_and(|budget| self.started.elapsed() >= budget + grace)
     }
 
     fn is_over(&self) -> bool {
@@ -373,7 +387,7 @@ impl Hunter<'_> {
     fn has_time_for_a_run(&self) -> bool {
         let seconds = if self.options.is_simulated() { 0.0 } else { self.baseline.seconds };
         let end = self.started.elapsed() + Duration::from_secs_f64(seconds);
-        lock(self.state).record.trials == 0 || self.options.budget.is_none_or(|budget| end < budget)
+        self.budget().is_none_or(|budget| end < budget) || lock(self.state).record.trials == 0
     }
 
     fn is_slow(&self, trial: &Trial) -> bool {
@@ -415,10 +429,14 @@ impl Hunter<'_> {
     }
 
     fn run(&self, scenario: &str, is_cancelled: &dyn Fn() -> bool) -> Tried {
+        self.run_course(scenario, Course::Whole, is_cancelled)
+    }
+
+    fn run_course(&self, scenario: &str, course: Course<'_>, is_cancelled: &dyn Fn() -> bool) -> Tried {
         if is_cancelled() {
             return Ok(None);
         }
-        Ok(Trial::run(self.options, scenario, None, is_cancelled)?.map(|trial| self.excuse_recovery(trial)).inspect(
+        Ok(Trial::run(self.options, scenario, course, is_cancelled)?.map(|trial| self.excuse_recovery(trial)).inspect(
             |trial| {
                 self.files.add_read(trial);
                 let State { record, fixed_trials: (seconds, count), .. } = &mut *lock(self.state);

@@ -13,7 +13,7 @@ use tribunal_host::lock;
 use tribunal_hunt::internal::reduce;
 use tribunal_process::inherited_variables;
 
-use super::trial::Trial;
+use super::trial::{Course, Trial};
 use super::{CONFIRMS_WITHIN, Hunter, Problem};
 
 /// After this time, and that of a few trials, a finding is saved as it is.
@@ -120,7 +120,7 @@ impl Search<'_> {
     /// `None` if the program does not even start.
     fn run(&self, scenario: &DocumentMut) -> Result<Option<Trial>, Stopped> {
         let is_over = || self.hunter.is_interrupted() || Instant::now() > self.until;
-        match Trial::run(self.hunter.options, &scenario.to_string(), None, &is_over) {
+        match Trial::run(self.hunter.options, &scenario.to_string(), Course::Whole, &is_over) {
             Ok(Some(trial)) => Ok(Some(trial)),
             Err(Problem::Usage(_)) => Ok(None),
             Ok(None) | Err(_) => Err(Stopped),

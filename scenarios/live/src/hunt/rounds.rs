@@ -6,7 +6,7 @@ use tribunal_hunt::internal::Search;
 use super::episodes::Episode;
 use super::queue::Schedule;
 use super::singles::Batch;
-use super::trial::Trial;
+use super::trial::{Course, Trial};
 use super::{Hunter, Problem, State};
 use crate::service::sequence::Fate;
 
@@ -18,7 +18,7 @@ const SEQUENCES: usize = 4;
 /// the service less often.
 const SEQUENCES_LAST: (f64, f64) = (60.0, 480.0);
 /// One in so many trials has request faults, as long as episodes wait too.
-const REQUESTS_EVERY: usize = 3;
+const REQUESTS_EVERY: usize = 4;
 
 pub(super) enum Draft {
     Combination(Schedule),
@@ -97,7 +97,9 @@ impl Search for Hunter<'_> {
             }
             Draft::Episodes(episodes) => {
                 self.report(&format!("{} at {}", episodes[0].fault, episodes[0].place));
-                self.run_episodes(episodes, &is_cancelled)
+                let grace = self.ends_within(self.options.budget.unwrap_or_default());
+                let course = Course::EpisodesUntil(&|| Hunter::is_over(self));
+                self.run_course(&self.with_episodes(episodes), course, &|| self.is_past(grace) || is_void())
             }
             Draft::Requests(batch) => {
                 self.report_trial(&batch.singles[0].injection, batch.singles.len());
@@ -109,7 +111,7 @@ impl Search for Hunter<'_> {
         {
             lock(self.state).passed_in_round += match (draft, &trial.observed.turns) {
                 (Draft::Combination(_), _) => 1,
-                (Draft::Episodes(episodes), _) => episodes.len(),
+                (Draft::Episodes(episodes), _) => episodes.len().min(trial.observed.episodes.len()),
                 (Draft::Requests(_), Some(turns)) => {
                     turns.fates.iter().filter(|fate| matches!(fate, Fate::Hit(_))).count()
                 }

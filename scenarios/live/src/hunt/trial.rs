@@ -17,6 +17,7 @@ use super::{Options, Problem};
 use crate::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of};
 use crate::process::{Process, Watchdog, scratch};
 use crate::service::diagnosis::Absence;
+use crate::service::episodes::stop_file;
 use crate::service::sequence::Steps;
 
 /// The time that a cancelled trial has to clean up.
@@ -42,12 +43,22 @@ pub(super) struct Trial {
     pub(super) wall: Duration,
 }
 
+/// How a trial goes through its faults.
+#[derive(Clone, Copy)]
+pub(super) enum Course<'c> {
+    /// As its scenario says.
+    Whole,
+    /// Once this holds, the present episode is its last.
+    EpisodesUntil(&'c dyn Fn() -> bool),
+    Sequence(&'c Steps),
+}
+
 impl Trial {
     /// Runs the program under a scenario. `None` if it was cancelled.
     pub(super) fn run(
         options: &Options,
         scenario: &str,
-        sequence: Option<&Steps>,
+        course: Course<'_>,
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<Trial>, Problem> {
         let started = Instant::now();
@@ -57,7 +68,7 @@ impl Trial {
         fs::write(&file, scenario)?;
         let mut serve = Command::new(&options.tribunal);
         serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
-        if let Some(steps) = sequence {
+        if let Course::Sequence(steps) = course {
             let file = folder.path().join("sequence.json");
             fs::write(&file, serde_json::to_vec(steps).map_err(io::Error::from)?)?;
             serve.arg("--sequence").arg(file);
@@ -68,7 +79,12 @@ impl Trial {
             Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
         // A trial in real time notices the death of its hunt itself.
         let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
-        let status = serve.wait(is_cancelled, STOPS_WITHIN);
+        let stop = stop_file(folder.path(), serve.id());
+        let must_stop = || {
+            let is_last = matches!(course, Course::EpisodesUntil(is_over) if is_over());
+            is_cancelled() || is_last && fs::write(&stop, "").is_err()
+        };
+        let status = serve.wait(&must_stop, STOPS_WITHIN);
         if serve.is_stopping() {
             return Ok(None);
         }

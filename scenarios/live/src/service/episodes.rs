@@ -2,6 +2,7 @@
 //!
 //! The deliveries are checked between two episodes, so that a later fault cannot hide a loss. A violation ends the run.
 
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,11 @@ pub(crate) struct Begun {
 
 pub(crate) fn has_episodes(plan: &Plan) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Episode(_)))
+}
+
+/// The file in a trial's temporary folder by which its hunt tells it to begin no further episode.
+pub(crate) fn stop_file(temporary: &Path, pid: u32) -> PathBuf {
+    temporary.join(format!("tribunal-last-episode-{pid}"))
 }
 
 /// What the service lacks for the fault at this path.
@@ -121,6 +127,7 @@ impl Context {
         if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
             last.ended = Some(run.elapsed().as_secs_f64());
         }
+        let next = next.filter(|_| !stop_file(&std::env::temp_dir(), std::process::id()).exists());
         next.inspect(|next| self.begin_episode(run, *next)).is_some()
     }
 

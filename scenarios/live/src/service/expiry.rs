@@ -26,10 +26,9 @@ pub(super) async fn after_exit(cluster: &Handle) {
 /// Does that again if a rebalance or an OffsetFetch waits, because at the exit a coordinator may have been down, or a
 /// connection not yet closed. Returns whether it did.
 pub(super) async fn repeat_if_waiting(cluster: &Handle, exited: Instant) -> bool {
-    let waits = move |one: &Logged| {
-        one.at > exited && (is_waiting(one) || matches!(one.response, Some((_, ErrorCode::UnstableOffsetCommit))))
-    };
-    let is_waiting = cluster.with(move |context, _| context.cluster.log().read(|all| all.iter().any(waits))).await;
+    let waits = |one: &Logged| is_waiting(one) || matches!(one.response, Some((_, ErrorCode::UnstableOffsetCommit)));
+    let any_waits = move |all: &[Logged]| all.iter().rev().take_while(|one| one.at > exited).any(waits);
+    let is_waiting = cluster.with(move |context, _| context.cluster.log().read(any_waits)).await;
     if is_waiting {
         expire_sessions(cluster, |request| request.at < exited && !is_connected(request)).await;
         abort_abandoned(cluster).await;

@@ -302,11 +302,15 @@ impl Service {
                 let is_busy = context.is_disturbed(run);
                 let brokers: SortedMap<_, _> =
                     context.cluster.brokers().into_iter().map(|(id, address, _)| (id, address)).collect();
-                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log().read(waiting).is_some())
+                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log())
             });
-            let (views, brokers, is_busy, is_waiting) = look.await;
+            let (views, brokers, is_busy, log) = look.await;
             let (views, is_busy) = (views.await, is_busy || awaits_stage);
             let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
+            // The requests do not show that a dead process's transaction has been aborted for it.
+            let is_waiting = (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
+                || groups.iter().any(|group| group.state != "Stable"))
+                && log.read(waiting).is_some();
             // Only its writes show the progress of a service that has neither a delivery nor an input topic.
             let written = match self.deliveries.is_empty() && self.inputs.is_empty() && groups.is_empty() {
                 true => self.cluster.with(|context, _| context.written_topics()).await,
@@ -373,10 +377,6 @@ impl Service {
             if next == Next::Abandon {
                 return Ok(None);
             }
-            // The requests do not show that a dead process's transaction has been aborted for it.
-            let is_waiting = is_waiting
-                && (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
-                    || groups.iter().any(|group| group.state != "Stable"));
             let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
             if is_busy || is_active || awaits_input || (is_waiting && (self.has_episodes || !(has_all && is_done))) {
                 quiet = clock::now();

@@ -13,7 +13,9 @@ use super::{Episode, Generator, Position, RESTART, Suspect};
 const PER_REPEAT: u32 = 10;
 /// The same for a kill at a place, where each place can have a mistake of its own.
 const PER_KILL: u32 = 5;
-/// What it adds if it is like one that has failed, and for each setback.
+/// Beyond this rank, a kind that has not been tried is worth more than a repeat. Only a third of its further rank counts.
+const LIKELIEST: u32 = 15;
+/// What an episode adds if it is like one that has failed, and for each setback.
 const POSTPONED: u32 = 200;
 const PER_SETBACK: u32 = 15;
 /// The times into an episode at which a combination adds its second fault.
@@ -49,6 +51,9 @@ impl EpisodeQueue {
             let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
             let is_kill =
                 one.generator == Generator::Places && one.position == Position::Any && one.suspects[0].0 == RESTART;
+            if *count == 0 {
+                one.rank -= one.rank.saturating_sub(LIKELIEST) * 2 / 3;
+            }
             (one.rank, *count) = (one.rank + *count * if is_kill { PER_KILL } else { PER_REPEAT }, *count + 1);
         }
         self.listed += new.len();

@@ -114,11 +114,11 @@ impl Hunter<'_> {
     }
 
     /// Unlike the trials of request faults, these let the session of a dead process expire at once, as `serve` does.
-    pub(in crate::hunt) fn run_episodes(&self, episodes: &[Episode], is_cancelled: &dyn Fn() -> bool) -> Tried {
+    pub(in crate::hunt) fn with_episodes(&self, episodes: &[Episode]) -> String {
         let timeout = self.baseline.timeout(&[]) + PER_EPISODE * episodes.len() as u32;
         let mut document = self.options.with_kafka_timeouts(&self.options.template.with(&[], timeout));
         append(&mut document, "fault", numbered(episodes).flat_map(|(number, one)| one.tables(number)).collect());
-        self.run(&document.to_string(), is_cancelled)
+        document.to_string()
     }
 
     pub(in crate::hunt) fn settle_episodes(&self, mut episodes: Vec<Episode>, trial: Tried) -> Result<(), Problem> {
@@ -141,7 +141,10 @@ impl Hunter<'_> {
         let unreached = episodes.split_off(begun.len());
         if trial.failure().is_none() {
             episodes.into_iter().zip(begun).for_each(|(one, begun)| self.pass_episode(one, begun, &trial));
-            self.set_back(unreached, "the service did not commit the earlier input");
+            match self.is_over() {
+                true => lock(self.state).episodes.put_back(unreached),
+                false => self.set_back(unreached, "the service did not commit the earlier input"),
+            }
             return Ok(());
         }
         lock(self.state).episodes.put_back(unreached);
@@ -243,13 +246,17 @@ impl Hunter<'_> {
         self.report("confirming a failure");
         let mut trial = failed.clone();
         let mut fails = |fewer: &[Episode]| -> Result<bool, Problem> {
-            let tried = match self.run_episodes(fewer, &|| fewer.is_empty() || self.is_too_late()) {
+            let tried = match self.run(&self.with_episodes(fewer), &|| fewer.is_empty() || self.is_too_late()) {
                 Err(Problem::Usage(_)) => None,
                 tried => tried?,
             };
             Ok(tried.filter(|again| again.symptom() == failed.symptom()).map(|again| trial = again).is_some())
         };
         let blamed = match episodes.len() {
+            // The episodes that the trial has not reached do not belong in the saved scenario.
+            1 if self.options.shrink && failed.scenario != self.with_episodes(last) => {
+                fails(last).map(|_| last.to_vec())?
+            }
             1 => last.to_vec(),
             _ if !self.options.shrink => if is_located { last } else { episodes }.to_vec(),
             _ if is_located && fails(last)? => last.to_vec(),
@@ -308,7 +315,9 @@ impl Hunter<'_> {
     fn takes_slow_input(&self) -> Result<bool, Problem> {
         let profile = self.profile(true);
         let control = profile.only(("burst", 0), "slow input", profile.input(0, BUSY, 1, 500));
-        Ok(self.run_episodes(&[control], &|| self.is_too_late())?.is_some_and(|trial| trial.failure().is_none()))
+        Ok(self
+            .run(&self.with_episodes(&[control]), &|| self.is_too_late())?
+            .is_some_and(|trial| trial.failure().is_none()))
     }
 
     /// The note for a failure whose cause is accepted or confirmed. In any case, faults like these come last from now on.
