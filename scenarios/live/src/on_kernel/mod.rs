@@ -114,7 +114,8 @@ impl Processes for Simulation {
     }
 
     fn is_waiting(&self) -> bool {
-        self.run_loop.has_news()
+        // After a limit the processes get no turn, so their news would stay for ever.
+        self.run_loop.has_news() && self.supervisor.limit().is_none()
             || self.requests.have_arrived()
             || self.brokers.have_sent()
             || !self.facts.borrow().news.is_empty()

@@ -272,7 +272,8 @@ impl Hunter<'_> {
                 break;
             }
         }
-        if !failed.observed.is_repeatable && !failed.proves_loss() && !(fails(&shown)? && fails(&shown)?) {
+        let is_confirmed = failed.observed.is_repeatable || failed.proves_loss() || fails(&shown)? && fails(&shown)?;
+        if !is_confirmed {
             return Ok((
                 blamed,
                 Some((
