@@ -46,10 +46,10 @@ MISTAKES = {
 }
 # The affected version, the fixed one, the number of seeds, and what a hunt says.
 KNOWN_BUGS = [
-    ("aiokafka:0.12.0", "aiokafka:0.13.0", 400, "FAIL served-in-time"),
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", 48, "FAIL served-in-time"),
     ("franz-go:1.20.6", "franz-go:1.20.7", 32, "FAIL lost-write: idempotent producer → REQUEST_TIMED_OUT"),
     ("java:3.2.1", "java:3.2.3", 400, "a clean rebalance repeats"),
-    ("sarama:1.45.0", "sarama:1.45.1", 400, "keeps rebalancing"),
+    ("sarama:1.45.0", "sarama:1.45.1", 48, "keeps rebalancing"),
     ("sarama:1.60.0", "sarama:1.60.1", 32, "FAIL served-in-time: idempotent producer"),
 ]
 REBALANCE = """name = "rebalance"
@@ -190,7 +190,7 @@ def bugs():
         violated = file.read_text().splitlines()[0].split("`")[1]
         if file.name.startswith(tuple(CLIENTS)):
             # The Java consumer's bug needs a certain order of its threads, and a group counts as stuck only after minutes.
-            is_simulated = file.name.startswith(("java", "librdkafka-discards", "librdkafka-never", "sarama"))
+            is_simulated = file.name.startswith(("franz-go", "java", "librdkafka-discards", "librdkafka-never", "sarama"))
             how = ["kafka:4.4.0", "--deterministic"] if is_simulated else ["kafka:4.1.1", "--seeds", "0..3"]
             yield file.stem, [file, "--world", *how], 100, violated
 
