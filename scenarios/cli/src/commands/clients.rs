@@ -44,6 +44,11 @@ pub(super) fn of(command: &Command) -> Result<(Option<Client>, bool), String> {
         command => return Ok((None, matches!(command, Command::Sweep(_)))),
     };
     if let Some(client) = given {
+        if matches!(client, Client::Local(_, path) if !std::path::Path::new(path).exists()) {
+            return Err(format!(
+                "--client {client} names no file or folder: a path starts at the working folder, and a version has three numbers"
+            ));
+        }
         return Ok((given.clone(), *client != Client::Own));
     }
     // The command reports what is wrong with a file.
