@@ -66,6 +66,9 @@ impl Launch {
         let name = self.role.to_string();
         let tree = match self.host {
             Some(host) => processes.spawn_on(host, &name, &self.command)?,
+            None if matches!(self.role, Role::App(_)) && !self.refuses_root => {
+                processes.spawn_app(&name, &self.command)?
+            }
             None => processes.spawn(&name, &self.command)?,
         };
         if let Some(snapshot) = &self.snapshot {
@@ -76,6 +79,9 @@ impl Launch {
             // The class follows the class path.
             let words = self.command.get_args().skip_while(|word| *word != "-cp").skip(2).map(OsStrExt::as_bytes);
             processes.write_input(tree, &Vec::from_iter(words).join(&0));
+        }
+        if matches!(self.role, Role::App(_) | Role::Command | Role::Driver(..)) {
+            processes.allow_images(tree);
         }
         if self.refuses_root {
             processes.hide_root(tree);

@@ -1,6 +1,7 @@
 //! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
 mod explanation;
+mod images;
 mod known_bugs;
 
 use std::cell::{Cell, RefCell};
@@ -30,6 +31,7 @@ use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
 use tribunal_world::real;
 
+pub use self::images::ImageFolder;
 use crate::clock::SimulatedClock;
 use crate::drivers;
 use crate::hunt::{Ending, Observed};
@@ -84,9 +86,14 @@ pub struct DeterministicWorld {
     /// The first failures of each signature that a hunt has found on brokers that are processes.
     found: KeptRuns,
     signatures: Mutex<SortedMap<Signature, usize>>,
+    /// The folder of images, and whether apps restart early.
+    starts: OnceLock<(Option<PathBuf>, bool)>,
 }
 
+#[derive(Default)]
 struct Ran {
+    /// The image that has ended it. Nothing else of it counts then.
+    unfit_image: Option<u64>,
     trial: Trial,
     answer: Answer,
     observed: Option<Observed>,
@@ -266,8 +273,17 @@ impl DeterministicWorld {
         let (of_input, is_plain) =
             (date_of_input(plan), steps.is_none() && plan.faults.is_empty() && plan.live.outages.is_empty());
         let dated = at(plan.live.serve.date.or(of_input));
-        let inspector = Rc::default();
-        let mut ran = self.run_as_it_is(&dated, (how, wants_answer), echo, steps, &inspector)?;
+        let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
+        let (mut ran, inspector) = loop {
+            let inspector = Rc::default();
+            let ran =
+                self.run_as_it_is(&dated, (how, wants_answer), echo, steps.clone(), &inspector, unfit.as_deref())?;
+            let Some(image) = ran.unfit_image else { break (ran, inspector) };
+            unfit.get_or_insert_default().push(image);
+            if echo == Echo::OneStream {
+                images::discard_output_of_trial();
+            }
+        };
         self.explain(&dated, how, &mut ran, &inspector).map_err(|error| error.to_string())?;
         ran.trial
             .notes
@@ -298,6 +314,7 @@ impl DeterministicWorld {
         Ok(ran)
     }
 
+    /// It uses images only with a list of those that have not fitted.
     fn run_as_it_is(
         &self,
         plan: &Plan,
@@ -305,6 +322,7 @@ impl DeterministicWorld {
         echo: Echo,
         steps: Option<Steps>,
         inspector: &Rc<Inspector>,
+        unfit_images: Option<&[u64]>,
     ) -> Result<Ran, String> {
         let unsupported =
             self.capabilities().refusal(self.brokers().map_or(DeterministicWorld::NAME, Brokers::name), plan);
@@ -317,6 +335,10 @@ impl DeterministicWorld {
         let ran = block_on(fixture.set_up()).and_then(|()| {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
             settings.is_unlisted = is_our_output;
+            if let Some((starts, unfit)) = self.starts.get().zip(unfit_images) {
+                ((settings.images, settings.has_early_starts), settings.unfit_images) =
+                    (starts.clone(), unfit.to_vec());
+            }
             let serve = &plan.live.serve;
             (settings.variables, settings.programs) =
                 (serve.variables.clone(), serve.programs.clone().unwrap_or_default());
@@ -356,6 +378,7 @@ impl DeterministicWorld {
         settings
             .remote
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
+        settings.brokers.extend(brokers.clone().flat_map(|node| [address_of(node), local_address_of(node)]));
         let mut processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
         let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
         let keep_alive = tribunal_world::real::kernel_config(plan).net.keepalive.max;
@@ -406,7 +429,12 @@ impl DeterministicWorld {
                 Box::pin(async { phases.await.map_err(|error| error.to_string()) })
             }
         };
-        let (mut trial, mut answer) = run_loop.block_on(phases)?;
+        let ended = run_loop.block_on(phases);
+        let unfit_image = programs.processes.borrow().unfit_image();
+        if unfit_image.is_some() {
+            return Ok(Ran { unfit_image, ..Ran::default() });
+        }
+        let (mut trial, mut answer) = ended?;
         if self.brokers.is_none() {
             crate::real::set_library_signatures(&plan, &mut trial);
         }
@@ -460,6 +488,7 @@ impl DeterministicWorld {
         if let Some(observed) = observed.as_mut().filter(|_| is_trial) {
             let processes = programs.processes.borrow();
             (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
+            observed.has_started_early = processes.has_started_early();
             observed.programs = processes.programs_from_path();
             observed.shared_file = processes.shared_file().map(|file| file.display().to_string());
             // JSON has no other paths.
@@ -468,6 +497,7 @@ impl DeterministicWorld {
         let processes = &mut *programs.processes.borrow_mut();
         let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
         Ok(Ran {
+            unfit_image,
             trial,
             answer,
             observed,

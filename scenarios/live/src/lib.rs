@@ -47,7 +47,7 @@ mod verdict;
 
 pub use compat::{Dock, Judges, Script};
 pub use console::Console;
-pub use deterministic::DeterministicWorld;
+pub use deterministic::{DeterministicWorld, ImageFolder};
 pub use drivers::library_has_refused;
 pub use in_process::Reports;
 pub use process::{Process, Reaper};

@@ -18,6 +18,7 @@
 //! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk.rs`, `linux/calls/storage.rs` |
 //! | pausing a program at a send or a write | `effect.rs`, `linux/calls/effects.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
+//! | starting any program from an image | `linux/images/mod.rs`, `linux/early_starts.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
@@ -57,8 +58,16 @@ pub const WORKING: &str = "/tribunal-work";
 /// By how much the monotonic clock of a run for a snapshot is behind that of other runs. It must not last longer.
 pub const BEFORE_RUNS: Span = Span::from_secs(100);
 
+/// How the name of the folder in `/tmp` begins in which JVMs publish their counters.
+const JVM_COUNTERS: &str = "hsperfdata_";
+
+/// The variable that turns the images of starts off, with any value.
+#[doc(hidden)]
+pub const NO_IMAGES: &str = "TRIBUNAL_NO_IMAGES";
+
 /// Variables that differ between two shells of one user. They would move every address in a program.
-const OF_THE_SESSION: [&str; 14] = [
+const OF_THE_SESSION: [&str; 15] = [
+    NO_IMAGES,
     "_",
     "COLUMNS",
     "GPG_TTY",
@@ -107,12 +116,24 @@ pub struct Settings {
     pub programs: Vec<String>,
     /// Whether programs see the working folder as [`WORKING`], and their user as `nobody`.
     pub is_portable: bool,
+    /// The folder in which runs on this machine share the images of their starts.
+    #[doc(hidden)]
+    pub images: Option<PathBuf>,
+    /// The images that this run must not use.
+    #[doc(hidden)]
+    pub unfit_images: Vec<u64>,
+    /// The addresses whose first connection ends an image.
+    #[doc(hidden)]
+    pub brokers: Vec<SocketAddrV4>,
+    /// Whether apps that start slowly restart like a process that began earlier and was suspended.
+    #[doc(hidden)]
+    pub has_early_starts: bool,
 }
 
 impl Settings {
     /// Settings without hosts.
     pub fn new(seed: Seed, temporary: PathBuf) -> Settings {
-        let private_names = vec!["hsperfdata_".to_owned(), ".java_pid".to_owned()];
+        let private_names = vec![JVM_COUNTERS.to_owned(), ".java_pid".to_owned()];
         let spin_limit = Duration::from_secs(10);
         Settings {
             seed,
@@ -126,6 +147,10 @@ impl Settings {
             variables: None,
             programs: Vec::new(),
             is_portable: false,
+            images: None,
+            unfit_images: Vec::new(),
+            brokers: Vec::new(),
+            has_early_starts: false,
         }
     }
 }

@@ -37,6 +37,11 @@ impl Processes {
     }
 
     unreachable_methods! {
+        allow_images(&mut Self, Tree) -> ();
+        has_started_early(&Self) -> bool;
+        images_used(&Self) -> u32;
+        spawn_app(&mut Self, &str, &Command) -> std::io::Result<Tree>;
+        unfit_image(&Self) -> Option<u64>;
         accept_on(&mut Self, Host, Socket) -> Option<Socket>;
         add_host(&mut Self, &Path, DiskConfig, &[(String, PathBuf)]) -> std::io::Result<Host>;
         add_open_host(&mut Self, bool) -> Host;

@@ -120,6 +120,12 @@ pub(crate) struct ServeArgs {
     /// For `hunt`: the file with the faults that this trial injects one after the other
     #[arg(long, hide = true, requires = "observed")]
     pub(crate) sequence: Option<PathBuf>,
+    /// For `hunt`: the folder in which trials share the images of their programs' starts
+    #[arg(long, hide = true, requires = "observed")]
+    pub(crate) images: Option<PathBuf>,
+    /// For `hunt`: restart a slow app like a process that began earlier, so that its image fits at any time
+    #[arg(long, hide = true, requires = "observed")]
+    pub(crate) early_starts: bool,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,

@@ -23,6 +23,7 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     if let Some(path) = &args.observed {
+        world.start_from(args.images.clone(), args.early_starts);
         let written = std::fs::write(path, super::line(&world.trial(&plan, &bugs, args.sequence.as_deref())));
         return written
             .map_or_else(|error| fail(Exit::Failed, format!("{}: {error}", path.display())), |()| Exit::AllHeld);

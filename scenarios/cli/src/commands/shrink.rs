@@ -10,6 +10,7 @@ use tribunal_hunt::internal::{Shrunk, shrink_while};
 use tribunal_hunt::shrink::Size;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
+use tribunal_live::{ImageFolder, Variations};
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_world::internal::{How, RunError, World, answer_caught, findings_text};
@@ -101,7 +102,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         say_error("this build has no world to run plans in", output);
         return Exit::Failed;
     };
-    let (request, recorded) = match select::replay(&args.what, args.seed)
+    let (mut request, recorded) = match select::replay(&args.what, args.seed)
         .and_then(|(request, bugs)| chosen.admit(args.client.applied_to(request), bugs, &args.what))
     {
         Ok(chosen) => chosen,
@@ -114,7 +115,19 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         return Exit::Failed;
     }
     catch_interrupts();
-    let shrunk = match with_progress(&plan, &bugs, args.max_runs, world) {
+    let _images = chosen
+        .deterministic()
+        .and_then(|world| ImageFolder::new().inspect(|folder| world.start_from(Some(folder.path().into()), false)));
+    let mut shrunk = with_progress(&plan, &bugs, args.max_runs, world);
+    if let (Ok(None), Some(all)) =
+        (&shrunk, Variations::of_saved(&plan).filter(|all| world.starts_programs() && all.count() > 1))
+    {
+        shrunk = match super::variations::vary(&mut request, &all, 1, world, &How { bugs: &bugs, ..How::default() }) {
+            Ok(true) => with_progress(&request.subject.plan(), &bugs, args.max_runs, world),
+            other => other.map(|_| None).map_err(RunError::from),
+        };
+    }
+    let shrunk = match shrunk {
         Ok(Some(shrunk)) => shrunk,
         Ok(None) => {
             say_error("the run holds: there is nothing to shrink", output);

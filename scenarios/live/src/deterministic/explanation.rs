@@ -109,7 +109,14 @@ impl DeterministicWorld {
         inspector: &Rc<Inspector>,
     ) -> Result<Ran, String> {
         DeterministicWorld::quietly(|| {
-            self.run_as_it_is(plan, (&How { bugs, until, ..How::default() }, false), Echo::Nowhere, None, inspector)
+            self.run_as_it_is(
+                plan,
+                (&How { bugs, until, ..How::default() }, false),
+                Echo::Nowhere,
+                None,
+                inspector,
+                None,
+            )
         })
     }
 

@@ -56,6 +56,7 @@ impl Baseline {
     pub(super) fn measure(
         options: &Options,
         files: &ProgramFiles,
+        starts: &super::starts::Starts,
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<Baseline>, Problem> {
         let given = options.timeout.or(options.template.timeout());
@@ -70,7 +71,7 @@ impl Baseline {
         for run in 1..=3 {
             // The time limit of a simulated run does not bound its real time.
             let overrun = || options.budget.filter(|budget| options.is_simulated() && began.elapsed() > *budget);
-            let Some(trial) = Trial::run(options, &options.scenario(&[], limit), Course::Whole, &|| {
+            let Some(trial) = Trial::run(options, starts, &options.scenario(&[], limit), Course::Whole, &|| {
                 is_cancelled() || overrun().is_some()
             })?
             else {

@@ -164,7 +164,7 @@ impl Hunter<'_> {
         // The trial keeps its deadline itself, unless its service is still starting.
         let is_late = || end.is_some_and(|end| self.started.elapsed() > end + self.ends_within(end));
         let scenario = self.options.scenario(&[], timeout);
-        let trial = Trial::run(self.options, &scenario, Course::Sequence(&steps), &|| {
+        let trial = Trial::run(self.options, self.starts, &scenario, Course::Sequence(&steps), &|| {
             self.is_stopped() || is_late() || is_void()
         })?;
         lock(self.state).record.trials += usize::from(trial.is_some());

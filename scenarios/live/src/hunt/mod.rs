@@ -33,6 +33,7 @@ mod rounds;
 mod saved_input;
 pub(crate) mod secrets;
 mod singles;
+mod starts;
 mod targets;
 mod template;
 mod trial;
@@ -168,6 +169,7 @@ struct Hunter<'h> {
     state: &'h Mutex<State>,
     more: &'h MoreOptions,
     files: &'h ProgramFiles,
+    starts: &'h starts::Starts,
 }
 
 /// A trial, or `None` if it was cancelled.
@@ -239,9 +241,12 @@ pub fn hunt_with(
     let state = Mutex::new(State { record, queue, ..State::default() });
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     let files = &ProgramFiles::of(options);
-    match Baseline::measure(options, files, &is_interrupted) {
-        Ok(Some(baseline)) => Hunter { options, baseline, started, interrupted, progress, state: &state, more, files }
-            .search(more.earlier.as_ref()),
+    let starts = &if options.is_simulated() { starts::Starts::from_images() } else { starts::Starts::default() };
+    match Baseline::measure(options, files, starts, &is_interrupted) {
+        Ok(Some(baseline)) => {
+            Hunter { options, baseline, started, interrupted, progress, state: &state, more, files, starts }
+                .search(more.earlier.as_ref())
+        }
         Ok(None) => {}
         Err(problem) => lock(&state).problem = Some(problem),
     }
@@ -438,15 +443,15 @@ impl Hunter<'_> {
         if is_cancelled() {
             return Ok(None);
         }
-        Ok(Trial::run(self.options, scenario, course, is_cancelled)?.map(|trial| self.excuse_recovery(trial)).inspect(
-            |trial| {
+        Ok(Trial::run(self.options, self.starts, scenario, course, is_cancelled)?
+            .map(|trial| self.excuse_recovery(trial))
+            .inspect(|trial| {
                 self.files.add_read(trial);
                 let State { record, fixed_trials: (seconds, count), .. } = &mut *lock(self.state);
                 record.trials += 1;
                 *seconds += trial.wall.as_secs_f64();
                 *count += 1;
-            },
-        ))
+            }))
     }
 
     /// Returns whether the program has failed.

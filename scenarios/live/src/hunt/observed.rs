@@ -73,6 +73,8 @@ pub struct Observed {
     pub(crate) notes: Vec<String>,
     /// Whether the run was simulated and has used no server outside it, so that it repeats exactly.
     pub(crate) is_repeatable: bool,
+    /// Whether an app has restarted like a process that began earlier. No saved file repeats that.
+    pub(crate) has_started_early: bool,
     /// The programs that a simulated run has found in PATH.
     pub(crate) programs: Vec<String>,
     /// The files that the programs of a simulated run have read.

@@ -120,7 +120,13 @@ impl Search<'_> {
     /// `None` if the program does not even start.
     fn run(&self, scenario: &DocumentMut) -> Result<Option<Trial>, Stopped> {
         let is_over = || self.hunter.is_interrupted() || Instant::now() > self.until;
-        match Trial::run(self.hunter.options, &scenario.to_string(), Course::Whole, &is_over) {
+        match Trial::run(
+            self.hunter.options,
+            &super::starts::Starts::default(),
+            &scenario.to_string(),
+            Course::Whole,
+            &is_over,
+        ) {
             Ok(Some(trial)) => Ok(Some(trial)),
             Err(Problem::Usage(_)) => Ok(None),
             Ok(None) | Err(_) => Err(Stopped),

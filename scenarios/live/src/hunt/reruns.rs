@@ -114,7 +114,7 @@ impl Hunter<'_> {
 }
 
 impl Search<'_> {
-    /// Returns the faults of the finding, and a note for the record. `None` if the further input is to blame.
+    /// Returns the faults of the finding, and a note for the record. `None` if the further input or an early start is to blame.
     fn save(&self, whole: &Rerun, failed: &Trial) -> Result<Option<(Schedule, String)>, Problem> {
         let (hunter, is_repeatable) = (self.hunter, failed.observed.is_repeatable);
         let (mut found, mut runs, control) = (None, 1, whole.with_faults(&[]));
@@ -136,6 +136,10 @@ impl Search<'_> {
         let (reproduced, (rerun, mut shown)) = match found {
             Some(found) if is_repeatable => ((1, 1), self.shrink(found)?),
             Some(found) => ((2, runs), found),
+            None if failed.observed.has_started_early && !hunter.is_past(TRIES_WITHIN) => {
+                hunter.end_early_starts(failed);
+                return Ok(None);
+            }
             None => ((1, runs), (candidates[0].clone(), failed.clone())),
         };
         let schedule = rerun.schedule();

@@ -57,6 +57,7 @@ impl Trial {
     /// Runs the program under a scenario. `None` if it was cancelled.
     pub(super) fn run(
         options: &Options,
+        starts: &super::starts::Starts,
         scenario: &str,
         course: Course<'_>,
         is_cancelled: &dyn Fn() -> bool,
@@ -73,6 +74,7 @@ impl Trial {
             fs::write(&file, serde_json::to_vec(steps).map_err(io::Error::from)?)?;
             serve.arg("--sequence").arg(file);
         }
+        starts.add_flags(&mut serve, course);
         // A killed program cannot remove its temporary files.
         serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.path());
         let mut serve =

@@ -37,7 +37,7 @@ const LONGEST_RESERVE: f64 = 15.0;
 const LONE_PAUSE: Span = Span::from_millis(500);
 
 /// What a hunt asks of a trial. Times are seconds since the start of the service.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Steps {
     /// A scenario whose last faults are those of `steps`.
     pub(crate) scenario: String,

@@ -3,8 +3,10 @@
 mod calls;
 mod disk;
 mod dns;
+mod early_starts;
 mod environment;
 mod hosts;
+mod images;
 mod incidents;
 mod objects;
 mod outside;
@@ -73,6 +75,8 @@ pub struct Processes {
     routes: routes::Routes,
     watchers: calls::Watchers,
     incidents: incidents::Incidents,
+    images: images::Images,
+    early_starts: early_starts::EarlyStarts,
     /// The real name server's answers.
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -98,6 +102,8 @@ struct Thread {
     description: u32,
     /// The system call in which it stands. `None` before its first instruction, and while it runs.
     call: Option<Call>,
+    /// Whether Linux still has it at the entry of its last call, because that was emulated.
+    is_at_entry: bool,
     /// Whether its call waits, and until when at most.
     waits: Option<Option<u64>>,
     /// It does not run before this time, whatever wakes it.
@@ -171,6 +177,9 @@ struct TreeState {
     input: u64,
     /// What its wall clock shows at the start of the run, in nanoseconds since the Unix epoch.
     wall_offset: u64,
+    /// The same for its monotonic clock.
+    boot: u64,
+    has_images: bool,
     is_paused: bool,
     resolves_names: bool,
     hides_root: bool,
@@ -210,7 +219,7 @@ impl Processes {
         let tracee = Tracee::spawn(probe.stdin(Stdio::null())).map_err(|error| {
             Unsupported(format!("this system does not let a process control its children with ptrace ({error})"))
         })?;
-        let installed = SharedPage::new(false).and_then(|page| page.install(tracee, &[], &shortcuts::filter(false)));
+        let installed = SharedPage::new().and_then(|page| page.install(tracee, &[], &shortcuts::filter(false)));
         tracee.signal(libc::SIGKILL);
         tracee.reap();
         installed
@@ -225,7 +234,7 @@ impl Processes {
     pub fn new(settings: Settings) -> Result<Processes, Unsupported> {
         let make = || {
             io::Result::Ok(Processes {
-                page: SharedPage::new(settings.is_for_snapshot)?,
+                page: SharedPage::new()?,
                 // Its thread must not inherit the one processor that the scheduler takes.
                 watchdog: Watchdog::start()?,
                 scheduler: Scheduler::new(settings.seed),
@@ -245,6 +254,8 @@ impl Processes {
                 routes: routes::Routes::default(),
                 watchers: calls::Watchers::default(),
                 incidents: incidents::Incidents::default(),
+                images: images::Images::default(),
+                early_starts: early_starts::EarlyStarts::default(),
                 resolved: SortedMap::new(),
                 events: Vec::new(),
                 digest: StableHasher::new(0),
@@ -322,6 +333,8 @@ impl Processes {
             root: id,
             input: ends[0],
             wall_offset: 0,
+            boot: shared_page::BOOT - if self.settings.is_for_snapshot { crate::BEFORE_RUNS.0 } else { 0 },
+            has_images: false,
             is_paused: false,
             resolves_names: true,
             hides_root: false,
@@ -386,6 +399,10 @@ impl Processes {
 
     fn new_id(&mut self) -> Id {
         self.last_id += 1;
+        // An early start has counted from another number.
+        while self.threads.contains(self.last_id) || self.processes.contains_key(&self.last_id) {
+            self.last_id += 1;
+        }
         self.last_id
     }
 
@@ -397,6 +414,7 @@ impl Processes {
             name: String::new(),
             description: 0,
             call: None,
+            is_at_entry: false,
             waits: None,
             held_until: 0,
             idle_calls: 0,

@@ -177,7 +177,7 @@ impl Endpoint {
 #[derive(Default)]
 pub(super) struct Objects {
     all: SortedMap<u64, Object>,
-    last: u64,
+    pub(super) last: u64,
     /// The sockets that have an address. Several share a port with `SO_REUSEPORT`, or on different addresses.
     pub(super) bound: SortedMap<Binding, Vec<u64>>,
     /// The files whose descriptors were sent to another process, each with its offset and flags.

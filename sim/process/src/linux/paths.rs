@@ -50,7 +50,10 @@ pub(super) fn below<'p>(path: &'p [u8], folder: &[u8]) -> Option<&'p [u8]> {
 impl Processes {
     /// The real path for one that the current program names. `None` if it is the same.
     pub(super) fn real_path(&mut self, given: &[u8]) -> Result<Option<Vec<u8>>, Halt> {
-        if self.is_compiled_cache(given) {
+        // A JVM would look at the files of all other JVMs, and does without its own.
+        let is_of_counters =
+            || given.strip_prefix(b"/tmp/").is_some_and(|name| name.starts_with(crate::JVM_COUNTERS.as_bytes()));
+        if self.is_compiled_cache(given) || self.early_starts.tree().is_some() && is_of_counters() {
             return Err(Fails(libc::ENOENT));
         }
         let mounted = self.host().and_then(|host| host.real_path(given));
@@ -89,7 +92,7 @@ impl Processes {
     }
 
     fn machine_file(&mut self, given: &str) -> Option<String> {
-        let (seconds, memory) = ((self.page.boot() + self.now) / 1_000_000_000, MEMORY >> 10);
+        let (seconds, memory) = ((self.tree().boot + self.now) / 1_000_000_000, MEMORY >> 10);
         Some(match given {
             "/proc/cpuinfo" => "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000\n\n".to_owned(),
             "/proc/diskstats" => String::new(),
@@ -105,7 +108,7 @@ impl Processes {
             "/proc/stat" => {
                 let (times, booted) = (
                     format!("0 0 0 {} 0 0 0 0 0 0", seconds * 100),
-                    self.tree().wall_offset.saturating_sub(self.page.boot()),
+                    self.tree().wall_offset.saturating_sub(self.tree().boot),
                 );
                 format!("cpu  {times}\ncpu0 {times}\nctxt 0\nbtime {}\n", booted / 1_000_000_000)
             }

@@ -84,7 +84,7 @@ pub(super) struct Scheduler {
     /// The threads that wait for nothing but their turn.
     pub(super) ready: Vec<Id>,
     pub(super) timers: SortedSet<(u64, Timer)>,
-    draws: Draws,
+    pub(super) draws: Draws,
     /// The affinity to restore, and the claim on the one processor that the run uses meanwhile.
     pinned: Option<(Affinity, UnixListener)>,
 }
@@ -135,17 +135,22 @@ impl Processes {
         self.date_power_losses();
         let end = now.0.saturating_add(SLICE);
         loop {
+            self.review_early_starts();
             self.fire_timers();
             self.report_file_changes();
             let runnable =
                 Vec::from_iter((0..self.scheduler.ready.len()).filter(|at| self.may_run(self.scheduler.ready[*at])));
             if runnable.is_empty() {
+                if let Some(until) = self.early_starts.until() {
+                    self.now = self.scheduler.timers.first().map_or(until, |(at, _)| whole(*at).min(until));
+                    continue;
+                }
                 if self.await_outside() {
                     continue;
                 }
                 return Ok(self.scheduler.timers.first().map(|(at, _)| Time(whole(*at))));
             }
-            if self.now >= end {
+            if self.now >= self.early_starts.until().unwrap_or(end) {
                 return Ok(Some(Time(self.now)));
             }
             let place = runnable[self.scheduler.draws.below(runnable.len() as u64) as usize];
@@ -164,7 +169,11 @@ impl Processes {
         let process = &self.processes[&thread.process];
         let tree = &self.trees[process.tree.0];
         let is_busy = tree.host.is_some_and(|host| self.now < self.hosts[host.0].busy_until);
-        thread.held_until <= self.now && !process.is_stopped && !tree.is_paused && !is_busy
+        thread.held_until <= self.now
+            && !process.is_stopped
+            && !tree.is_paused
+            && !is_busy
+            && self.early_starts.tree().is_none_or(|alone| alone == process.tree)
     }
 
     fn fire_timers(&mut self) {
@@ -239,7 +248,9 @@ impl Processes {
         {
             self.hold_until(until);
         }
-        self.now >= end || !self.may_run(id) || self.scheduler.draws.below(PREEMPTS) == 0
+        self.now >= self.early_starts.until().unwrap_or(end)
+            || !self.may_run(id)
+            || self.scheduler.draws.below(PREEMPTS) == 0
     }
 
     pub(super) fn hold_until(&mut self, until: u64) {
@@ -286,10 +297,10 @@ impl Processes {
         } else if self.has_timed_readings() {
             readings = readings.min(UNTIMED_READINGS);
         }
-        let (tracee, wall_offset) = (self.thread().tracee, self.tree().wall_offset);
-        self.page.set_clock(self.now + self.fraction(), wall_offset, readings as i64);
+        let (tracee, offsets) = (self.thread().tracee, (self.tree().wall_offset, self.tree().boot));
+        self.page.set_clock(self.now + self.fraction(), offsets, readings as i64);
         self.page.set_thread(self.current);
-        let stop = self.run_through_signals()?;
+        let stop = self.run_or_repeat()?;
         match self.page.clock().0.saturating_sub(self.now) {
             fraction @ ..CALL => self.read = (self.now, fraction),
             taken => self.charge(whole(taken)),
@@ -300,6 +311,7 @@ impl Processes {
             None => return Ok(false),
         }
         let call = Call::new(tracee.registers().map_err(|_| self.lost())?, self.now);
+        self.count_call_of_start(&call.registers);
         // A computation also asks for memory, and Python's threads take turns through a futex.
         let number = call.registers.number();
         let is_for_memory = matches!(number, libc::SYS_brk | libc::SYS_mmap);
@@ -313,7 +325,7 @@ impl Processes {
     }
 
     /// Resumes the current thread until it stops for another reason than a signal. `None` if it must rest before.
-    fn run_through_signals(&mut self) -> Result<Option<Stop>, Halt> {
+    pub(super) fn run_through_signals(&mut self) -> Result<Option<Stop>, Halt> {
         let (limit, thread, mut signal, mut overdue) = (self.spin_limit(), self.thread(), 0, None);
         let (tracee, spins) = (thread.tracee, thread.spin.waits.filter(|_| thread.delivering.is_none()));
         let mut examined = spins.map(|(_, length)| self.look_for_loop(length)).transpose()?;
@@ -323,7 +335,7 @@ impl Processes {
                 Some(Examined::Stopped(stop)) => stop,
                 Some(Examined::GoesOn) | None => {
                     self.watchdog.watch(tracee, overdue.is_none().then_some(limit));
-                    match self.may_fail_read() {
+                    match self.may_fail_read() || self.is_recorded() {
                         true => tracee.resume_to_call(signal),
                         false => tracee.resume(signal),
                     }
@@ -332,6 +344,7 @@ impl Processes {
             };
             (overdue, signal) = (self.watchdog.rest().or(overdue), 0);
             match stop {
+                Stop::Returned if self.is_recorded() => _ = self.record_unstopped(),
                 Stop::Returned => self.review_read()?,
                 // The watchdog's signal would interrupt the call, so the thread takes it first.
                 Stop::Entered if overdue.is_some() => tracee
@@ -351,11 +364,10 @@ impl Processes {
         let tracee = self.thread().tracee;
         let registers = tracee.registers().map_err(|_| self.lost())?;
         let code = tracee.read(registers.instruction(), 3).unwrap_or_default();
-        let (now, readings) = self.page.clock();
-        let counter = self.page.boot() + now;
+        let (now, _) = self.page.clock();
+        let counter = self.tree().boot + now;
         let Some(after) = registers.after_counter_reading(&code, counter) else { return Ok(false) };
-        let wall_offset = self.tree().wall_offset;
-        self.page.set_clock(now + COUNTER_READING, wall_offset, readings);
+        self.page.advance_clock(COUNTER_READING);
         tracee.set_registers(&after).map_err(|_| self.lost())?;
         Ok(true)
     }

@@ -24,27 +24,29 @@ const LENGTH: usize = 2 * PAGE + SLOTS * SLOT;
 /// The nanoseconds that a reading adds, so that no two are equal.
 pub(super) const READING: u64 = 1;
 /// What the monotonic clock shows at the start of the run, in nanoseconds. Some libraries take 0 for "never".
-const BOOT: u64 = 1_000_000_000_000;
+pub(super) const BOOT: u64 = 1_000_000_000_000;
+
+pub(super) fn contains(address: u64) -> bool {
+    (START..START + LENGTH as u64).contains(&address)
+}
 
 pub(super) struct SharedPage(SharedMemory);
 
 impl SharedPage {
-    pub(super) fn new(is_for_snapshot: bool) -> io::Result<SharedPage> {
+    pub(super) fn new() -> io::Result<SharedPage> {
         let (mut memory, image) = (SharedMemory::new(LENGTH)?, vdso());
         memory.bytes()[..image.len()].copy_from_slice(&image);
-        let boot = if is_for_snapshot { BOOT - crate::BEFORE_RUNS.0 } else { BOOT };
-        memory.bytes()[PAGE..].as_chunks_mut::<8>().0[4] = boot.to_ne_bytes();
         Ok(SharedPage(memory))
     }
 
-    /// What the monotonic clock shows at the start of this run.
-    pub(super) fn boot(&mut self) -> u64 {
-        u64::from_ne_bytes(self.0.bytes()[PAGE..].as_chunks::<8>().0[4])
+    pub(super) fn set_clock(&mut self, now: u64, (wall_offset, boot): (u64, u64), readings: i64) {
+        let words = self.0.bytes()[PAGE..].as_chunks_mut::<8>().0;
+        [words[0], words[1], words[2], words[4]] =
+            [now.to_ne_bytes(), wall_offset.to_ne_bytes(), readings.to_ne_bytes(), boot.to_ne_bytes()];
     }
 
-    pub(super) fn set_clock(&mut self, now: u64, wall_offset: u64, readings: i64) {
-        let words = self.0.bytes()[PAGE..].as_chunks_mut::<8>().0;
-        [words[0], words[1], words[2]] = [now.to_ne_bytes(), wall_offset.to_ne_bytes(), readings.to_ne_bytes()];
+    pub(super) fn advance_clock(&mut self, nanoseconds: u64) {
+        self.0.bytes()[PAGE..].as_chunks_mut::<8>().0[0] = (self.clock().0 + nanoseconds).to_ne_bytes();
     }
 
     pub(super) fn set_thread(&mut self, id: super::Id) {

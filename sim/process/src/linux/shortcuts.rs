@@ -10,7 +10,7 @@ use super::calls::{Halt, Reply};
 use super::x86_64::{SYSCALL_FUNCTION, jump_to_syscall_function};
 
 /// These concern only the memory of their process, and the run needs neither their arguments nor their results.
-const OF_MEMORY: [i64; 5] =
+pub(super) const OF_MEMORY: [i64; 5] =
     [libc::SYS_madvise, libc::SYS_mprotect, libc::SYS_mremap, libc::SYS_munmap, libc::SYS_sigaltstack];
 
 /// The instructions of a seccomp filter, which stops every call but those and perhaps `pread`.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tribunal_contract::StableSort;
 
-use super::x86_64::Registers;
+use super::x86_64::{Registers, SIGNAL_FRAME, VECTOR_REGISTERS};
 
 /// The longest path that Linux accepts.
 const PATH_MAX: usize = 4_096;
@@ -134,6 +134,23 @@ impl Tracee {
         self.block_signals(*blocked)
     }
 
+    /// All its registers but the general ones.
+    pub(super) fn vector_registers(self) -> io::Result<Vec<u64>> {
+        self.move_vector_registers(libc::PTRACE_GETREGSET as _, vec![0; SIGNAL_FRAME / 8])
+    }
+
+    pub(super) fn set_vector_registers(self, words: &[u64]) -> io::Result<()> {
+        self.move_vector_registers(libc::PTRACE_SETREGSET as _, words.to_vec()).map(drop)
+    }
+
+    fn move_vector_registers(self, request: u32, mut words: Vec<u64>) -> io::Result<Vec<u64>> {
+        let mut range = libc::iovec { iov_base: words.as_mut_ptr().cast(), iov_len: 8 * words.len() };
+        // SAFETY: `range` describes `words`, and Linux only shortens it.
+        checked(unsafe { libc::syscall(libc::SYS_ptrace, request, self.0, VECTOR_REGISTERS, &raw mut range) })?;
+        words.truncate(range.iov_len / 8);
+        Ok(words)
+    }
+
     pub(super) fn block_signals(self, blocked: u64) -> io::Result<()> {
         self.set(libc::PTRACE_SETSIGMASK as _, size_of::<u64>(), &blocked)
     }
@@ -222,7 +239,7 @@ impl Tracee {
 
     /// Makes `exit` its next instruction.
     pub(super) fn prepare_exit(self) -> io::Result<()> {
-        self.set_registers(&self.registers()?.exiting())
+        self.set_registers(&self.registers()?.before_bare_call(libc::SYS_exit))
     }
 
     /// Ends the first thread of a process that has others. Linux does not report that, so it cannot be reaped.

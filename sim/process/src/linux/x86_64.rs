@@ -11,6 +11,9 @@ pub(super) const CALL_AND_TRAP: u64 = 0xcc_05_0f;
 const CALL_LENGTH: u64 = 2;
 /// The size of a `struct epoll_event`, which is packed only here. Its data is the last eight bytes.
 pub(super) const EPOLL_EVENT: usize = 12;
+/// The most bytes that the vector registers take, or a signal's frame with them, and their number for `PTRACE_GETREGSET`.
+pub(super) const SIGNAL_FRAME: usize = 12 << 10;
+pub(super) const VECTOR_REGISTERS: usize = 0x202;
 /// The code segment of a 64-bit program.
 const CODE_SEGMENT: u64 = 0x33;
 /// The flags that arithmetic sets.
@@ -28,7 +31,23 @@ pub(super) fn can_step(code: &[u8]) -> bool {
 #[derive(Clone, Copy)]
 pub(super) struct Registers(pub(super) libc::user_regs_struct);
 
+pub(super) type RegisterWords = [u64; size_of::<libc::user_regs_struct>() / 8];
+
+macro_rules! conversions {
+    ($($field:ident)*) => {
+        pub(super) fn words(&self) -> RegisterWords {
+            [$(self.0.$field),*]
+        }
+
+        pub(super) fn from_words([$($field),*]: RegisterWords) -> Registers {
+            Registers(libc::user_regs_struct { $($field),* })
+        }
+    };
+}
+
 impl Registers {
+    conversions!(r15 r14 r13 r12 rbp rbx r11 r10 r9 r8 rax rcx rdx rsi rdi orig_rax rip cs eflags rsp ss fs_base gs_base ds es fs gs);
+
     /// The number of the system call that the thread has entered.
     pub(super) fn number(&self) -> i64 {
         self.0.orig_rax as i64
@@ -86,9 +105,15 @@ impl Registers {
         self
     }
 
-    /// The same before a call of `exit` in the vDSO.
-    pub(super) fn exiting(mut self) -> Registers {
-        (self.0.rip, self.0.rax, self.0.orig_rax) = (CODE_START + BARE_CALL, libc::SYS_exit as u64, u64::MAX);
+    /// The same before another call in the vDSO, in place of any that it has entered.
+    pub(super) fn before_bare_call(mut self, number: i64) -> Registers {
+        (self.0.rip, self.0.rax, self.0.orig_rax) = (CODE_START + BARE_CALL, number as u64, u64::MAX);
+        self
+    }
+
+    /// The same on no stack, so that Linux lets it replace the one for signals.
+    pub(super) fn without_stack(mut self) -> Registers {
+        self.0.rsp = 0;
         self
     }
 

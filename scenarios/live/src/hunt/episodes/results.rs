@@ -151,9 +151,15 @@ impl Hunter<'_> {
         let Some(last) = begun.last() else { return Err(flaky(&trial)) };
         self.announce(&trial);
         let is_located = last.ended.is_none();
-        let (blamed, result) = self
-            .investigate_episodes(&episodes, &trial, is_located)
-            .inspect_err(|_| lock(self.state).episodes.put_back(episodes.clone()))?;
+        let put_back = || lock(self.state).episodes.put_back(episodes.clone());
+        let Some((suspects, failed)) =
+            self.with_normal_starts(&episodes, &trial, is_located).inspect_err(|_| put_back())?
+        else {
+            self.end_early_starts(&trial);
+            put_back();
+            return Ok(());
+        };
+        let (blamed, result) = self.investigate_episodes(suspects, &failed, is_located).inspect_err(|_| put_back())?;
         let are_checked = is_located
             && self.options.checks_each_turn()
             && trial.observed.violations.iter().all(|(name, _)| is_of_delivery(name));
@@ -171,6 +177,29 @@ impl Hunter<'_> {
             self.list_episodes(&mut lock(self.state), false);
         }
         Ok(())
+    }
+
+    /// The episodes that fail in the same way without early starts, and their trial. Without time for that, the failure stands.
+    fn with_normal_starts<'e>(
+        &self,
+        all: &'e [Episode],
+        failed: &Trial,
+        is_located: bool,
+    ) -> Result<Option<(&'e [Episode], Trial)>, Problem> {
+        let last = &all[all.len() - 1..];
+        let as_it_is = || Ok(Some((all, failed.clone())));
+        if !failed.observed.has_started_early || is_located && self.known_episodes(last, failed).is_some() {
+            return as_it_is();
+        }
+        for episodes in (is_located && all.len() > 1).then_some(last).into_iter().chain([all]) {
+            match self.run(&self.with_episodes(episodes), &|| self.is_too_late()) {
+                Ok(Some(again)) if again.symptom() == failed.symptom() => return Ok(Some((episodes, again))),
+                Ok(None) => return as_it_is(),
+                Ok(_) | Err(Problem::Usage(_)) => {}
+                Err(problem) => return Err(problem),
+            }
+        }
+        Ok(None)
     }
 
     /// Returns episodes without a result to the queue, until one has had such a trial to itself.

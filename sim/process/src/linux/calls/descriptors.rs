@@ -309,6 +309,7 @@ impl Processes {
         };
         let length = self.pass_for_files(&[fd as u64], libc::ESPIPE)?;
         self.call().subject = path;
+        self.note_transferred(buffers, length);
         // The beginning of the data tells most leaks apart, and costs little.
         self.gather(buffers, 0, length.min(4_096) as usize)?;
         Ok((length, written))

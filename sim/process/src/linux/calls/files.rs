@@ -142,6 +142,7 @@ impl Files {
 impl Processes {
     pub(super) fn load_path(&mut self, address: u64) -> Result<Vec<u8>, Halt> {
         let given = self.thread().tracee.read_string(address).ok_or(Fails(libc::EFAULT))?;
+        self.record_input(address, &[&given[..], &[0]].concat());
         self.call().subject.clone_from(&given);
         self.call().is_free = true;
         self.files.tmp.is_entered |= matches!(&given[..], b"/tmp" | b"/tmp/" | b"tmp");

@@ -26,7 +26,7 @@ impl Processes {
 
     pub(in crate::linux) fn sysinfo(&mut self, to: u64) -> Reply {
         let mut info = [0; size_of::<libc::sysinfo>()];
-        set(&mut info, offset_of!(libc::sysinfo, uptime), ((self.page.boot() + self.now) / SECOND).to_ne_bytes());
+        set(&mut info, offset_of!(libc::sysinfo, uptime), ((self.tree().boot + self.now) / SECOND).to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, totalram), MEMORY.to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, freeram), (MEMORY / 2).to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, mem_unit), 1_u32.to_ne_bytes());
@@ -43,7 +43,7 @@ impl Processes {
     pub(in crate::linux) fn times(&mut self, to: u64) -> Reply {
         let ticks = |nanos: u64| nanos / (SECOND / 100);
         let used = ticks(self.process_time());
-        self.store_if_given(to, &[used, 0, 0, 0]).map(|_| ticks(self.page.boot() + self.now))
+        self.store_if_given(to, &[used, 0, 0, 0]).map(|_| ticks(self.tree().boot + self.now))
     }
 
     /// Fails unless a call about scheduling names its own thread or one that exists.

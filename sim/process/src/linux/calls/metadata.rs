@@ -40,7 +40,7 @@ struct Inode {
 
 pub(in crate::linux) struct Inodes {
     all: SortedMap<FileId, Inode>,
-    last: u64,
+    pub(in crate::linux) last: u64,
     /// The real time, in nanoseconds, from which files count as made by the run.
     began: u64,
 }
@@ -55,6 +55,11 @@ impl Inodes {
             self.last += 1;
             Inode { number: self.last, modified: None, accessed: None }
         })
+    }
+
+    /// Whether a file is unchanged since before the run.
+    pub(in crate::linux) fn is_older(&self, file: &Metadata) -> bool {
+        file.ctime() as u64 * SECOND + (file.ctime_nsec() as u64) < self.began
     }
 
     pub(super) fn set_modified(&mut self, file: FileId, now: u64) {
@@ -136,6 +141,13 @@ impl Processes {
                 self.simulated_status(status)
             }
         };
+        // Other programs keep changing folders such as `/tmp`. The time of a folder counts once the process lists it.
+        match super::int(&status, offset_of!(stat, st_mode)) as u32 {
+            mode if mode & libc::S_IFMT == libc::S_IFDIR => {
+                self.note_given((mode, word(&status, offset_of!(stat, st_ino))))
+            }
+            _ => self.note_given(status),
+        }
         // The log leaves these results out, because that of the working folder differs after every run.
         if self.thread().tracee.write(to, &status) { Ok(0) } else { Err(Fails(libc::EFAULT)) }
     }
@@ -243,6 +255,7 @@ impl Processes {
         let is_tmp = self.is_tmp(fd);
         let length @ 1.. = self.pass()? else { return if is_tmp { self.list_own_entry_of_tmp(fd, to) } else { Ok(0) } };
         let folder = fs::metadata(self.seen_from_here(fd, &[])).map_or(FileId(0, 0), |folder| FileId::of(&folder));
+        self.note_given(self.files.inodes.all.get(&folder).map(|inode| inode.modified));
         let (bytes, mut entries, mut at) = (self.load(to, length)?, Vec::new(), 0);
         while let Some(&[low, high]) = bytes.get(at + LENGTH..at + LENGTH + 2) {
             let entry = &bytes[at..at + usize::from(u16::from_ne_bytes([low, high]))];

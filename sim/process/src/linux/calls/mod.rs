@@ -212,6 +212,8 @@ impl Processes {
             () => Target::Other,
         };
         let data = call.data.finish();
+        thread.is_at_entry = call.returned.is_none();
+        self.note_given((result, data));
         self.count_call(Done { number, result, waited: call.has_waited.then(|| now.0 - call.began), target, data });
         self.release_held(&call);
         if !call.is_unchanged || call.returned != Some(result) {
@@ -274,7 +276,9 @@ impl Processes {
             let changed = entry.calling(number, arguments);
             tracee.set_registers(&if is_first { changed } else { changed.before_call() }).map_err(|_| self.lost())?;
         }
-        if !is_first {
+        if is_first {
+            self.record_arguments(&entry);
+        } else {
             tracee.resume(0);
             // Only signals from outside the run can come here, and they are dropped.
             while let Stop::Signalled(_) = tracee.wait() {
@@ -309,7 +313,9 @@ impl Processes {
     /// Reads the memory of the current program.
     pub(super) fn load(&self, address: u64, length: u64) -> Result<Vec<u8>, Halt> {
         let length = usize::try_from(length).ok().filter(|length| *length <= LONGEST).ok_or(Fails(libc::EINVAL))?;
-        self.threads[self.current].tracee.read(address, length).ok_or(Fails(libc::EFAULT))
+        let bytes = self.threads[self.current].tracee.read(address, length).ok_or(Fails(libc::EFAULT))?;
+        self.record_input(address, &bytes);
+        Ok(bytes)
     }
 
     /// Writes to the memory of the current program. The result is 0.

@@ -169,6 +169,7 @@ impl Processes {
         }
         let program = self.note_program(leader);
         self.name_thread(id, program);
+        self.begin_program(id);
         Ok(0)
     }
 
@@ -253,6 +254,7 @@ impl Processes {
             tracee.reap();
         }
         self.forget_descriptors(id, |_, _| true);
+        self.forget_start(id);
         if let Some(parent) = suspends {
             self.wake(parent);
         }

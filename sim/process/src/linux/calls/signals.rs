@@ -370,7 +370,10 @@ impl Processes {
         let actions = &mut self.process().actions;
         if matches!(actions.effect(number), Effect::Handled(flags) if flags & libc::SA_RESETHAND != 0) {
             actions.0.remove(&number);
+            // A start from an image would keep the handler.
+            self.note_given(number);
         }
+        self.record_signal();
         Ok(number)
     }
 

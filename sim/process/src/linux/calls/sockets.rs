@@ -257,6 +257,7 @@ impl Processes {
                 self.source_address(id)?;
                 let endpoint = self.endpoint_of(fd)?.1;
                 (endpoint.peer, endpoint.remote) = (Peer::Connecting, Some(Address::Inet(address)));
+                self.see_connection(to);
                 self.announce(Event::Connecting(tree, Socket(id), to));
             }
             (0, Peer::None, Some(address)) => {
@@ -281,6 +282,13 @@ impl Processes {
     }
 
     /// Connects to a program of the run, or else to a server outside it.
+    /// The TCP address that a `connect` with these registers is for.
+    pub(in crate::linux) fn server_of_call(&mut self, entry: &crate::linux::x86_64::Registers) -> Option<SocketAddrV4> {
+        let [fd, address, length, ..] = entry.arguments();
+        self.endpoint_of(fd as i32).ok().filter(|(_, endpoint)| endpoint.datagrams.is_none())?;
+        if let Ok(Some(Address::Inet(to))) = self.load_address((address, length)) { Some(to) } else { None }
+    }
+
     fn connect_at_once(&mut self, id: u64, address: Address) -> Reply {
         let source = self.source_address(id)?;
         let is_datagram = self.objects.endpoint(id).is_some_and(|endpoint| endpoint.datagrams.is_some());

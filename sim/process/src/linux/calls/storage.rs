@@ -208,6 +208,9 @@ impl Processes {
 
     pub(in crate::linux) fn mmap(&mut self, [_, length, access, flags, fd, _]: Arguments) -> Reply {
         let address = self.pass()?;
+        if flags as i32 & libc::MAP_ANONYMOUS == 0 {
+            self.note_mapped(fd);
+        }
         self.process().mappings.extract_if(address..address + length, |_, _| true).for_each(drop);
         let writes = access as i32 & libc::PROT_WRITE != 0 && flags as i32 & libc::MAP_SHARED != 0;
         if writes && let Some(file) = self.file_to_change(fd as i32) {

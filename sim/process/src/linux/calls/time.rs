@@ -75,7 +75,7 @@ impl Processes {
                 Some(self.tree().wall_offset)
             }
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => None,
-            _ => Some(self.page.boot()),
+            _ => Some(self.tree().boot),
         }
     }
 

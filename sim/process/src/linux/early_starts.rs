@@ -1,0 +1,150 @@
+//! Makes a restart the same whenever it happens, so that one image serves it in every run.
+//!
+//! The new process behaves like one that began soon after the command's first one, and was suspended until now at its first
+//! connection. Up to there it runs alone, with clocks, ids and a thread order of its own. Each restart has its own random numbers.
+
+use std::collections::VecDeque;
+use std::mem::swap;
+
+use tribunal_contract::SortedMap;
+use tribunal_sim::{Seed, stable_hash};
+
+use super::x86_64::Registers;
+use super::{Draws, Id, Processes};
+use crate::Tree;
+
+/// The system calls before its first connection from which a command starts slowly. Its real time must not decide a run.
+const SLOW_START: u32 = 3_000;
+/// The nanoseconds between the wall clocks of two starts. No supervisor restarts a process sooner.
+const APART: u64 = 200_000_000;
+/// The nanoseconds for which a start may keep other programs waiting.
+const LONGEST: u64 = 100_000_000;
+/// What its monotonic clock shows. That is later than in any run, and does not count the time of a suspension.
+const UPTIME: u64 = 2_000_000_000_000_000;
+
+/// What a start draws or counts, apart from the rest of the run.
+pub(super) struct Counters {
+    id: Id,
+    object: u64,
+    inode: u64,
+    port: u32,
+    draws: Draws,
+}
+
+pub(super) struct EarlyStart {
+    tree: Tree,
+    wall_clock: u64,
+    pub(super) counters: Counters,
+}
+
+#[derive(Default)]
+pub(super) struct EarlyStarts {
+    /// The trees that have not connected yet, each with a hash of its command and the number of its calls.
+    measured: SortedMap<Tree, (u64, u32)>,
+    /// The commands that start slowly, each with the wall clock after its first start.
+    slow: SortedMap<u64, u64>,
+    pub(super) waiting: VecDeque<EarlyStart>,
+    /// The start that runs, the true offset of its wall clock, and the time at which it ends at the latest.
+    running: Option<(EarlyStart, u64, u64)>,
+    has_any: bool,
+}
+
+impl EarlyStarts {
+    /// The tree that runs alone.
+    pub(super) fn tree(&self) -> Option<Tree> {
+        self.running.as_ref().map(|(start, ..)| start.tree)
+    }
+
+    pub(super) fn until(&self) -> Option<u64> {
+        self.running.as_ref().map(|(.., until)| *until)
+    }
+}
+
+impl Processes {
+    /// Like [`Processes::spawn`]. With [`crate::Settings::has_early_starts`], a command that has started slowly starts early.
+    ///
+    /// # Errors
+    /// If it cannot be started.
+    #[doc(hidden)]
+    pub fn spawn_app(&mut self, name: &str, command: &std::process::Command) -> std::io::Result<Tree> {
+        let key = stable_hash(&(command.get_program(), Vec::from_iter(command.get_args())));
+        let Some(&first) = self.early_starts.slow.get(&key) else {
+            let tree = self.spawn(name, command)?;
+            self.early_starts.measured.extend(self.settings.has_early_starts.then_some((tree, (key, 0))));
+            return Ok(tree);
+        };
+        let earlier = self.trees.iter().filter(|tree| tree.name == name).count() as u64;
+        let seed: Seed = self.settings.seed.fork("early start").fork(name);
+        let place = seed.below(0, 1 << 20) + earlier;
+        let mut counters = Counters {
+            id: (10_000 + place % 100 * 100) as Id,
+            object: (place + 1) << 32,
+            inode: (place + 1) << 32,
+            port: place as u32 * 64,
+            draws: Draws(seed.index(earlier), 0),
+        };
+        self.swap_counters(&mut counters);
+        let tree = self.spawn(name, command);
+        self.swap_counters(&mut counters);
+        let wall_clock = first.next_multiple_of(APART) + earlier.saturating_sub(1) * APART;
+        tree.inspect(|&tree| self.early_starts.waiting.push_back(EarlyStart { tree, wall_clock, counters }))
+    }
+
+    /// Whether a process has started early, and so has seen its wall clock jump.
+    #[doc(hidden)]
+    pub fn has_started_early(&self) -> bool {
+        self.early_starts.has_any
+    }
+
+    fn swap_counters(&mut self, other: &mut Counters) {
+        swap(&mut self.last_id, &mut other.id);
+        swap(&mut self.objects.last, &mut other.object);
+        swap(&mut self.files.inodes.last, &mut other.inode);
+        swap(&mut self.objects.ports, &mut other.port);
+        swap(&mut self.scheduler.draws, &mut other.draws);
+    }
+
+    /// Ends the start that runs if it cannot go on, and begins the next one.
+    pub(super) fn review_early_starts(&mut self) {
+        if let Some((EarlyStart { tree, .. }, _, until)) = self.early_starts.running
+            && (self.now >= until || self.trees[tree.0].is_paused || !self.has_processes(tree))
+        {
+            self.end_early_start();
+        }
+        if self.early_starts.running.is_none()
+            && let Some(mut start) = self.early_starts.waiting.pop_front()
+        {
+            self.swap_counters(&mut start.counters);
+            // No clock reading of another program counts then.
+            self.now += super::schedule::CALL;
+            let tree = &mut self.trees[start.tree.0];
+            let (offset, early) = (tree.wall_offset, start.wall_clock.saturating_sub(self.now));
+            (tree.wall_offset, tree.boot) = (early.min(offset), UPTIME.saturating_sub(self.now));
+            self.early_starts.running = Some((start, offset, self.now + LONGEST));
+            self.early_starts.has_any = true;
+        }
+    }
+
+    fn end_early_start(&mut self) {
+        if let Some((mut start, offset, _)) = self.early_starts.running.take() {
+            self.swap_counters(&mut start.counters);
+            self.set_clock(start.tree, offset);
+        }
+    }
+
+    /// The current thread has entered a call.
+    pub(super) fn count_call_of_start(&mut self, entry: &Registers) {
+        if !self.settings.has_early_starts {
+            return;
+        }
+        let tree = self.thread().tree;
+        self.early_starts.measured.entry(tree).and_modify(|(_, calls)| *calls = calls.saturating_add(1));
+        if entry.number() == libc::SYS_connect && self.server_of_call(entry).is_some() {
+            self.end_early_start();
+            if let Some((key, SLOW_START..)) = self.early_starts.measured.remove(&tree) {
+                let now = self.tree().wall_offset.wrapping_add(self.now);
+                self.early_starts.slow.entry(key).or_insert(now);
+            }
+        }
+    }
+}
