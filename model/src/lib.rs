@@ -59,6 +59,8 @@ mod reached;
 pub mod recovery;
 mod refinement;
 mod service;
+#[doc(hidden)]
+pub mod share_groups;
 mod static_members;
 mod subjects;
 mod transactions;

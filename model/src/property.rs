@@ -51,7 +51,7 @@ tribunal_common::named! {
             MonotonicHighWatermark = "monotonic-high-watermark", "A leader's high watermark never goes back within its epoch.";
             NoCommittedRecordLost = "no-committed-record-lost", "A record below an exposed high watermark, or acknowledged with acks=all, is never lost.";
             OneLeaderPerEpoch = "one-leader-per-epoch", "A partition has at most one leader in an epoch.";
-            OneOwnerPerGeneration = "one-owner-per-generation", "In a generation of a group, the coordinator assigns a partition to at most one member, and at most one member takes it.";
+            OneOwnerPerGeneration = "one-owner-per-generation", "In a generation of a group, the coordinator assigns a partition to at most one member, and at most one member takes it. In a share group, a leader gives a locked record to no second member.";
             OwnProperty = "own-property", "A property that a test defines holds.";
             Panic = "panic", "No broker or client panics.";
             RegistriesAgree = "registries-agree", "After the cluster is healed, every schema registry has the versions that its topic says.";
@@ -83,7 +83,7 @@ tribunal_common::named! {
         }
         Validation {
             AbortedRead = "aborted-read", "A poll returns a value of a send that definitely failed (G1a).";
-            AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`. So does the only poller of an outbox while its process lives.";
+            AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`. So does the only poller of an outbox while its process lives. In a share group, the delivery count of a record rises after each confirmed release and stays within the limit.";
             DeadLetterIntact = "dead-letter-intact", "A record that a listener writes to a retry topic or to that of dead letters keeps its key, value and headers, and says where it was first: topic, partition, offset and timestamp.";
             DeletedKeyReturns = "deleted-key-returns", "A key of a compacted topic ends with a value that an acknowledged tombstone has deleted. Kafka does this if a replica is away for longer than `delete.retention.ms`, and then leads.";
             Duplicate = "duplicate", "One value is at two offsets of a partition, though its producer is idempotent.";
@@ -97,8 +97,8 @@ tribunal_common::named! {
             G1cRealtime = "g1c-realtime", "Reads and writes contradict real time (G1c-realtime).";
             G2Item = "g2-item", "Transactions depend on each other in a cycle in which several miss a write of the next (G2-item).";
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
-            GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record.";
-            GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once. Or a client library with automatic commits does so at a clean rebalance.";
+            GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record. Or a share group stops getting a record that is neither accepted nor rejected and has attempts left.";
+            GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once. Or a client library with automatic commits does so at a clean rebalance. Or a share group gets a record again after its acceptance or rejection was confirmed.";
             ReaderSkipped = "reader-skipped", "A consumer without a group skips no acknowledged record, even where Kafka lets it.";
             GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
             InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a consumer gets a record with another key, timestamp or headers than were sent or read before.";

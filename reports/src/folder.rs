@@ -24,7 +24,7 @@ pub struct RunFolder {
 }
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 19] = [
+const FILES: [&str; 20] = [
     "answer.json",
     "conditions.json",
     "faults.jsonl",
@@ -40,6 +40,7 @@ const FILES: [&str; 19] = [
     "report.html",
     "run.json",
     "series.csv",
+    crate::shares::FILE,
     "system-calls.txt.zst",
     "trace.bin",
     "verdict.json",

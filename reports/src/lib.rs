@@ -57,6 +57,7 @@ mod run;
 #[doc(hidden)]
 pub mod secrets;
 pub mod series;
+mod shares;
 pub mod stored;
 mod subjects;
 mod tables;
@@ -84,6 +85,8 @@ pub use properties::{Outcome, PropertyRecord};
 pub use report::{Reading, ReportOptions, write_report};
 pub use reruns::Reruns;
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};
+#[doc(hidden)]
+pub use shares::ShareDelivery;
 pub use subjects::SubjectRecord;
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};

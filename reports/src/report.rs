@@ -56,6 +56,7 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     let (data, series) = (&reading.data, &reading.series);
     let (answer, mut panels) = (folder.read_answer()?, panels(data, series));
     panels.extend(crate::reruns::panel(&answer.reruns, data.run.end_s));
+    panels.extend(crate::shares::panels(folder, data)?);
     let scene = scene(data);
     let charts = folder.path().join("charts");
     // The charts of an earlier report go first, because a repeated run may have fewer.

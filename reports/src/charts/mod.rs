@@ -14,7 +14,7 @@ mod ticks;
 
 pub use draw::{png, svg};
 pub use panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
-pub(crate) use panels::{axis, log_axis, offsets};
+pub(crate) use panels::{axis, lines, log_axis, offsets};
 pub use panels::{distributions, panels, scene};
 pub use pictures::write_pictures;
 pub(crate) use thumbnail::thumbnail;

@@ -115,7 +115,7 @@ pub(super) fn ribbons(id: &str, title: &str, data: &Data, rows: Vec<String>, cel
 }
 
 /// A chart of lines over time whose vertical axis begins at zero.
-pub(super) fn lines(id: &str, title: &str, unit: &str, data: &Data, layers: Vec<Layer>) -> Panel {
+pub(crate) fn lines(id: &str, title: &str, unit: &str, data: &Data, layers: Vec<Layer>) -> Panel {
     let y = axis(unit, 0.0, most(&layers) * 1.08);
     panel(id, title, time_axis(data), y, layers)
 }

@@ -348,6 +348,11 @@ fn folded(body: &str) -> String {
 fn partitions(panels: &[Panel]) -> String {
     let own =
         format!("{}<div data-offsets></div>{}", charts(&["leaders", "isr"]), charts(&["owners", "group-lag", "lag"]));
+    let own = if panels.iter().any(|panel| panel.id == crate::shares::CHARTS[0]) {
+        own + &charts(&crate::shares::CHARTS)
+    } else {
+        own
+    };
     let has_internal = panels.iter().any(|panel| panel.id == "internal-leaders");
     if has_internal {
         own + &folded(&(charts(&["internal-leaders", "internal-isr"]) + "<div data-internal-offsets></div>"))

@@ -24,6 +24,7 @@ mod libraries;
 pub(crate) mod limits;
 mod listeners;
 mod lookups;
+mod newer_kafka;
 mod outboxes;
 mod pipelines;
 pub(crate) mod reactions;

@@ -117,6 +117,14 @@ pub struct Cluster {
     pub fuzz_clients: Option<u32>,
     /// The number of log directories of each broker; none is one, which also has the metadata log.
     pub log_dirs: Option<u32>,
+    /// Whether the voters can change (KIP-853).
+    pub dynamic_quorum: Option<bool>,
+    /// The number of the last controllers that do not vote at first.
+    pub spare_controllers: Option<u32>,
+    /// The number of the first controllers that `controller.quorum.bootstrap.servers` has; none is all.
+    pub bootstrap_controllers: Option<u32>,
+    /// The feature levels with which the storage is formatted.
+    pub features: Option<crate::internal::Features>,
     /// How the run starts and its clients wait; none is settled.
     pub timing: Option<Timing>,
 }
@@ -173,6 +181,10 @@ impl Default for Cluster {
             start_time: None,
             fuzz_clients: None,
             log_dirs: None,
+            dynamic_quorum: None,
+            spare_controllers: None,
+            bootstrap_controllers: None,
+            features: None,
             timing: None,
         }
     }
@@ -245,6 +257,14 @@ impl Keys for Cluster {
             "On Kafka: number of log directories of each broker. The metadata log then has a directory of its own.",
             &mut self.log_dirs,
         );
+        v.key("dynamic_quorum", "On Kafka 3.9 or later: whether nodes find the quorum by controller.quorum.bootstrap.servers, and its voters can change (KIP-853).", &mut self.dynamic_quorum);
+        v.key(
+            "spare_controllers",
+            "With `dynamic_quorum`: number of the last controllers that start as observers, for `add_controller`.",
+            &mut self.spare_controllers,
+        );
+        v.key("bootstrap_controllers", "With `dynamic_quorum`: number of the first controllers that are in controller.quorum.bootstrap.servers; all if left out.", &mut self.bootstrap_controllers);
+        v.key("features", "On Kafka: the feature levels at the start. The others are those of the release, or of the given metadata.version.", &mut self.features);
         v.key("segment_bytes", "log.segment.bytes", &mut self.segment_bytes);
         v.key(
             "snapshot_every",

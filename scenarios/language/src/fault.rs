@@ -4,7 +4,7 @@ use tribunal_contract::Span;
 
 use super::action::{Action, Clock, Crash, Elect, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
 use super::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
-use super::kafka_action::{AlterBroker, FailLogDir, KafkaAction, Quota};
+use super::kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, VoterChange};
 use super::keys::{Context, Entry, Keys, Table, Visitor, Writer, read_keys};
 use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::nearest::suggestion;
@@ -90,6 +90,10 @@ struct FaultKeys {
     alter_broker: Option<AlterBroker>,
     fail_log_dir: Option<FailLogDir>,
     quota: Option<Quota>,
+    add_controller: Option<Controller>,
+    remove_controller: Option<Controller>,
+    replace_controller: Option<Controller>,
+    upgrade_features: Option<super::features::Features>,
     random: Option<RandomFaults>,
     restart_after: Option<After>,
     heal_after: Option<After>,
@@ -168,6 +172,22 @@ impl Keys for FaultKeys {
         v.key("alter_broker", "On Kafka: settings of brokers are altered.", &mut self.alter_broker);
         v.key("fail_log_dir", "On Kafka: one of a broker's `log_dirs` fails.", &mut self.fail_log_dir);
         v.key("quota", "On Kafka: clients get a quota.", &mut self.quota);
+        v.key(
+            "add_controller",
+            "On Kafka with a dynamic quorum: a controller becomes a voter.",
+            &mut self.add_controller,
+        );
+        v.key(
+            "remove_controller",
+            "On Kafka with a dynamic quorum: a voter becomes an observer.",
+            &mut self.remove_controller,
+        );
+        v.key("replace_controller", "On Kafka with a dynamic quorum: a voter loses its whole disk, and is removed. After `for`, or 2s, it starts on a new disk and is added.", &mut self.replace_controller);
+        v.key(
+            "upgrade_features",
+            "On Kafka: feature levels are raised, each to a level or to \"latest\".",
+            &mut self.upgrade_features,
+        );
         v.key("random", "Faults drawn from the seed; its keys are below.", &mut self.random);
         v.key(
             "restart_after",
@@ -193,7 +213,8 @@ impl Keys for FaultKeys {
 }
 
 /// The keys of all actions.
-pub const ACTIONS: [&str; 31] = [
+pub const ACTIONS: [&str; 35] = [
+    "add_controller",
     "alter_broker",
     "alter_topic",
     "clock",
@@ -215,6 +236,8 @@ pub const ACTIONS: [&str; 31] = [
     "quota",
     "reassign",
     "recreate_topic",
+    "remove_controller",
+    "replace_controller",
     "request",
     "reset",
     "restart_loop",
@@ -225,6 +248,7 @@ pub const ACTIONS: [&str; 31] = [
     "slow_link",
     "stall_disk",
     "unregister",
+    "upgrade_features",
 ];
 
 impl Entry for ScenarioFault {
@@ -317,7 +341,7 @@ impl FaultKeys {
     fn companions(action: &str) -> &'static [&'static str] {
         match action {
             "crash" | "shutdown" => &["restart_after"],
-            "alter_broker" | "extra_instance" | "fail_log_dir" | "place" | "quota" => &["for"],
+            "alter_broker" | "extra_instance" | "fail_log_dir" | "place" | "quota" | "replace_controller" => &["for"],
             "partition" => &["heal_after"],
             "full_disk" | "pause" | "process" | "request" | "slow_cpu" | "slow_disk" | "slow_link" | "stall_disk" => {
                 &["for"]
@@ -386,6 +410,20 @@ impl FaultKeys {
             "fail_log_dir" => {
                 Action::Kafka { what: KafkaAction::FailLogDir(self.fail_log_dir.take()?), lasts: self.lasts }
             }
+            "add_controller" => {
+                Action::Kafka { what: KafkaAction::Voters(VoterChange::Add, self.add_controller.take()?), lasts: None }
+            }
+            "remove_controller" => Action::Kafka {
+                what: KafkaAction::Voters(VoterChange::Remove, self.remove_controller.take()?),
+                lasts: None,
+            },
+            "replace_controller" => Action::Kafka {
+                what: KafkaAction::Voters(VoterChange::Replace, self.replace_controller.take()?),
+                lasts: Some(lasts),
+            },
+            "upgrade_features" => {
+                Action::Kafka { what: KafkaAction::UpgradeFeatures(self.upgrade_features.take()?), lasts: None }
+            }
             "quota" => Action::Kafka { what: KafkaAction::Quota(self.quota.take()?), lasts: self.lasts },
             _ => Action::SlowLink { what: self.slow_link.take()?, lasts },
         })
@@ -438,6 +476,10 @@ impl FaultKeys {
                     KafkaAction::AlterBroker(what) => keys.alter_broker = Some(what),
                     KafkaAction::FailLogDir(what) => keys.fail_log_dir = Some(what),
                     KafkaAction::Quota(what) => keys.quota = Some(what),
+                    KafkaAction::UpgradeFeatures(what) => keys.upgrade_features = Some(what),
+                    KafkaAction::Voters(VoterChange::Add, what) => keys.add_controller = Some(what),
+                    KafkaAction::Voters(VoterChange::Remove, what) => keys.remove_controller = Some(what),
+                    KafkaAction::Voters(VoterChange::Replace, what) => keys.replace_controller = Some(what),
                 }
             }
             Action::FullDisk { what, lasts } => (keys.full_disk, keys.lasts) = (Some(what), Some(lasts)),

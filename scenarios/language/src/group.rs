@@ -40,6 +40,8 @@ pub struct Group {
     /// What happens to records at which the application fails, with `kind = "listener"`. None if it fails at none, with
     /// `kind = "group"`.
     pub listener: Option<Listener>,
+    /// What members do with their records, with `kind = "share-group"`.
+    pub share: Option<crate::internal::Sharing>,
     /// The topic to which members write a record for each that they read; none if they write nothing.
     pub to: Option<String>,
     /// `isolation.level`. Without it, members read only committed records if they commit by transactions.
@@ -146,6 +148,7 @@ impl Default for Group {
             instances: None,
             commit: Commit::After,
             listener: None,
+            share: None,
             to: None,
             isolation: None,
             commit_interval: Span::from_secs(1),

@@ -6,6 +6,7 @@
 pub use tribunal_records::Compression;
 
 pub use crate::action::{Action, Clock, Crash, Elect, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
+pub use crate::api::{Api, KafkaApi};
 pub use crate::calibration::Calibration;
 pub use crate::cluster::{Cluster, Topic};
 pub use crate::compat::{Released, Unreleased};
@@ -13,8 +14,9 @@ pub use crate::deployment::{Aspect, Deployment};
 pub use crate::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
 pub use crate::expect::{AtMost, CountedError, CountedRecords, Expect};
 pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
+pub use crate::features::Features;
 pub use crate::group::Group;
-pub use crate::kafka_action::{AlterBroker, FailLogDir, KafkaAction, Quota};
+pub use crate::kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, VoterChange};
 pub use crate::live_tables::{Live, TopicSchema, variable_name};
 pub use crate::member_action::{Decommission, Join, Reassign, Unregister};
 pub use crate::network_action::{Cut, Reset, SlowLink};
@@ -31,6 +33,7 @@ pub use crate::service_action::{
 };
 pub use crate::settings::Defaults;
 pub use crate::settings::libraries::Unwritten;
+pub use crate::share_group::Sharing;
 pub use crate::target::{Target, parse_target};
 pub use crate::timing::Timing;
 pub use crate::topic_action::AlterTopic;

@@ -1,4 +1,4 @@
-//! Actions that only Apache Kafka has: changed broker settings, client quotas and failed log directories.
+//! Actions that only Apache Kafka has: changed broker settings, client quotas, failed log directories, voters and feature levels.
 
 use toml::Spanned;
 use toml::de::DeValue;
@@ -18,6 +18,28 @@ pub enum KafkaAction {
     FailLogDir(FailLogDir),
     /// Clients get a quota.
     Quota(Quota),
+    /// Feature levels are raised.
+    UpgradeFeatures(super::features::Features),
+    /// The voters of a dynamic quorum change.
+    Voters(VoterChange, Controller),
+}
+
+/// What happens to a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum VoterChange {
+    /// It becomes a voter.
+    Add,
+    /// It becomes an observer.
+    Remove,
+    /// It loses its disk, and votes again with a new one.
+    Replace,
+}
+
+/// `add_controller`, `remove_controller` or `replace_controller = { controller }`
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Controller {
+    /// Which one.
+    pub controller: Target,
 }
 
 /// `alter_broker = { broker, settings, at_restart }`
@@ -78,6 +100,10 @@ impl KafkaAction {
             KafkaAction::AlterBroker(_) => "alter_broker",
             KafkaAction::FailLogDir(_) => "fail_log_dir",
             KafkaAction::Quota(_) => "quota",
+            KafkaAction::UpgradeFeatures(_) => "upgrade_features",
+            KafkaAction::Voters(VoterChange::Add, _) => "add_controller",
+            KafkaAction::Voters(VoterChange::Remove, _) => "remove_controller",
+            KafkaAction::Voters(VoterChange::Replace, _) => "replace_controller",
         }
     }
 
@@ -91,6 +117,12 @@ impl KafkaAction {
                 format!("an administrator sets {} for {who}{when}", values.join(", "))
             }
             KafkaAction::FailLogDir(_) => format!("a log directory of {who} fails"),
+            KafkaAction::UpgradeFeatures(features) => format!("an administrator upgrades to {features}"),
+            KafkaAction::Voters(VoterChange::Add, _) => format!("an administrator adds {who} to the voters"),
+            KafkaAction::Voters(VoterChange::Remove, _) => format!("an administrator removes {who} from the voters"),
+            KafkaAction::Voters(VoterChange::Replace, _) => {
+                format!("the disk of {who} fails, and an administrator replaces that voter")
+            }
             KafkaAction::Quota(quota) => {
                 let values = Vec::from_iter(quota.limits().map(|(name, limit)| format!("{name}={limit}")));
                 format!("an administrator sets {} for {}", values.join(", "), quota.client_id.as_deref().unwrap_or(who))
@@ -111,6 +143,7 @@ impl crate::internal::Action {
 }
 
 defaults! {
+    Controller Controller { controller: Target::Controller };
     FailLogDir FailLogDir { broker: Target::Any, dir: None, partition: None, disk: DiskLoss::Kept };
 }
 
@@ -123,6 +156,9 @@ tables! {
             "Whether they go into server.properties, and apply once another fault restarts the broker. Read-only settings need it.",
             &mut this.at_restart,
         );
+    };
+    Controller, "a table such as { controller = \"controller 3\" }", |this, v| {
+        v.required("controller", "Such as \"controller 3\", or \"controller\" for the active one. \"controllers\" adds all that do not vote.", &mut this.controller);
     };
     FailLogDir, "a table such as { broker = \"leader:orders/0\", partition = \"orders/0\" }", |this, v| {
         v.required("broker", "The broker. When the fault ends, it restarts with the directory repaired.", &mut this.broker);

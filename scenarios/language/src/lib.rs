@@ -24,6 +24,7 @@
 //! file is meant for the simulated one or for a cluster that real clients connect to ([`Scenario::parse_live`]).
 
 mod action;
+mod api;
 pub mod build;
 mod calibration;
 pub(crate) mod check;
@@ -35,6 +36,7 @@ mod diagnostic;
 mod disk_action;
 mod expect;
 mod fault;
+mod features;
 pub mod files;
 mod filter;
 mod group;
@@ -63,6 +65,7 @@ mod scenario;
 mod service_action;
 #[doc(hidden)]
 pub mod settings;
+mod share_group;
 mod source;
 mod sweep;
 mod target;

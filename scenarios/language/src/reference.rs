@@ -58,6 +58,9 @@ pub fn reference() -> String {
     section::<AlterBroker>(&mut out, "alter_broker = { … }");
     section::<FailLogDir>(&mut out, "fail_log_dir = { … }");
     section::<Quota>(&mut out, "quota = { … }");
+    section::<super::kafka_action::Controller>(&mut out, "add_controller = { … }");
+    section::<super::kafka_action::Controller>(&mut out, "remove_controller = { … }");
+    section::<super::kafka_action::Controller>(&mut out, "replace_controller = { … }");
     section::<RandomFaults>(&mut out, "random = { … }");
     section::<Eventually>(&mut out, "eventually = { … } of [expect]");
     section::<AtMost>(&mut out, "at_most = [{ … }] of [expect]");

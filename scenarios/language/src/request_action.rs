@@ -6,6 +6,7 @@ use tribunal_contract::Span;
 use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::action::{defaults, tables};
+use super::api::Api;
 use super::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
 use super::nearest::suggestion;
 use super::target::Target;
@@ -15,7 +16,7 @@ use super::units::{quote, read_str, string_value, word_value};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RequestFault {
     /// The API.
-    pub api: ApiKey,
+    pub api: Api,
     /// The version; none for any.
     pub version: Option<u32>,
     /// A topic of the request; none for any.
@@ -62,7 +63,7 @@ pub struct RequestFault {
 
 defaults! {
     RequestFault RequestFault {
-        api: ApiKey::Produce,
+        api: Api::Ours(ApiKey::Produce),
         version: None,
         topic: None,
         partition: None,
@@ -128,6 +129,12 @@ string_value! {
             ApiKey::ALL.into_iter().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
         },
         |api: &ApiKey| api.name();
+    Api, "an API, such as \"Produce\"",
+        |text| {
+            let names = Vec::from_iter(Api::all().map(Api::name));
+            Api::all().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
+        },
+        |api: &Api| api.name();
     ErrorCode, "an error, such as \"NOT_LEADER_OR_FOLLOWER\"",
         |text| {
             let named = ErrorCode::ALL.into_iter().find(|error| error.name() == text && error.is_error());

@@ -2,7 +2,7 @@
 
 use super::action::{Action, Clock, Crash, Pause, RestartLoop, Shutdown, SlowCpu};
 use super::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
-use super::kafka_action::{FailLogDir, KafkaAction};
+use super::kafka_action::{Controller, FailLogDir, KafkaAction};
 use super::member_action::{Decommission, Join, Unregister};
 use super::network_action::{Reset, SlowLink};
 use super::process_action::ProcessFault;
@@ -15,6 +15,7 @@ macro_rules! targets {
         match $action {
             Action::AlterTopic(_)
             | Action::DeleteRecords(_)
+            | Action::Kafka { what: KafkaAction::UpgradeFeatures(_), .. }
             | Action::RecreateTopic(_)
             | Action::Reassign(_)
             | Action::Service { what: ServiceAction::Input(_), .. }
@@ -37,6 +38,7 @@ macro_rules! targets {
             | Action::FullDisk { what: FullDisk { broker, .. }, .. }
             | Action::Join(Join { broker, .. })
             | Action::Kafka { what: KafkaAction::FailLogDir(FailLogDir { broker, .. }), .. }
+            | Action::Kafka { what: KafkaAction::Voters(_, Controller { controller: broker }), .. }
             | Action::Pause { what: Pause { broker, .. }, .. }
             | Action::Process { what: ProcessFault { of: broker, .. }, .. }
             | Action::RestartLoop(RestartLoop { broker, .. })

@@ -61,6 +61,16 @@ impl Cluster {
         (1..=self.controllers).chain(self.dedicated_ids())
     }
 
+    /// The ids of the controllers that vote at the start.
+    pub fn first_voters(&self) -> impl Iterator<Item = u32> + use<> {
+        self.controller_ids().take(self.voters().saturating_sub(self.spare_controllers.unwrap_or(0)) as usize)
+    }
+
+    /// Whether its voters can change from the start.
+    pub fn has_dynamic_quorum(&self) -> bool {
+        self.dynamic_quorum == Some(true)
+    }
+
     /// The number by which faults name a node that votes: 1 for "controller 1".
     pub fn voter_number(&self, id: u32) -> Option<u32> {
         self.controller_ids().zip(1..).find(|(voter, _)| *voter == id).map(|(_, number)| number)

@@ -18,6 +18,7 @@ use super::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys
 use super::listener::{Listener, OF_TABLES};
 use super::registry::Registries;
 use super::settings::{CLIENT_RACK, Settings};
+use super::share_group::ShareGroup;
 use super::units::{quote, read_str, word_value};
 
 /// A group of clients and what they do.
@@ -53,6 +54,12 @@ impl Workload {
     pub fn outbox(&self) -> Option<(&Producer, &Outbox)> {
         let Workload::Producer(producer) = self else { return None };
         Some((producer, producer.outbox.as_ref()?))
+    }
+
+    /// The group and what its members do, if it is a share group.
+    pub fn share_group(&self) -> Option<(&Group, crate::internal::Sharing)> {
+        let Workload::Group(group) = self else { return None };
+        Some((group, group.share?))
     }
 
     /// The number of clients.
@@ -121,6 +128,7 @@ enum Kind {
     Listener,
     Producer,
     Registry,
+    ShareGroup,
 }
 
 impl Entry for Workload {
@@ -138,6 +146,7 @@ impl Entry for Workload {
                 Some(Workload::Group(Group { listener: Some(read_keys(cx, table)), ..group }))
             }
             Some(Kind::Producer) => Some(Workload::Producer(read_keys(cx, table))),
+            Some(Kind::ShareGroup) => Some(Workload::Group(read_keys::<ShareGroup>(cx, table).0)),
             Some(Kind::Registry) => Some(Workload::Registry(read_keys(cx, table))),
             None => {
                 table.accept_all();
@@ -150,6 +159,7 @@ impl Entry for Workload {
         let mut kind = match self {
             Workload::Consumer(_) => Kind::Consumer,
             Workload::Group(Group { listener: Some(_), .. }) => Kind::Listener,
+            Workload::Group(Group { share: Some(_), .. }) => Kind::ShareGroup,
             Workload::Group(_) => Kind::Group,
             Workload::Producer(_) => Kind::Producer,
             Workload::Registry(_) => Kind::Registry,
@@ -158,6 +168,7 @@ impl Entry for Workload {
         writer.left_out = self.keys_left_to_library();
         match self {
             Workload::Consumer(consumer) => consumer.clone().keys(writer),
+            Workload::Group(group) if group.share.is_some() => ShareGroup(group.clone()).keys(writer),
             Workload::Group(group) => {
                 group.clone().keys(writer);
                 group.listener.iter().for_each(|listener| listener.clone().keys(writer));
@@ -179,16 +190,19 @@ impl Entry for Workload {
         Listener::default().keys(v);
         v.key("kind", "\"registry\"", &mut Some(Kind::Registry));
         Registries::default().keys(v);
+        v.key("kind", "\"share-group\", on Apache Kafka 4.1 or later", &mut Some(Kind::ShareGroup));
+        ShareGroup::default().keys(v);
     }
 }
 
 word_value! {
-    Kind, "\"producer\", \"consumer\", \"group\", \"listener\" or \"registry\"", {
+    Kind, "\"producer\", \"consumer\", \"group\", \"listener\", \"registry\" or \"share-group\"", {
         "producer" => Kind::Producer,
         "consumer" => Kind::Consumer,
         "group" => Kind::Group,
         "listener" => Kind::Listener,
         "registry" => Kind::Registry,
+        "share-group" => Kind::ShareGroup,
     };
 }
 

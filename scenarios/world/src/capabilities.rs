@@ -3,7 +3,7 @@
 use tribunal_common::ObsKind;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{
-    Action, Condition, DiskLoss, Fault, KafkaAction, Plan, Power, Protocol, Stop, Trigger, Workload,
+    Action, Api, Condition, DiskLoss, Fault, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger, Workload,
 };
 use tribunal_reports::ReportError;
 use tribunal_reports::words::describe_world;
@@ -54,6 +54,9 @@ features! {
     AllSettings = "Broker and topic settings that Tribunal's brokers do not implement, and a consumer's `rack`",
     KafkaRequests = "`alter_broker`, `quota`, and `reassign` with `throttle`",
     KafkaFiles = "`log_dirs`, `fail_log_dir`, and `alter_broker` with `at_restart`",
+    FeatureLevels = "`features` and `upgrade_features`",
+    DynamicQuorum = "`dynamic_quorum` and the changes of its voters, from Kafka 3.9 on",
+    ShareGroups = "Share groups and faults of their requests, from Kafka 4.1 on",
     Branches = "`[[branch]]` in a plan, and the reruns of `shrink` with other seeds",
 }
 
@@ -78,7 +81,7 @@ const OF_KERNEL: [Feature; 14] = [
 ];
 
 /// What our broker leaves to Apache Kafka.
-pub const OF_KAFKA: [Feature; 3] = [AllSettings, KafkaFiles, KafkaRequests];
+pub const OF_KAFKA: [Feature; 6] = [AllSettings, DynamicQuorum, FeatureLevels, KafkaFiles, KafkaRequests, ShareGroups];
 /// The flags of the world that has those.
 pub const ON_KAFKA: &str = "--world kafka:4.1.1 --deterministic";
 
@@ -111,7 +114,7 @@ impl Capabilities {
     /// Our simulator with simulated processes.
     pub const DETERMINISTIC: Capabilities = Capabilities::EVERYTHING.without(&[Branches]).without(&OF_KAFKA);
     /// What a file may ask for with `--deterministic`, whichever brokers it then runs on.
-    pub const ANY_DETERMINISTIC: Capabilities = Capabilities::DETERMINISTIC.with(&[KafkaFiles, KafkaRequests]);
+    pub const ANY_DETERMINISTIC: Capabilities = Capabilities::DETERMINISTIC.with(&OF_KAFKA).without(&[AllSettings]);
     /// turmoil and madsim, which own the network.
     pub const HOSTED: Capabilities = Capabilities::SIMULATOR.without(&[
         Branches,
@@ -212,6 +215,8 @@ impl Capabilities {
             (FuzzClients, "fuzz_clients", cluster.is_fuzzed()),
             (DedicatedControllers, "dedicated_controllers", cluster.dedicated() > 0),
             (KafkaFiles, "log_dirs", cluster.log_dirs.is_some()),
+            (DynamicQuorum, "dynamic_quorum", cluster.has_dynamic_quorum()),
+            (FeatureLevels, "features", cluster.features.is_some()),
             (Join, "join_later", cluster.first_brokers() < cluster.brokers),
         ];
         for (_, key, _) in keys.into_iter().filter(|(feature, _, is_set)| *is_set && !self.has(*feature)) {
@@ -229,6 +234,7 @@ impl Capabilities {
         for (index, workload) in plan.workloads.iter().enumerate() {
             let what = match workload {
                 Workload::Registry(_) if !self.has(RegistryWorkload) => "a registry workload",
+                Workload::Group(group) if group.share.is_some() && !self.has(ShareGroups) => "a share group",
                 Workload::Group(group) if group.protocol != Protocol::Classic && !self.has(ConsumerProtocol) => {
                     "the consumer group protocol"
                 }
@@ -242,7 +248,8 @@ impl Capabilities {
 
     /// The first reason for which the world with this name cannot `run` a plan, with its place in the file.
     pub fn refusal(self, world: &str, plan: &Plan) -> Option<(String, String)> {
-        if let Some(client) = plan.workloads.iter().find_map(Workload::driver).filter(|_| !self.has(ClientLibraries)) {
+        let mut of_any_broker = plan.workloads.iter().filter(|workload| workload.share_group().is_none());
+        if let Some(client) = of_any_broker.find_map(Workload::driver).filter(|_| !self.has(ClientLibraries)) {
             return Some((
                 plan.path.clone(),
                 format!(
@@ -321,6 +328,9 @@ impl Capabilities {
         let what = match feature {
             DataLoss => "a loss of data on disk".to_owned(),
             OldDisk => "an old disk".to_owned(),
+            DynamicQuorum | ShareGroups if let Action::Request(request) = &fault.action => {
+                request.api.name().to_owned()
+            }
             _ => format!("`{}`", key.unwrap_or(name)),
         };
         Some(Unsupported { what, key: key.map_or(name.to_owned(), |key| format!("{name}.{key}")), line })
@@ -356,9 +366,18 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
         }
         Action::Kafka { what: KafkaAction::FailLogDir(_), .. } => vec![(KafkaFiles, None, true)],
         Action::Kafka { what: KafkaAction::Quota(_), .. } => vec![(KafkaRequests, None, true)],
+        Action::Kafka { what: KafkaAction::UpgradeFeatures(_), .. } => vec![(FeatureLevels, None, true)],
+        Action::Kafka { what: KafkaAction::Voters(..), .. } => vec![(DynamicQuorum, None, true)],
         Action::Reassign(reassign) => vec![(KafkaRequests, Some("throttle"), reassign.throttle.is_some())],
         Action::Process { .. } | Action::Service { .. } => vec![(ProcessFaults, None, true)],
-        Action::Request(request) => vec![(BrokerRequests, Some("from"), request.from.is_some())],
+        Action::Request(request) => {
+            let is_of_quorum =
+                matches!(request.api, Api::OfKafka(KafkaApi::ControllerRegistration | KafkaApi::UpdateRaftVoter));
+            vec![
+                (if is_of_quorum { DynamicQuorum } else { ShareGroups }, Some("api"), request.api.ours().is_none()),
+                (BrokerRequests, Some("from"), request.from.is_some()),
+            ]
+        }
         Action::Reset(reset) => vec![(HalfOpen, Some("half_open"), reset.half_open)],
         Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), of_broker && restart.stop == Stop::PowerLoss)],
         Action::RollingRestart(rolling) => vec![

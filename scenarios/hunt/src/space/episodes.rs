@@ -136,6 +136,7 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
     if scope.is_upgrade {
         add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(action(&shape, Restarts, false)));
     }
+    let mut times = Vec::new();
     while at < LAST_EPISODE {
         // Faults interact only if they meet in one partition, and mostly on one broker.
         let partition = draws.sample(faults::partition(&shape));
@@ -144,6 +145,7 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
         let broker = draws.pick(&[&leader, &leader, &follower, &Target::Controller, &any]);
         let lasts = draws.pick(&[600, 1_500, 3_000, 5_000, 8_000]);
         let changed = at + lasts / 2 + draws.below(lasts / 2);
+        times.push(changed);
         let stopped = changed + draws.pick(&[0, 20, 100, 600]);
         let parts = [(&hindrances, at, 100), (&hindrances, at, 50), (&changes, changed, 90), (&stops, stopped, 60)];
         for (parts, time, percent) in parts {
@@ -161,6 +163,7 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
         at += lasts + RECOVERY;
     }
     super::keep_topics(scenario);
+    super::newer_kafka::extend(scenario, &times, scope, &mut draws.fork("newer Kafka"));
 }
 
 fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
@@ -242,11 +245,17 @@ impl Part {
             Requests => requests::any(scenario, draws),
             LateWrites(api) => {
                 let late = Some(Span::from_millis(200 + draws.below(1_500)));
-                Action::Request(RequestFault { api, late, percent: Some(50), times: 6, ..RequestFault::default() })
+                Action::Request(RequestFault {
+                    api: api.into(),
+                    late,
+                    percent: Some(50),
+                    times: 6,
+                    ..RequestFault::default()
+                })
             }
             StalledFollowers => {
                 let (topic, from) = (Some(partition.topic.clone()), Some(Target::Followers(partition.clone())));
-                let fetches = RequestFault { api: ApiKey::Fetch, topic, from, ..RequestFault::default() };
+                let fetches = RequestFault { api: ApiKey::Fetch.into(), topic, from, ..RequestFault::default() };
                 Action::Request(RequestFault { delay: Some(lasts), times: shape.brokers * 2, ..fetches })
             }
             Settings => {

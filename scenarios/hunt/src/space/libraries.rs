@@ -156,6 +156,7 @@ pub(super) fn is_fair(action: &Action, scenario: &Scenario) -> bool {
         _ => return true,
     };
     let is_plain = |has: fn(&Producer) -> bool| matches!(suspect(scenario), Some(Workload::Producer(own)) if has(own));
+    let Some(api) = api.ours() else { return true };
     match (api, error) {
         // Before KIP-890 a late one ends the next transaction, whatever the client does.
         (EndTxn, None) => late.is_none() && (delay.is_none() || *applied),

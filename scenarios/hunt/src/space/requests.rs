@@ -48,7 +48,7 @@ pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Action {
     );
     let (api, times, time) =
         (draws.pick(&apis), draws.pick(&[1, 1, 3]), Some(Span::from_millis(draws.pick(&[100, 900, 2_500]))));
-    let request = RequestFault { api, times, from: Some(Target::All), ..RequestFault::default() };
+    let request = RequestFault { api: api.into(), times, from: Some(Target::All), ..RequestFault::default() };
     let refused = refused_by_broker(&request, scenario, &mut draws.fork("errors between brokers"));
     let disturbed = match draws.below(3) {
         0 => RequestFault { close: true, applied: draws.percent(70), ..request },
@@ -60,7 +60,7 @@ pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Action {
 
 /// In half of the cases, an error for a request of another broker.
 fn refused_by_broker(request: &RequestFault, scenario: &Scenario, draws: &mut Draws) -> Option<RequestFault> {
-    let error = draws.pick(between_brokers(request.api));
+    let error = draws.pick(between_brokers(request.api.ours()?));
     let applied = match error {
         ErrorCode::NotEnoughReplicasAfterAppend => true,
         // A controller or leader may be replaced, or run out of time, after it has appended.
@@ -70,7 +70,7 @@ fn refused_by_broker(request: &RequestFault, scenario: &Scenario, draws: &mut Dr
         _ => false,
     };
     // Voters fetch the metadata log with the same API, and get other errors.
-    let topic = match request.api {
+    let topic = match request.api.ours()? {
         ApiKey::Fetch => Some(draws.one_of(&scenario.topics)?.name.clone()),
         _ => None,
     };
@@ -134,7 +134,7 @@ pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
     );
     let api = draws.pick(&apis);
     let request = RequestFault {
-        api,
+        api: api.into(),
         nth: draws.pick(&[1, 1, 1, 2, 3]),
         times: draws.pick(&[1, 1, 3, 12]),
         ..RequestFault::default()
@@ -144,7 +144,7 @@ pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
 
 /// Draws what happens to the chosen requests of a client.
 pub(super) fn with_effect(request: RequestFault, draws: &mut Draws) -> RequestFault {
-    let api = request.api;
+    let Some(api) = request.api.ours() else { return RequestFault { close: true, ..request } };
     match (draws.below(4), api) {
         (0, _) | (_, ApiKey::FindCoordinator) => RequestFault { close: true, applied: draws.percent(60), ..request },
         (1, _) => RequestFault {

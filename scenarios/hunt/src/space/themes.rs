@@ -203,7 +203,7 @@ fn failing_requests(scenario: &mut Scenario, draws: &mut Draws) {
         let (api, nth) = (draws.pick(apis), draws.pick(&[1, 1, 2, 3]));
         let is_frequent =
             ![FindCoordinator, InitProducerId, JoinGroup, ListOffsets, OffsetFetch, SyncGroup].contains(&api);
-        let mut request = RequestFault { api, client_id: client_id.clone(), ..RequestFault::default() };
+        let mut request = RequestFault { api: api.into(), client_id: client_id.clone(), ..RequestFault::default() };
         // It matters where in a transaction or a rebalance a fault lands.
         match draws.percent(if subject.driver().is_some() { 25 } else { 100 }) {
             _ if !is_frequent => {}

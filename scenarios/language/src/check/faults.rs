@@ -454,7 +454,11 @@ fn check_broker(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target
 pub(super) fn check_registered(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
     check_broker(cx, setup, path, target);
     if matches!(target, Target::Voter(number) if *number > setup.cluster.controllers) {
-        cx.error_at(path, format!("`{target}` is not a broker"), "the voters of the quorum are fixed");
+        cx.error_at(
+            path,
+            format!("`{target}` is not a broker"),
+            "on Kafka, `remove_controller` takes it out of a dynamic quorum",
+        );
     }
 }
 

@@ -103,6 +103,20 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &G
         };
         cx.error_at(&at("assignor"), "an assignor of the other protocol", label);
     }
+    if let Some(share) = group.share {
+        bounds(cx, &at("release_percent"), share.release_percent, 0..=100);
+        bounds(cx, &at("reject_percent"), share.reject_percent, 0..=100u32.saturating_sub(share.release_percent));
+        if share.lock_duration.is_some_and(|lock| !(1_000..=60_000).contains(&lock.as_millis())) {
+            cx.error_at(&at("lock_duration"), "Kafka has no such lock", "use 1s to 60s");
+        }
+        if (group.commit, group.protocol, group.assignor, group.fixed) != Default::default() {
+            cx.error_at(
+                &at("settings"),
+                "a share group has no automatic commits, protocol, assignor or static members",
+                "leave that setting out",
+            );
+        }
+    }
     bounds(cx, &at("max_poll_records"), group.max_poll_records, 1..=1_000_000);
 }
 

@@ -1,16 +1,38 @@
 //! Checks the keys and actions that only Apache Kafka has.
 
 use super::faults::{check_registered, check_target};
-use super::{Setup, bounds, known_partition};
-use crate::internal::{AlterBroker, DiskLoss, FailLogDir, KafkaAction, Quota};
+use super::{Checked, Setup, bounds, known_partition};
+use crate::internal::{Action, AlterBroker, DiskLoss, FailLogDir, Features, KafkaAction, Quota, Target, VoterChange};
 use crate::keys::Context;
 use crate::settings::{MAX_LENGTH, Scope};
 use crate::target::rack_name;
 
 const MAX_LOG_DIRS: u32 = 32;
+const FIXED_VOTERS: &str = "the voters of this quorum are fixed";
+const MAKE_DYNAMIC: &str = "add `dynamic_quorum = true` to [cluster]";
 
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
     bounds(cx, "cluster.log_dirs", setup.cluster.log_dirs.unwrap_or(1), 1..=MAX_LOG_DIRS);
+    let cluster = setup.cluster;
+    for (key, count, range) in [
+        ("cluster.bootstrap_controllers", cluster.bootstrap_controllers, 1..=cluster.voters().max(1)),
+        ("cluster.spare_controllers", cluster.spare_controllers, 0..=cluster.voters().saturating_sub(1)),
+    ] {
+        match count {
+            Some(_) if !cluster.has_dynamic_quorum() => cx.error_at(key, FIXED_VOTERS, MAKE_DYNAMIC),
+            Some(count) => _ = bounds(cx, key, count, range),
+            None => {}
+        }
+    }
+    for (name, level) in cluster.features.iter().flat_map(|features| &features.0) {
+        let advice = match (name.as_str(), level) {
+            (Features::KRAFT, _) => "use `dynamic_quorum`",
+            ("transaction.version", _) => "use `transaction_version`",
+            (_, None) => "give its level, or leave it out for the release's default",
+            _ => continue,
+        };
+        cx.error_at(&format!("cluster.features.{name}"), format!("`{name}` cannot be set so at the start"), advice);
+    }
     for (index, workload) in setup.workloads.iter().enumerate() {
         if workload.rack().is_some_and(|rack| !rack_name(rack) || rack.len() > MAX_LENGTH) {
             cx.error_at(
@@ -27,6 +49,29 @@ pub(super) fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, acti
         KafkaAction::AlterBroker(alter) => check_settings(cx, setup, path, alter),
         KafkaAction::FailLogDir(fail) => check_log_dir(cx, setup, path, fail),
         KafkaAction::Quota(quota) => check_quota(cx, setup, path, quota),
+        KafkaAction::UpgradeFeatures(_) => {}
+        KafkaAction::Voters(change, of) => check_voter(cx, setup, path, *change, &of.controller),
+    }
+}
+
+fn check_voter(cx: &mut Context, setup: &Setup<'_>, path: &str, change: VoterChange, target: &Target) {
+    let upgrades_quorum = |fault: &Checked<'_>| matches!(fault, Checked::Once(fault) if matches!(&fault.action, Action::Kafka { what: KafkaAction::UpgradeFeatures(all), .. } if all.0.contains_key(Features::KRAFT)));
+    // A new disk is formatted by the settings of the start.
+    if !(setup.cluster.has_dynamic_quorum()
+        || change != VoterChange::Replace && setup.faults.iter().any(upgrades_quorum))
+    {
+        cx.error_at(path, FIXED_VOTERS, MAKE_DYNAMIC);
+    }
+    let at = format!("{path}.controller");
+    match target {
+        Target::Broker(id) if setup.cluster.voter_number(*id).is_some() => {}
+        Target::Voters if change == VoterChange::Add => {}
+        Target::Controller | Target::Standby | Target::Voter(_) => check_target(cx, setup, &at, target),
+        _ => cx.error_at(
+            &at,
+            format!("`{target}` is not one controller"),
+            "write \"controller 2\", or \"controller\" for the active one",
+        ),
     }
 }
 

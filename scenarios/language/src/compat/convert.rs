@@ -117,11 +117,23 @@ macro_rules! shared {
 }
 
 shared! {
-    Acks, After, AllowOn, ApiKey, Arc<[FileRecord]>, Assignor, CleanupPolicy, ClientKind, Commit, Corruption,
+    Acks, After, AllowOn, Arc<[FileRecord]>, Assignor, CleanupPolicy, ClientKind, Commit, Corruption,
     DeleteRecords, Direction, DiskErrorKind, DiskLoss, DiskOperation, Election, ErrorCode, Eventually, FlushPolicy,
     Found, From, Isolation, Listener, ObsKind, Offset, Outbox, Partition, Partitioner, Partitions, Power, Property,
     Protocol, RarePath, Rate, RecordKeys, RecreateTopic, Registries, Seeds, Serializer, Shape, SizeRange,
     Span, SpanRange, Stop, String, Sweep, TruncationMode, bool, i32, u32, u64
+}
+
+impl Released for ApiKey {
+    type Working = crate::internal::Api;
+
+    fn to_working(&self) -> Self::Working {
+        (*self).into()
+    }
+
+    fn from_working(working: &Self::Working) -> Result<ApiKey, Unreleased> {
+        working.ours().ok_or_else(|| Unreleased(working.name().to_owned()))
+    }
 }
 
 impl<T: Released> Released for Option<T> {

@@ -44,7 +44,26 @@ pub struct AtMost {
     pub until: Option<Span>,
 }
 
-fields!(AtMost: event, request, count, from, until);
+// Its working form keeps the `ApiKey`, which `fields!` would convert.
+impl Released for AtMost {
+    type Working = crate::internal::AtMost;
+
+    fn to_working(&self) -> Self::Working {
+        let AtMost { event, request, count, from, until } = *self;
+        Self::Working { event, request, count, from, until, ..Default::default() }
+    }
+
+    fn from_working(working: &Self::Working) -> Result<AtMost, Unreleased> {
+        let crate::internal::AtMost { event, request, count, from, until, .. } = *working;
+        Ok(AtMost { event, request, count, from, until })
+    }
+}
+
+impl Default for AtMost {
+    fn default() -> AtMost {
+        AtMost::from_working(&Default::default()).expect("released keys keep their defaults")
+    }
+}
 
 impl Expect {
     /// Whether a property may break, everywhere or on the partitions of this topic.

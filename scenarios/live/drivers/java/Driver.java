@@ -18,6 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -45,18 +46,24 @@ public final class Driver implements ConsumerRebalanceListener {
 
     record Request(long id, String op, Map<String, String> producer, Map<String, String> consumer, List<Place> assign,
             List<String> subscribe, String topic, int partition, Long timestamp, String key, String value,
-            List<Header> headers, List<Place> offsets) {}
+            List<Header> headers, List<Place> offsets, List<String> share, List<String> acknowledge, Boolean sync) {}
+
+    /** Performs the requests for a share consumer. Only newer releases have the class that implements it. */
+    interface Sharing {
+        Map<String, Object> perform(Request request);
+    }
 
     private static final Gson JSON = new Gson();
     private static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
-    private static final Duration POLL = Duration.ofMillis(100);
+    static final Duration POLL = Duration.ofMillis(100);
     private static final Map<String, String> ASSIGNORS = Map.of(
             "range", "Range", "roundrobin", "RoundRobin", "sticky", "Sticky", "cooperative-sticky", "CooperativeSticky");
 
     private KafkaProducer<byte[], byte[]> producer;
     private KafkaConsumer<byte[], byte[]> consumer;
+    private Sharing sharing;
 
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) throws IOException, ReflectiveOperationException {
         // This loads most classes before the run begins. A consumer connects only when it is used.
         Map<String, Object> unused = Map.of("bootstrap.servers", "127.0.0.1:0", "enable.metrics.push", false);
         new KafkaConsumer<>(unused, new ByteArrayDeserializer(), new ByteArrayDeserializer()).close();
@@ -64,7 +71,8 @@ public final class Driver implements ConsumerRebalanceListener {
         Properties build = new Properties();
         build.load(Driver.class.getResourceAsStream("/kafka/kafka-version.properties"));
         String supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline seek shared-pipeline static subscribe transactions"
-                + (ConsumerConfig.configNames().contains("group.protocol") ? " consumer-protocol" : "");
+                + (ConsumerConfig.configNames().contains("group.protocol") ? " consumer-protocol" : "")
+                + (Driver.class.getResource("ShareDriver.class") == null ? "" : " share");
         OUT.println(JSON.toJson(Map.of(
                 "protocol", 1, "library", "kafka-clients " + build.get("version"), "supports", supports.split(" "))));
         Driver driver = new Driver();
@@ -80,7 +88,14 @@ public final class Driver implements ConsumerRebalanceListener {
         System.exit(0);
     }
 
-    private void perform(Request request) {
+    private void perform(Request request) throws ReflectiveOperationException {
+        if (sharing == null && request.share != null) {
+            sharing = (Sharing) Class.forName("ShareDriver").getDeclaredConstructor().newInstance();
+        }
+        if (sharing != null) {
+            respond(request, "ok", sharing.perform(request));
+            return;
+        }
         Map<String, Object> result = Map.of();
         switch (request.op) {
             case "open" -> result = Map.of("ignored", open(request));
@@ -98,9 +113,7 @@ public final class Driver implements ConsumerRebalanceListener {
             case "abort_transaction" -> producer.abortTransaction();
             case "poll" -> {
                 List<Polled> records = new ArrayList<>();
-                consumer.poll(POLL).forEach(one -> records.add(new Polled(
-                        one.topic(), one.partition(), one.offset(), one.timestamp(), text(one.key()), text(one.value()),
-                        Stream.of(one.headers().toArray()).map(own -> new Header(own.key(), text(own.value()))).toList())));
+                consumer.poll(POLL).forEach(one -> records.add(polled(one)));
                 result = Map.of("records", records);
             }
             case "seek" -> offsets(request).forEach((partition, to) -> consumer.seek(partition, to.offset()));
@@ -109,6 +122,11 @@ public final class Driver implements ConsumerRebalanceListener {
             default -> throw new IllegalArgumentException(request.op);
         }
         respond(request, "ok", result);
+    }
+
+    static Polled polled(ConsumerRecord<byte[], byte[]> one) {
+        return new Polled(one.topic(), one.partition(), one.offset(), one.timestamp(), text(one.key()), text(one.value()),
+                Stream.of(one.headers().toArray()).map(own -> new Header(own.key(), text(own.value()))).toList());
     }
 
     private List<String> open(Request request) {
@@ -136,7 +154,7 @@ public final class Driver implements ConsumerRebalanceListener {
         return ignored;
     }
 
-    private static Map<String, Object> known(Map<String, String> given, Set<String> names, List<String> ignored) {
+    static Map<String, Object> known(Map<String, String> given, Set<String> names, List<String> ignored) {
         given.keySet().stream().filter(name -> !names.contains(name)).forEach(ignored::add);
         return new HashMap<>(given);
     }

@@ -89,7 +89,7 @@ fn sources(library: Library) -> &'static [(&'static str, &'static str)] {
     match library {
         Library::Aiokafka => sources!("python": "aiokafka_driver.py", "protocol.py", "constraints.txt"),
         Library::FranzGo => sources!("go": "franz-go/main.go", "protocol/protocol.go", "go.sum"),
-        Library::Java => sources!("java": "Driver.java"),
+        Library::Java => sources!("java": "Driver.java", "ShareDriver.java"),
         Library::Kafkajs => sources!("kafkajs": "driver.js"),
         Library::Librdkafka => sources!("python": "librdkafka_driver.py", "protocol.py", "constraints.txt"),
         Library::Sarama => sources!("go": "sarama/main.go", "sarama/reader.go", "protocol/protocol.go", "go.sum"),
@@ -200,9 +200,16 @@ impl Toolchain {
                 maven.verify().map_err(|why| format!("cannot be installed: {why}"))?;
                 local.iter().try_for_each(|build| replace_jar(&folder.join(format!("{name}-{version}.jar")), build))?;
                 // The compiler on PATH may be newer than the `java` there.
-                let mut javac = Command::new(jdk("javac"));
-                javac.args(["--release", "17", "-cp"]).arg(folder.join("*")).arg(folder.join("Driver.java"));
-                self.run(javac, scratch)
+                let compile = |files: &[&str]| {
+                    let mut javac = Command::new(jdk("javac"));
+                    javac
+                        .args(["--release", "17", "-cp"])
+                        .arg(folder.join("*"))
+                        .args(files.iter().map(|file| folder.join(file)));
+                    self.run(javac, scratch)
+                };
+                // The second file needs the share consumer of Kafka 4.1 or later.
+                compile(&["Driver.java", "ShareDriver.java"]).or_else(|_| compile(&["Driver.java"]))
             }
             Library::Kafkajs => {
                 let mut npm = Command::new("npm");

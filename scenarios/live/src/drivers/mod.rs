@@ -8,7 +8,7 @@
 //! | the drivers themselves, and their installation | `../../drivers`, `install.rs` |
 //! | messages and processes | `protocol.rs`, `settings.rs`, `pipe.rs` |
 //! | what a client calls, and when | `workload.rs` |
-//! | from reports to observations | `sends.rs`, `reads.rs` |
+//! | from reports to observations | `sends.rs`, `reads.rs`, `shares.rs` |
 //! | progress while a broker is stopped, and automatic commits | `progress.rs`, `auto_commits.rs` |
 //! | clients that must be replaced, and calls that block | `incidents.rs` |
 //! | what the library's requests show | `wire.rs` |
@@ -22,6 +22,7 @@ mod protocol;
 mod reads;
 mod sends;
 mod settings;
+mod shares;
 mod wire;
 mod workload;
 
@@ -119,6 +120,8 @@ pub(crate) struct Driver {
     installed: Installed,
     log: PathBuf,
     cluster: OnceCell<Weak<dyn DrivenCluster>>,
+    /// The same if its brokers are behind a proxy.
+    proxy: OnceCell<Weak<crate::real::Cluster>>,
     /// The first process, which starts before the run so that its runtime's start is no outage.
     first: RefCell<Option<Pipe>>,
     /// The node's machine owns the process, so the node's crash kills it.
@@ -154,6 +157,7 @@ impl Drivers {
                 .map(|group| groups.entry(group.clone()).or_default().clone())
                 .unwrap_or_default();
             let driver = Driver {
+                proxy: OnceCell::new(),
                 driven,
                 installed,
                 log,

@@ -36,6 +36,8 @@ impl Driver {
                 let partitions = own.partitions.iter().map(|(topic, index)| (topic.as_str(), *index));
                 (name.clone(), &own.client, Vec::from_iter(partitions), Span::ZERO)
             }
+            // Its records may be locked for another member.
+            Work::Member(_) if self.share().is_some() => return None,
             Work::Member(own) => {
                 let batch = own.processing.1.times(own.max_poll_records.into());
                 // A member that processes for longer than it may is evicted again and again.

@@ -78,6 +78,8 @@ pub(super) struct Response {
     pub(super) translated: std::collections::BTreeMap<String, String>,
     #[serde(default)]
     pub(super) records: Vec<Record>,
+    #[serde(default)]
+    pub(super) confirmed: Vec<Place>,
 }
 
 impl Response {

@@ -17,6 +17,7 @@ pub(super) fn needs(client: &DrivenClient, members: usize) -> Vec<(&'static str,
             ("transactions", "`transactional_id`", own.transactions.is_some()),
             ("idempotence", "idempotence, the default with acks=all", own.client.is_idempotent()),
         ],
+        Work::Member(_) if client.workload.share_group().is_some() => vec![("share", "share groups", true)],
         Work::Member(MemberAppConfig { client, commit, output, restarts_with, .. }) => vec![
             ("subscribe", "groups", true),
             ("auto-commit", "`commit = \"auto\"`", client.auto_commit.is_some()),
@@ -110,6 +111,13 @@ fn with_every_setting(driven: &DrivenClient, bootstrap: &str, topic: Option<&str
             "consumer": reader(&own.client, own.max_poll_records, json!({ "enable.auto.commit": false })),
             "assign": Vec::from_iter(own.partitions.iter().map(|(topic, index)| json!({ "topic": &**topic, "partition": index }))),
         }),
+        Work::Member(own) if driven.workload.share_group().is_some() => {
+            let of_member = json!({ "group.id": &*own.client.group, "max.poll.interval.ms": own.client.max_poll_interval.as_millis() });
+            let mut settings = reader(&own.client.consumer, own.max_poll_records, of_member);
+            // The group has these.
+            (settings["auto.offset.reset"], settings["isolation.level"]) = (Value::Null, Value::Null);
+            json!({ "consumer": merged(&[settings]), "share": Vec::from_iter(own.topics.iter().map(|topic| &**topic)) })
+        }
         Work::Member(own) => json!({
             "consumer": reader(&own.client.consumer, own.max_poll_records, member(own, has_restarted)),
             "subscribe": Vec::from_iter(own.topics.iter().map(|topic| &**topic)),
@@ -175,7 +183,7 @@ fn member(MemberAppConfig { client: own, restarts_with, .. }: &MemberAppConfig, 
     merged(&[of_protocol, common])
 }
 
-fn lowercase(variant: impl std::fmt::Debug) -> String {
+pub(super) fn lowercase(variant: impl std::fmt::Debug) -> String {
     format!("{variant:?}").to_lowercase()
 }
 

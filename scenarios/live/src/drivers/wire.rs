@@ -75,6 +75,11 @@ macro_rules! partitions {
 }
 
 impl Driver {
+    /// A coordinator has accepted the heartbeat of a share consumer.
+    pub(crate) fn see_heartbeat(&self) {
+        self.wire.borrow_mut().has_new_heartbeat = true;
+    }
+
     pub(crate) fn see_connection(&self) {
         self.wire.borrow_mut().has_connected = true;
     }

@@ -20,6 +20,7 @@ use super::pipe::Pipe;
 use super::protocol::{Latin1, Message, Outcome, Response};
 use super::reads::Reads;
 use super::sends::Sends;
+use super::shares::Acquired;
 use super::{Driver, settings};
 use crate::clock;
 
@@ -70,6 +71,7 @@ pub(crate) struct Workload {
     final_wait: FinalWait,
     sends: Sends,
     reads: Reads,
+    acquired: Acquired,
     seeks: Option<Seeks>,
     is_seek_due: bool,
     /// The target of the seek under way.
@@ -135,6 +137,7 @@ impl Workload {
         Workload {
             seeks: driver.driven.options.seeks.map(Seeks::new),
             is_seek_due: false,
+            acquired: Acquired::default(),
             announced: 0,
             target: None,
             driver,
@@ -271,6 +274,9 @@ impl Workload {
             (Stage::Closed, _) => self.open(work, fx)?,
             (Stage::Idle, _) if let Some(error) = self.sends.fatal.take() => self.replace(error, fx),
             (_, Work::Producer(own)) => self.produce(now, own, fx)?,
+            (Stage::Processing, _) if let Some(share) = self.driver.share() => {
+                self.call_with(Call::Commit, self.acquired.commit(share))
+            }
             (Stage::Processing, Work::Member(own)) if own.output.is_some() => self.call(Call::BeginTransaction),
             (Stage::Processing, Work::Member(own)) => {
                 self.reads.processed(&own.client.group, fx);
@@ -415,6 +421,16 @@ impl Workload {
                 driver.translated.borrow_mut().extend(response.translated);
             }
             (Call::Seek, Outcome::Ok) if let Some(target) = self.target => self.reads.moved(target, driver, fx),
+            (Call::Poll, Outcome::Ok) if let Some((own, share)) = member.zip(driver.share()) => {
+                self.acquired = Acquired::draw(response.records, share, fx);
+                self.duty.iter().for_each(|duty| duty.reached(driver.shared_positions(own)));
+                if !self.acquired.0.is_empty() {
+                    self.process(own, fx);
+                }
+            }
+            (Call::Commit, Outcome::Ok) if let Some((own, _)) = member.zip(driver.share()) => {
+                self.acquired.confirmed(&response.confirmed, &own.client.group, driver)?
+            }
             (Call::Poll, Outcome::Ok) => {
                 self.reads.polled(response.records, driver, fx)?;
                 if let Some(seeks) = &mut self.seeks {
@@ -462,7 +478,7 @@ impl Workload {
     }
 
     fn process(&mut self, own: &MemberAppConfig, fx: &mut DynFx<'_>) {
-        let records = self.reads.batch.len() as u64;
+        let records = (self.reads.batch.len() + self.acquired.0.len()) as u64;
         self.stage = Stage::Processing;
         self.wait((own.processing.0.times(records), own.processing.1.times(records)), fx);
     }

@@ -123,7 +123,7 @@ fn variants(class: &Class, fault: Fault, client: &str) -> Vec<(u32, RequestFault
         ),
         (can_repeat && is_steady, 8, RequestFault { nth: 1, times: 0, lasts: Some(LASTS), ..once.clone() }),
         (first != middle, 24, RequestFault { nth: first, ..once.clone() }),
-        (fault == Fault::LostRequest && can_throttle(once.api), 8, throttled),
+        (fault == Fault::LostRequest && once.api.ours().is_some_and(can_throttle), 8, throttled),
     ];
     all.into_iter().filter(|(is_possible, ..)| *is_possible).map(|(_, later, request)| (later, request)).collect()
 }

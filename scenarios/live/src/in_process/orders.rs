@@ -59,6 +59,8 @@ impl InProcess {
             Order::Start(_)
             | Order::ShutDown(_)
             | Order::Send(..)
+            | Order::ChangeVoter(..)
+            | Order::UpgradeFeatures(_)
             | Order::FailLogDir(..)
             | Order::RepairLogDir(..)
             | Order::Upgrade => {}

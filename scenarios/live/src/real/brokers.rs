@@ -155,6 +155,13 @@ impl Brokers {
     /// What they can do.
     pub fn capabilities(&self) -> Capabilities {
         let all = if self.is_simulated { Capabilities::SIMULATED_PROCESSES } else { Capabilities::CHILD_PROCESSES };
+        let oldest = self.releases().map(|release| release.number).min().unwrap_or_default();
+        let since =
+            [((3, 3), Feature::FeatureLevels), ((3, 9), Feature::DynamicQuorum), ((4, 1), Feature::ShareGroups)];
+        let all = since
+            .into_iter()
+            .filter(|(first, _)| oldest < *first)
+            .fold(all, |all, (_, feature)| all.without(&[feature]));
         match &self.kind {
             Kind::Kafka(release, _) if release.number < (4, 0) => all.without(&[Feature::ConsumerProtocol]),
             Kind::Adapter(adapter) if !adapter.kafka_log_format => all
@@ -170,6 +177,18 @@ impl Brokers {
 }
 
 impl Cluster {
+    /// Whether a workload or a user's program may use a share group. Kafka 4.1 has them only with their feature level.
+    pub(super) fn has_share_groups(&self) -> bool {
+        self.plan.workloads.iter().any(|workload| workload.share_group().is_some())
+            || self
+                .plan
+                .cluster
+                .features
+                .as_ref()
+                .is_some_and(|features| features.0.contains_key(tribunal_language::internal::Features::SHARE))
+            || self.program.is_some() && self.release().is_some_and(|release| release.number >= (4, 2))
+    }
+
     /// The release that a broker has if it starts now.
     pub(super) fn release(&self) -> Option<&Release> {
         let Kind::Kafka(first, second) = &self.brokers.kind else { return None };

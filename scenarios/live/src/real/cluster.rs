@@ -29,10 +29,12 @@ use tribunal_world::requests::Armed;
 use tribunal_world::{App, Duty};
 
 use super::brokers::{Brokers, Kind};
+use super::changes::{Change, Changes};
 use super::links::Links;
 use super::monitor::View;
 use super::node::{Listener, Node, Running};
 use super::on_hosts::{FILE_LIST, Hosts};
+use super::shares::Shares;
 use super::{Access, at, log_dirs, settings, wall};
 use crate::clock;
 use crate::drivers::{DrivenCluster, Drivers};
@@ -52,7 +54,9 @@ pub(crate) struct Cluster {
     pub(super) nodes: Vec<Node>,
     /// `None` unless the brokers are simulated processes.
     pub(super) hosts: Option<Hosts>,
-    this: Weak<Cluster>,
+    pub(super) this: Weak<Cluster>,
+    pub(super) changes: RefCell<Changes>,
+    pub(super) shares: RefCell<Shares>,
     pub(super) drivers: Drivers,
     pub(crate) facts: RefCell<Facts>,
     pub(super) view: RefCell<View>,
@@ -119,6 +123,8 @@ impl Cluster {
         }
         let cluster = Rc::new_cyclic(|this| Cluster {
             this: this.clone(),
+            changes: RefCell::default(),
+            shares: RefCell::default(),
             checks: Rc::new(checks.into()),
             brokers: brokers.clone(),
             plan: plan.clone(),
@@ -150,6 +156,8 @@ impl Cluster {
                 clock::spawn(cluster.clone().accept(node.id, listener));
             }
         }
+        cluster.drivers.all().for_each(|(_, driver)| driver.use_proxy_of(&cluster));
+        cluster.configure_share_groups();
         Ok(cluster)
     }
 
@@ -193,6 +201,11 @@ impl Cluster {
             }));
             folder
                 .write_text(&format!("broker-{}.properties", node.id.0), &public)
+                .map_err(|error| error.to_string())?;
+        }
+        if let Some(folder) = how.folder.filter(|_| self.shares.borrow().last_fetch.is_some()) {
+            folder
+                .write_share_deliveries(&self.share_deliveries(self.facts.borrow().zero))
                 .map_err(|error| error.to_string())?;
         }
         how.folder.iter().try_for_each(|folder| self.brokers.write_homes(folder)).map_err(|error| error.to_string())?;
@@ -306,11 +319,7 @@ impl Cluster {
 
     /// `controller.quorum.voters`, through the proxy.
     pub(super) fn voters(&self) -> String {
-        let voters = self.plan.cluster.controller_ids().filter_map(|id| self.node(NodeId(id)));
-        voters
-            .map(|node| format!("{}@{}", node.id.0, node.advertised(Listener::Controller)))
-            .collect::<Vec<_>>()
-            .join(",")
+        super::kafka::controllers(self, self.plan.cluster.controller_ids(), |id, address| format!("{}@{address}", id.0))
     }
 
     pub(super) fn tell(&self, node: NodeId, news: News) {
@@ -396,7 +405,10 @@ impl Cluster {
             Order::RepairLogDir(id, fault) if let Some(node) = self.node(id) => {
                 log_dirs::repair(&node.data(), fault).map_err(at(&node.data()))?
             }
-            Order::FailLogDir(..)
+            Order::ChangeVoter(id, change) if let Some(node) = self.node(id) => self.change_voter(node, change)?,
+            Order::UpgradeFeatures(features) => self.order_change(Change::Features(features)),
+            Order::ChangeVoter(..)
+            | Order::FailLogDir(..)
             | Order::RepairLogDir(..)
             | Order::Start(_)
             | Order::ShutDown(_)
@@ -405,6 +417,8 @@ impl Cluster {
             Order::Recheck => self.changed.notify_waiters(),
             Order::Examine => {
                 self.facts.borrow_mut().notes.extend(self.drivers.notes());
+                self.examine_changes();
+                self.examine_shares();
                 self.examine_brokers();
                 let running: Vec<&Node> = self.nodes.iter().filter(|node| node.started().is_some()).collect();
                 running.iter().for_each(|node| self.kill(node));
@@ -483,7 +497,9 @@ impl real::Attachment for Cluster {
     }
 
     fn library_evidence(&self) -> real::LibraryEvidence {
-        self.drivers.evidence()
+        let mut evidence = self.drivers.evidence();
+        evidence.violated.extend(self.shares.borrow().violated.iter().map(|(property, _)| *property));
+        evidence
     }
 }
 

@@ -1,5 +1,7 @@
 //! The observations that requests and responses show.
 
+use std::time::Instant;
+
 use tribunal_common::{BatchMark, METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
@@ -50,6 +52,7 @@ pub(crate) fn produce_results(
 
 impl Cluster {
     pub(super) fn see_request(&self, sender: NodeId, body: &RequestBody) {
+        self.shares.borrow_mut().see_administration(body);
         match body {
             RequestBody::InitProducerId(request) => {
                 self.facts.borrow_mut().transactional.extend(request.transactional_id.clone())
@@ -96,7 +99,7 @@ impl Cluster {
         &self,
         (sender, broker): (NodeId, NodeId),
         is_foreign: bool,
-        request: &RequestBody,
+        (request, arrived): (&RequestBody, Instant),
         response: &ResponseBody,
     ) {
         self.drivers.get(sender).iter().for_each(|driver| driver.see_exchange(request, response));
@@ -107,7 +110,7 @@ impl Cluster {
         });
         match (request, response) {
             (RequestBody::Produce(request), ResponseBody::Produce(response)) => {
-                self.see_produce((sender, broker), is_foreign, request, response)
+                self.see_produce((sender, broker), is_foreign, (request, arrived), response)
             }
             (RequestBody::DeleteRecords(_), _) if is_ok => {
                 self.last_deletion.set(Some(Time(self.now().as_nanos() as u64)))
@@ -160,7 +163,7 @@ impl Cluster {
         &self,
         (sender, broker): (NodeId, NodeId),
         is_foreign: bool,
-        request: &ProduceRequest,
+        (request, arrived): (&ProduceRequest, Instant),
         response: &ProduceResponse,
     ) {
         *self.view.borrow_mut().produced.entry(broker).or_default() += 1;
@@ -176,6 +179,7 @@ impl Cluster {
             if let Some(driver) = self.drivers.get(sender) {
                 driver.see_batch(partition, result.records);
             }
+            self.see_stored_batch(partition, batch, arrived);
             self.see_end(broker, partition, batch.next_offset(), false);
             if request.transactional_id.is_some() {
                 let (producer, offsets) =

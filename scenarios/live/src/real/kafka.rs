@@ -7,8 +7,8 @@ use std::process::Command;
 
 use tribunal_contract::{NodeId, SortedSet};
 use tribunal_hosts::{Launch, Role};
+use tribunal_language::internal::Features;
 use tribunal_process::Processes;
-use tribunal_protocol::Uuid;
 use tribunal_sim::stable_hash;
 
 use super::cluster::Cluster;
@@ -256,6 +256,11 @@ impl Release {
         let names = [("CLIENT", Listener::Client), ("PEER", Listener::Peer), ("CONTROLLER", Listener::Controller)];
         let own = names.map(|(name, listener)| format!("{name}://{}", node.own(listener)));
         let advertised = names.map(|(name, listener)| format!("{name}://{}", node.advertised(listener)));
+        let bootstrap = cluster
+            .plan
+            .cluster
+            .controller_ids()
+            .take(cluster.plan.cluster.bootstrap_controllers.unwrap_or(u32::MAX) as usize);
         let mut settings = vec![
             ("node.id", node.id.0.to_string()),
             ("process.roles", roles.into()),
@@ -265,7 +270,10 @@ impl Release {
             ("listener.security.protocol.map", names.map(|(name, _)| format!("{name}:PLAINTEXT")).join(",")),
             ("inter.broker.listener.name", "PEER".into()),
             ("controller.listener.names", "CONTROLLER".into()),
-            ("controller.quorum.voters", cluster.voters()),
+            match cluster.plan.cluster.has_dynamic_quorum() {
+                true => ("controller.quorum.bootstrap.servers", controllers(cluster, bootstrap, |_, address| address)),
+                false => ("controller.quorum.voters", cluster.voters()),
+            },
             ("log.dirs", node.visible(&node.data()).display().to_string()),
         ];
         settings.retain(|(_, value)| !value.is_empty());
@@ -319,16 +327,39 @@ impl Release {
         }));
     }
 
+    /// The feature levels and the first voters, for `kafka-storage.sh format`.
+    fn format_options(&self, cluster: &Cluster, node: &Node) -> Vec<String> {
+        let (plan, Features(mut levels)) = (&cluster.plan, cluster.plan.cluster.features.clone().unwrap_or_default());
+        levels.extend(
+            (self.number.0 >= 4)
+                .then(|| ("transaction.version".to_owned(), Some(plan.cluster.transaction_version as i16))),
+        );
+        if plan.workloads.iter().any(|workload| workload.share_group().is_some()) {
+            levels.entry(Features::SHARE.to_owned()).or_insert(Some(1));
+        }
+        let mut options = Vec::from_iter(levels.into_iter().filter_map(|(name, level)| {
+            Some(
+                Features::name_of(&name, level?)
+                    .map_or(format!("--feature={name}={}", level?), |release| format!("--release-version={release}")),
+            )
+        }));
+        let is_first = plan.cluster.first_voters().any(|id| id == node.id.0)
+            && !cluster.changes.borrow().disks.contains_key(&node.id);
+        let voter = |id: NodeId, address| format!("{}@{address}:{}", id.0, cluster.directory_id(id));
+        options.extend(plan.cluster.has_dynamic_quorum().then(|| match is_first {
+            true => format!("--initial-controllers={}", controllers(cluster, plan.cluster.first_voters(), voter)),
+            false => "--no-initial-controllers".to_owned(),
+        }));
+        options
+    }
+
     /// Formats a broker's folder. Kafka's tool takes seconds, so its result is cached and given the broker's identity.
     /// Settings decide the feature levels in it, so only runs with the same ones share it.
     fn format(&self, cluster: &Cluster, node: &Node, config: &Path) -> Result<(), String> {
-        let transaction_version = cluster.plan.cluster.transaction_version;
+        let options = self.format_options(cluster, node);
         let settings = (Vec::from_iter(settings::given(cluster)), cluster.plan.cluster.broker_settings().0);
         let (formatted, data) = (
-            self.cached(
-                "formatted",
-                (transaction_version, settings, &self.jvm, self.is_simulated.then(|| self.snapshot())),
-            ),
+            self.cached("formatted", (&options, settings, &self.jvm, self.is_simulated.then(|| self.snapshot()))),
             node.data(),
         );
         if !cache::is_intact(&formatted) {
@@ -336,17 +367,31 @@ impl Release {
             tool.command
                 .args(["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"])
                 .arg(config);
-            tool.command
-                .args((self.number.0 >= 4).then(|| format!("--feature=transaction.version={transaction_version}")));
+            tool.command.args(&options);
             self.run_tool(tool, node)?
                 .map_err(|said| format!("Kafka {} cannot format its storage:{said}", self.version))?;
-            publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)))?;
+            // In real time, the voters have other ports in each run.
+            if self.is_simulated || !cluster.plan.cluster.has_dynamic_quorum() {
+                publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)))?;
+            }
         }
-        cache::copy(&formatted, &data)?;
-        let directory = Uuid(u128::from(stable_hash(&cluster.plan.seed) >> 1) << 64 | u128::from(node.id.0));
+        if formatted.exists() {
+            cache::copy(&formatted, &data)?;
+        }
+        let directory = cluster.directory_id(node.id);
         let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={}\ndirectory.id={directory}\n", node.id.0);
         fs::write(data.join("meta.properties"), identity).map_err(at(&data))
     }
+}
+
+/// A list of controllers, each written from its id and its address at the proxy.
+pub(super) fn controllers(
+    cluster: &Cluster,
+    ids: impl Iterator<Item = u32>,
+    text: impl Fn(NodeId, String) -> String,
+) -> String {
+    let nodes = ids.filter_map(|id| cluster.node(NodeId(id)));
+    Vec::from_iter(nodes.map(|node| text(node.id, node.advertised(Listener::Controller)))).join(",")
 }
 
 /// A list of classes in an order that does not depend on when each was loaded. Lambdas must follow their classes.

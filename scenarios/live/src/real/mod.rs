@@ -16,6 +16,7 @@
 
 mod adapter;
 mod brokers;
+mod changes;
 mod cluster;
 mod examination;
 mod frames;
@@ -34,6 +35,8 @@ mod overhead;
 mod proxy;
 mod served;
 mod settings;
+mod share_messages;
+mod shares;
 mod views;
 pub(crate) mod wall;
 mod warm_jvm;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use bytes::BytesMut;
 use tokio::io::AsyncWriteExt;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
@@ -15,8 +16,10 @@ use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tribunal_protocol::messages::metadata_response::{MetadataResponse, MetadataResponsePartition};
-use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest};
-use tribunal_protocol::{ApiKey, Frames, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request};
+use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest, RequestHeader};
+use tribunal_protocol::{
+    ApiKey, EncodeError, Frames, Reader, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request,
+};
 use tribunal_records::BatchHeader;
 use tribunal_security::Io;
 use tribunal_server::faults::INTERNAL_CLIENT;
@@ -72,6 +75,21 @@ impl Caller {
     pub(crate) async fn call(&mut self, version: i16, body: RequestBody) -> Option<ResponseBody> {
         self.0.write_all(&encode_request(0, Some(&INTERNAL_CLIENT.into()), version, &body).ok()?).await.ok()?;
         Some(decode_response(read(&mut self.0, &mut self.1).await?, body.api_key(), version).ok()?.1)
+    }
+
+    /// The same for an API with tagged fields that has no [`ApiKey`]. Returns the body of the response.
+    pub(super) async fn call_by_key(
+        &mut self,
+        (request_api_key, request_api_version): (i16, i16),
+        body: impl FnOnce(&mut BytesMut) -> Result<(), EncodeError>,
+    ) -> Option<Reader> {
+        let (mut frame, client_id) = (BytesMut::new(), Some(INTERNAL_CLIENT.into()));
+        RequestHeader { request_api_key, request_api_version, correlation_id: 0, client_id }
+            .encode(2, &mut frame)
+            .ok()?;
+        body(&mut frame).ok()?;
+        super::proxy::write(&mut self.0, &frame).await?;
+        super::share_messages::response_body(read(&mut self.0, &mut self.1).await?)
     }
 
     /// The offsets that the broker gives, of those that are asked for.
@@ -198,7 +216,9 @@ impl Cluster {
             }
             sleep(POLL).await;
             // Records change only offsets, and most partitions are those of internal topics.
-            led.retain(|(topic, _)| !["__consumer_offsets", "__transaction_state"].contains(&topic.as_str()));
+            led.retain(|(topic, _)| {
+                !["__consumer_offsets", "__share_group_state", "__transaction_state"].contains(&topic.as_str())
+            });
             let follow_records = async || {
                 let (before, now) = (produced, self.view.borrow().produced.get(&node.id).copied());
                 produced = [before[1], now];
@@ -401,6 +421,11 @@ impl Cluster {
                 self.checks.borrow_mut().see_voter(NodeId(voter.replica_id as u32), end);
             }
             let newest = self.facts.borrow().controller;
+            if let Some(claim) = claim.filter(|claim| newest.is_none_or(|(epoch, _)| epoch <= claim.leader_epoch)) {
+                let voters = claim.current_voters.iter().map(|one| NodeId(one.replica_id as u32)).collect();
+                self.checks.borrow_mut().see_voters(&voters);
+                self.facts.borrow_mut().voters = voters.into_iter().collect();
+            }
             match (claim.map(|claim| claim.leader_epoch), newest) {
                 (Some(epoch), Some((newer, other))) if epoch < newer => {
                     let (now, interval) = (Time(self.now().as_nanos() as u64), Span((POLL * 2).as_nanos() as u64));

@@ -3,6 +3,9 @@
 //! Brokers advertise its addresses, so no response needs rewriting. Like a broker, it takes up one request of a connection at a
 //! time. A cut link keeps its frames until it heals, as TCP would. TLS and SASL end here, because faults need the plain requests.
 
+mod other_apis;
+
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
@@ -13,6 +16,7 @@ use tokio::sync::mpsc;
 use tribunal_contract::{NodeId, Time};
 use tribunal_faults::{Instead, Request, Session};
 use tribunal_hosts::Retries;
+use tribunal_language::internal::KafkaApi;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::{ApiVersionsRequest, RequestHeader};
 use tribunal_protocol::{
@@ -24,6 +28,7 @@ use tribunal_server::faults::{Entry, INTERNAL_CLIENT, Logged};
 use tribunal_world::real::{FOREIGN, RealCluster};
 use tribunal_world::requests::{Hit, Wait};
 
+use self::other_apis::{OtherCall, ShareSession};
 use super::cluster::{Cluster, TICK};
 use super::monitor::Caller;
 use super::node::Listener;
@@ -33,6 +38,8 @@ use crate::drivers::{DrivenCluster, Driver};
 
 /// The number of frames on their way in one direction. Beyond it the sender waits.
 const WINDOW: usize = 16;
+/// The keys of AlterShareGroupOffsets and DeleteShareGroupOffsets.
+const CHANGES_SHARE_OFFSETS: [i16; 2] = [91, 92];
 /// Stands for a caller that is no node of the run.
 const UNKNOWN: NodeId = NodeId(u32::MAX);
 
@@ -47,6 +54,7 @@ struct Relay<'c> {
     client_id: String,
     /// The port of a user's client.
     port: Option<Arc<u16>>,
+    share_session: RefCell<ShareSession>,
 }
 
 /// Where a connection comes from.
@@ -63,6 +71,7 @@ struct Upstream(Box<dyn Io>, Frames);
 struct Call {
     frame: Bytes,
     decoded: Option<(RequestHeader, RequestBody)>,
+    other: Option<OtherCall>,
     hit: Option<Hit>,
     entry: Option<Entry>,
     arrived: Instant,
@@ -150,8 +159,9 @@ impl Cluster {
             .and_then(<[u8]>::split_first_chunk)
             .and_then(|(len, rest)| rest.get(..usize::from(u16::from_be_bytes(*len))));
         let (id, facts) = (String::from_utf8_lossy(id.unwrap_or_default()).into_owned(), self.facts.borrow());
+        let share_session = RefCell::default();
         if id == INTERNAL_CLIENT {
-            return Relay { cluster: self, sender: UNKNOWN, broker, client_id: id, port: None };
+            return Relay { share_session, cluster: self, sender: UNKNOWN, broker, client_id: id, port: None };
         }
         if listener == Listener::Client && !id.starts_with("tribunal-node-") {
             let sender = facts
@@ -161,12 +171,12 @@ impl Cluster {
                 .or(facts.guests.get(FOREIGN))
                 .copied()
                 .unwrap_or(UNKNOWN);
-            return Relay { cluster: self, sender, broker, client_id: id, port: Some(origin.port) };
+            return Relay { share_session, cluster: self, sender, broker, client_id: id, port: Some(origin.port) };
         }
         let named = id.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse().ok()).map(NodeId);
         let sender = origin.node.or(named).unwrap_or(UNKNOWN);
         let client_id = facts.names.as_ref().map_or(format!("b{}", sender.0), |names| names.of_node(sender));
-        Relay { cluster: self, sender, broker, client_id, port: None }
+        Relay { share_session, cluster: self, sender, broker, client_id, port: None }
     }
 }
 
@@ -295,6 +305,12 @@ impl Relay<'_> {
             }
             cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
         });
+        let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
+        let (other, of_other) = KafkaApi::of(key).map(|api| self.judge_other(api, version, &frame)).unzip();
+        let hit = hit.or(of_other.flatten());
+        if CHANGES_SHARE_OFFSETS.contains(&key) {
+            cluster.shares.borrow_mut().forget_deliveries();
+        }
         let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {
             let logged = Logged::of(port, client_id, session.in_full(body).as_ref().unwrap_or(body), topic_name);
             let logged = Logged { at: clock::now(), ..logged };
@@ -310,7 +326,7 @@ impl Relay<'_> {
             cluster.wake();
         }
         let delayed = hit.as_ref().filter(|hit| hit.wait == Wait::Request).map(|hit| hit.ticket);
-        let call = Call { frame, decoded, hit, entry, arrived: clock::now() };
+        let call = Call { frame, decoded, other, hit, entry, arrived: clock::now() };
         self.released(&call, Wait::Request).await;
         let Some(ticket) = delayed else { return Some(call) };
         cluster.program.iter().for_each(|program| _ = program.held.borrow_mut().remove(&ticket));
@@ -319,6 +335,9 @@ impl Relay<'_> {
 
     /// Has a request served. Returns its response if it has one, or `None` if the connection ends.
     async fn exchange(&self, mut call: Call, upstream: &mut Upstream) -> Option<Option<Bytes>> {
+        if let Some(other) = &call.other {
+            return self.exchange_other(&call, other, upstream).await.map(Some);
+        }
         let mut verdict = call.hit.as_mut().map(|hit| std::mem::take(&mut hit.verdict)).unwrap_or_default();
         if let Some((header, body)) = &mut call.decoded
             && verdict.forward(body)
@@ -342,7 +361,7 @@ impl Relay<'_> {
         let request = call.decoded.as_ref().filter(is_of_interest);
         let mut response = request.zip(frame.clone()).and_then(|((header, body), frame)| {
             let (_, response) = decode_response(frame, body.api_key(), header.request_api_version).ok()?;
-            self.cluster.see_response((self.sender, self.broker), self.port.is_some(), body, &response);
+            self.cluster.see_response((self.sender, self.broker), self.port.is_some(), (body, call.arrived), &response);
             self.cluster.checks.borrow_mut().see_exchange(self.broker, number, body, &response);
             Some(response)
         });
@@ -387,7 +406,7 @@ pub(super) async fn read(from: &mut (impl AsyncRead + Unpin), frames: &mut Frame
     }
 }
 
-async fn write(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Option<()> {
+pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Option<()> {
     to.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat()).await.ok()?;
     to.flush().await.ok()
 }

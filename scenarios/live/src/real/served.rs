@@ -69,6 +69,10 @@ impl StartedCluster for Cluster {
 }
 
 impl ServedCluster for Cluster {
+    fn last_share_fetch(&self) -> Option<std::time::Instant> {
+        self.shares.borrow().last_fetch
+    }
+
     fn brokers(&self) -> Vec<(i32, SocketAddr, bool)> {
         self.nodes
             .iter()

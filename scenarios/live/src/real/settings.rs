@@ -65,6 +65,21 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
             ("log.retention.hours", "-1".into()),
         ]);
     }
+    if all.has_share_groups() {
+        let replicas = cluster.internal_replication.map_or(copies, u64::from);
+        numbers.extend([
+            ("share.coordinator.state.topic.min.isr", replicas.min(2)),
+            ("share.coordinator.state.topic.num.partitions", cluster.offsets_partitions.into()),
+            ("share.coordinator.state.topic.replication.factor", replicas),
+        ]);
+    }
+    if all.plan.workloads.iter().any(|workload| workload.share_group().is_some()) {
+        numbers.extend([
+            ("group.share.min.heartbeat.interval.ms", 1),
+            ("group.share.min.record.lock.duration.ms", 1_000),
+            ("group.share.min.session.timeout.ms", 1),
+        ]);
+    }
     let passed = all.plan.cluster.broker_settings();
     if let Some(replicas) = passed.get::<u64>("transaction.state.log.replication.factor") {
         numbers.push(("transaction.state.log.min.isr", replicas.min(2)));

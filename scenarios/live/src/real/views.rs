@@ -41,6 +41,7 @@ impl Cluster {
                 ids.clone(),
             )
         }));
+        let shared = self.share_views();
         async move {
             let (all, mut views) = (asked.into_iter().map(|view| clock::timeout(within, view)), Vec::<View>::new());
             if clock::is_simulated() {
@@ -52,6 +53,7 @@ impl Cluster {
                 views.extend(tokio::task::JoinSet::from_iter(all).join_all().await.into_iter().flatten().flatten());
             }
             views.stable_sort_by_key(|view| view.broker);
+            views.first_mut().into_iter().for_each(|first| first.groups.extend(shared.clone()));
             views
         }
     }
@@ -100,7 +102,7 @@ async fn complete(mut view: View, address: Option<SocketAddr>, transactional_ids
     let ResponseBody::ListGroups(listed) = caller.call(2, ListGroupsRequest::default().into()).await? else {
         return None;
     };
-    for one in listed.groups {
+    for one in listed.groups.into_iter().filter(|one| one.protocol_type != *"share") {
         view.groups.push(group(&mut caller, one.group_id).await?);
     }
     if !transactional_ids.is_empty()

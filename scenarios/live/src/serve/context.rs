@@ -60,6 +60,10 @@ pub(crate) trait ServedCluster: Attachment {
     fn held(&self, ticket: u64) -> Option<Logged>;
     /// Whether a client with this `client.id` may have sent a request.
     fn has_client(&self, id: &str) -> bool;
+    /// When a share consumer last had a response to a fetch.
+    fn last_share_fetch(&self) -> Option<std::time::Instant> {
+        None
+    }
     fn with_recording(&self, _read: &mut dyn FnMut(&Recording)) {}
     /// Has the brokers close their logs at the end.
     fn keep_data(&self) {}

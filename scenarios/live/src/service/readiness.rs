@@ -38,6 +38,9 @@ impl Context {
 
     /// The request that would show that a process without `ready` has started, unless it has come.
     fn awaited_request(&self, process: &Instance) -> Option<String> {
+        if self.cluster.last_share_fetch() > Some(process.runs_since) {
+            return None;
+        }
         let (live, workloads) = (self.scenario.live(), &self.scenario.plan.workloads);
         let sources = Vec::from_iter(live.deliveries.iter().map(|one| &one.from).filter(|from| !from.is_empty()));
         let is_fed =

@@ -8,7 +8,7 @@ use std::time::{Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::{SortedSet, Span, StableSort};
-use tribunal_language::internal::{Action, Fault, Plan, RecordKeys, RequestFault, Source, Trigger, Workload};
+use tribunal_language::internal::{Action, Api, Fault, Plan, RecordKeys, RequestFault, Source, Trigger, Workload};
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::Logged;
@@ -150,7 +150,7 @@ pub(crate) struct Sequence {
     /// The steps that were armed in earlier turns, each with the index of its fault in the run.
     earlier: Vec<(usize, usize)>,
     /// The APIs whose requests are sent by a timer.
-    timed: SortedSet<ApiKey>,
+    timed: SortedSet<Api>,
     /// The number of further records that each producer was asked for.
     fed: u64,
     /// The number of identities that copies have got.
@@ -218,7 +218,7 @@ impl Sequence {
             },
             turn: None,
             earlier: Vec::new(),
-            timed: [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].into(),
+            timed: [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].map(Api::Ours).into(),
             fed: 0,
             copies: 0,
             asked,
@@ -298,7 +298,7 @@ impl Sequence {
                 self.feed(&mut turn, run);
             }
             Some(main)
-                if matches!(self.faults[main].1.api, ApiKey::Heartbeat | ApiKey::OffsetCommit)
+                if matches!(self.faults[main].1.api.ours(), Some(ApiKey::Heartbeat | ApiKey::OffsetCommit))
                     && run.is_healed()
                     && turn.bursts < MOST_BURSTS
                     && self.now() - turn.fed_at > BURST_INTERVAL
@@ -325,9 +325,9 @@ impl Sequence {
 
     fn on_hit(&mut self, main: usize, turn: &mut Turn, run: &mut Control<'_, '_>) {
         if turn.waits_since.take().is_some_and(|since| self.now() - since > PROMPT)
-            && matches!(self.faults[main].1.api, ApiKey::OffsetCommit)
+            && matches!(self.faults[main].1.api.ours(), Some(ApiKey::OffsetCommit))
         {
-            self.timed.insert(ApiKey::OffsetCommit);
+            self.timed.insert(ApiKey::OffsetCommit.into());
         }
         turn.bursts = 0;
         if self.asked.steps[main] != Step::Last {
@@ -370,7 +370,7 @@ impl Sequence {
             // The size of a batch matters only to a fault that can end its processing halfway.
             Some(main)
                 if self.faults[main].1.event.is_none()
-                    && !matches!(self.faults[main].1.api, ApiKey::Fetch | ApiKey::Produce) =>
+                    && !matches!(self.faults[main].1.api.ours(), Some(ApiKey::Fetch | ApiKey::Produce)) =>
             {
                 1
             }
@@ -481,9 +481,9 @@ fn wide_burst(plan: &Plan) -> u64 {
 }
 
 /// Whether a request of this API has succeeded since the last fault. A Fetch may be for other partitions, and shows nothing.
-fn is_retried(requests: &[Logged], api: ApiKey) -> bool {
+fn is_retried(requests: &[Logged], api: Api) -> bool {
     let mut since = requests.iter().rev().take_while(|request| !request.injected);
-    api != ApiKey::Fetch && since.any(|one| one.api == api && matches!(one.response, Some((_, ErrorCode::None))))
+    api != ApiKey::Fetch && since.any(|one| api == one.api && matches!(one.response, Some((_, ErrorCode::None))))
 }
 
 /// Whether a client keeps finding its coordinator without using it. With a commit to retry, librdkafka 2.16 does so for as long
@@ -495,8 +495,8 @@ fn repeats_lookup(requests: &[Logged]) -> bool {
 }
 
 /// Whether a timer is about to send a request of this API, to judge by its last intervals.
-fn is_due(requests: &[Logged], api: ApiKey) -> bool {
-    let times = Vec::from_iter(requests.iter().rev().filter(|one| one.api == api).take(6).map(|one| one.at));
+fn is_due(requests: &[Logged], api: Api) -> bool {
+    let times = Vec::from_iter(requests.iter().rev().filter(|one| api == one.api).take(6).map(|one| one.at));
     let mut intervals = Vec::from_iter(times.windows(2).map(|pair| pair[0] - pair[1]));
     intervals.stable_sort();
     let usual = intervals.get(intervals.len() / 2);

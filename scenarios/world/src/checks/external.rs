@@ -90,6 +90,7 @@ pub struct ExternalChecks {
     /// The run's time at its last look.
     now: Time,
     sampled: Sampled,
+    voters: Vec<i32>,
     polls: polls::Polls,
     frames: frames::Frames,
     traffic: traffic::Traffic,
@@ -132,6 +133,7 @@ impl ExternalChecks {
             names: Names::default(),
             now: Time(0),
             sampled: Sampled::default(),
+            voters: plan.cluster.first_voters().map(|id| id as i32).collect(),
             polls: Default::default(),
             frames: Default::default(),
             traffic: Default::default(),
@@ -142,6 +144,12 @@ impl ExternalChecks {
             unclean_epochs: SortedMap::new(),
             producer_expiration: times.get(PRODUCER_EXPIRATION).copied().unwrap_or(planned),
         }
+    }
+
+    /// Counts cases of a property that the cluster has checked itself.
+    pub fn count(&mut self, property: Property, cases: u64, what: &'static str) {
+        let known = self.results.checked.entry(property).or_insert((0, what));
+        *known = (known.0 + cases, if known.0 == 0 || known.1 == what { what } else { "case" });
     }
 
     /// A fault has removed records from a broker's disk.
@@ -177,8 +185,19 @@ impl ExternalChecks {
         });
     }
 
-    fn voters(&self) -> Vec<i32> {
-        self.plan.cluster.controller_ids().map(|id| id as i32).collect()
+    /// The newest leader of the quorum has listed its voters.
+    pub fn see_voters(&mut self, voters: &SortedSet<NodeId>) {
+        self.polls.replicated.retain(|node, _| voters.contains(node));
+        self.voters = voters.iter().map(|node| node.0 as i32).collect();
+    }
+
+    pub(crate) fn voters(&self) -> Vec<i32> {
+        self.voters.clone()
+    }
+
+    /// A controller that was removed may still lead, or ask for votes.
+    fn is_controller(&self, id: i32) -> bool {
+        self.plan.cluster.voter_number(id as u32).is_some()
     }
 
     /// The invariants of an empty cluster, into which files are replayed.

@@ -10,7 +10,7 @@ use tribunal_protocol::Str;
 pub(super) fn promises(plan: &Plan) -> Vec<GroupPromise> {
     let is_kept = |name: &&String| !plan.topics.iter().any(|topic| topic.name == **name && topic.cleanup.compacts());
     let promise = |workload: &Workload| match workload {
-        Workload::Group(group) => Some(GroupPromise {
+        Workload::Group(group) if group.share.is_none() => Some(GroupPromise {
             group: Str::from(group.group.as_str()),
             topics: group.topics.iter().filter(is_kept).map(|topic| Str::from(topic.as_str())).collect(),
             at_least_once: matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest,

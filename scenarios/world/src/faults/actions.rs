@@ -1,7 +1,7 @@
 //! The effect of each fault on the kernel.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Action, After, Crash, DiskLoss, Plan, Power, Stop, Target};
+use tribunal_language::internal::{Action, After, Crash, DiskLoss, KafkaAction, Plan, Power, Stop, Target};
 use tribunal_model::RunEvent;
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
@@ -36,8 +36,12 @@ impl Faults {
         let targets = plan.faults[index].action.targets().into_iter();
         let mut struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
         // A dedicated controller has no registration and no partitions.
-        let needs_broker =
-            matches!(plan.faults[index].action, Action::Decommission(_) | Action::Kafka { .. } | Action::Unregister(_));
+        let needs_broker = matches!(
+            plan.faults[index].action,
+            Action::Decommission(_)
+                | Action::Kafka { what: KafkaAction::AlterBroker(_) | KafkaAction::FailLogDir(_), .. }
+                | Action::Unregister(_)
+        );
         let fits = |node: &NodeId| !(needs_broker && plan.cluster.dedicated_ids().contains(&node.0));
         struck.iter_mut().for_each(|nodes| nodes.retain(fits));
         self.cover(kernel, &plan.faults[index].action, &struck);

@@ -53,7 +53,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::internal::{Action, Plan, VoterChange};
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
@@ -342,10 +342,32 @@ impl Atlas {
         alive >= replicas.len().min(self.settings(id).1 as usize)
     }
 
+    /// Whether the other living voters are a majority of a quorum that has `fewer` voters. That is unknown during a change.
+    fn has_majority_without(&self, kernel: &SimKernel, node: NodeId, fewer: usize) -> bool {
+        let facts = kernel.observer().outside.real.as_ref().map(|real| real.facts().borrow());
+        let listed = facts.as_ref().filter(|facts| !facts.voters.is_empty());
+        let voters = self.voters.iter().filter(|voter| listed.is_none_or(|facts| facts.voters.contains(voter)));
+        let left = voters.clone().filter(|&&voter| voter != node && !self.dead.contains(&voter)).count();
+        listed.is_none_or(|facts| facts.pending_changes == 0) && left > voters.count().saturating_sub(fewer) / 2
+    }
+
+    /// Whether the quorum survives a change.
+    pub(crate) fn may_change_voter(&self, kernel: &SimKernel, node: NodeId, change: VoterChange) -> bool {
+        !self.on
+            || match change {
+                VoterChange::Add => !self.dead.contains(&node),
+                // Kafka itself keeps the last voter.
+                VoterChange::Remove => {
+                    self.dead.iter().all(|dead| *dead == node) || self.has_majority_without(kernel, node, 1)
+                }
+                VoterChange::Replace => !self.dead.contains(&node) && self.has_majority_without(kernel, node, 0),
+            }
+    }
+
     /// Whether the cluster can go on without `node` forever.
     fn may_die(&self, kernel: &SimKernel, node: NodeId) -> bool {
-        let left = self.voters.iter().filter(|&&voter| voter != node && !self.dead.contains(&voter)).count();
-        let quorum = !self.voters.contains(&node) || left > self.voters.len() / 2 && !self.is_any_forgetful(kernel);
+        let quorum = !self.voters.contains(&node)
+            || self.has_majority_without(kernel, node, 0) && !self.is_any_forgetful(kernel);
         let is_left =
             |id, replicas: &[i32]| !replicas.contains(&(node.0 as i32)) || self.leaves_enough(id, replicas, Some(node));
         quorum

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{PartitionState, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, Reassign};
+use tribunal_language::internal::{
+    AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, Reassign, VoterChange,
+};
 use tribunal_protocol::{Message, Str};
 use tribunal_reports::words::{duration, list};
 use tribunal_sim::Mode;
@@ -60,6 +62,8 @@ struct Operation {
 
 #[derive(Debug, Default, PartialEq)]
 enum Kind {
+    /// A change of voters or feature levels, which the cluster repeats until Kafka confirms it.
+    Change,
     Election {
         partition: Partition,
         leader: i32,
@@ -125,6 +129,18 @@ impl Faults {
                 }
                 Operation { disturbed, kind: Kind::FailedLogDir, ..Operation::default() }
             }
+            KafkaAction::UpgradeFeatures(features) => {
+                self.log.done_to(&self.brokers);
+                order(kernel, Order::UpgradeFeatures(features.clone()));
+                Operation { kind: Kind::Change, ..Operation::default() }
+            }
+            KafkaAction::Voters(change, _) => {
+                nodes.into_iter().flatten().for_each(|node| self.change_voter(kernel, node, *change, lasts));
+                // Until the change is committed, the controllers may count different majorities.
+                let operation =
+                    Operation { fault, disturbed: self.voters.clone(), kind: Kind::Change, ..Operation::default() };
+                return self.begin_operation(kernel, operation, None);
+            }
             KafkaAction::Quota(quota) => {
                 let disturbed = nodes.unwrap_or_default();
                 self.log.done_to(&disturbed);
@@ -140,6 +156,21 @@ impl Faults {
             }
         };
         self.begin_operation(kernel, Operation { fault, ..operation }, lasts);
+    }
+
+    fn change_voter(&mut self, kernel: &mut SimKernel, node: NodeId, change: VoterChange, down: Option<Span>) {
+        let is_replaced = change == VoterChange::Replace;
+        let may = self.atlas.may_change_voter(kernel, node, change)
+            && (!is_replaced || self.atlas.allows(kernel, node, Damage::Lost));
+        if !self.noted(node, may) {
+            return;
+        }
+        if is_replaced {
+            kernel.apply(tribunal_sim::Fault::Crash { node });
+            self.lose_disk(kernel, node, DiskLoss::Wiped, false);
+            self.keep_down(kernel, node, kernel.now() + down.unwrap_or_default());
+        }
+        order(kernel, Order::ChangeVoter(node, change));
     }
 
     /// Sets the throttle of a reassignment as `kafka-reassign-partitions` does, in place of an earlier one of its partition.
@@ -234,6 +265,9 @@ impl Faults {
             Kind::Move { partition, replicas, .. } => self
                 .state(kernel, partition)
                 .is_some_and(|state| state.replicas == *replicas && replicas.iter().all(|id| state.isr.contains(id))),
+            Kind::Change => {
+                kernel.observer().outside.real.iter().all(|real| real.facts().borrow().pending_changes == 0)
+            }
             Kind::FailedLogDir | Kind::Permanent | Kind::Temporary => false,
         }
     }
@@ -276,7 +310,7 @@ impl Faults {
                 "the throttled reassignment of {partition} was not complete after {}, when the faults and its throttle ended",
                 since(began)
             ),
-            (Kind::FailedLogDir | Kind::Permanent | Kind::Temporary, _) => return None,
+            (Kind::Change | Kind::FailedLogDir | Kind::Permanent | Kind::Temporary, _) => return None,
         })
     }
 
@@ -333,7 +367,9 @@ impl Faults {
 /// The changes that the brokers have refused. The run then shows nothing about them.
 pub(crate) fn refused_changes(kernel: &SimKernel) -> Option<String> {
     let Node::Admin(admin) = kernel.machine(ADMIN)? else { return None };
-    SortedSet::from_iter(admin.refused_changes.clone()).into_iter().reduce(|a, b| format!("{a}; {b}"))
+    let of_cluster =
+        kernel.observer().outside.real.iter().flat_map(|real| real.facts().borrow().refused_changes.clone());
+    SortedSet::from_iter(of_cluster.chain(admin.refused_changes.clone())).into_iter().reduce(|a, b| format!("{a}; {b}"))
 }
 
 fn order(kernel: &SimKernel, order: Order) {

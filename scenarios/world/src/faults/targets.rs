@@ -67,7 +67,21 @@ impl Faults {
             }
             Target::Standby => {
                 let active = kernel.observer().cluster.controller(kernel, &self.brokers);
-                pick(self.voters.iter().copied().filter(|node| runs(node) && Some(*node) != active).collect())
+                let listed = kernel
+                    .observer()
+                    .outside
+                    .real
+                    .as_ref()
+                    .map(|real| real.facts().borrow().voters.clone())
+                    .unwrap_or_default();
+                let votes = |node: &NodeId| listed.is_empty() || listed.contains(node);
+                pick(
+                    self.voters
+                        .iter()
+                        .copied()
+                        .filter(|node| runs(node) && votes(node) && Some(*node) != active)
+                        .collect(),
+                )
             }
             Target::Voter(number) => self.voters.get(*number as usize - 1).copied().into_iter().collect(),
             Target::Voters => self.voters.clone(),

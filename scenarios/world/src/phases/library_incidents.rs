@@ -57,6 +57,7 @@ impl Run<'_> {
             {
                 return None;
             }
+            Action::Kafka { what: KafkaAction::UpgradeFeatures(_) | KafkaAction::Voters(..), .. } => (SILENCE, true),
             Action::Corrupt(_) | Action::Kafka { lasts: None, .. } | Action::Unregister(_) => for_ever,
             _ => (SILENCE, true),
         };

@@ -48,7 +48,9 @@ impl Run<'_> {
         if self.looks.leadership.0 != state {
             self.looks.leadership = (state, now);
         }
-        let has_quorum = cluster.controller_ids().map(NodeId).filter(runs).count() as u32 > cluster.voters() / 2;
+        let external = self.kernel.observer().outside.external.as_ref().map(|checks| checks.borrow().voters());
+        let voters = external.unwrap_or_else(|| cluster.controller_ids().map(|id| id as i32).collect());
+        let has_quorum = voters.iter().map(|id| NodeId(*id as u32)).filter(runs).count() > voters.len() / 2;
         if stopped.is_empty() || !has_quorum || is_hindered {
             return None;
         }

@@ -32,7 +32,7 @@ impl Run<'_> {
             .collect()
     }
 
-    /// Waits until every broker that should run serves requests. Before the workload the cluster has the time limit.
+    /// Waits until every broker that should run serves requests, and Kafka has confirmed each change. Before the workload the cluster has the time limit.
     pub(super) async fn await_brokers(&mut self) {
         let (Some(real), limit) = (self.real(), self.kernel.now() + STARTS_WITHIN) else { return };
         while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
@@ -47,9 +47,15 @@ impl Run<'_> {
                 self.faults.revive_all(&mut self.kernel);
             }
             let is_due = |node: &&_| !self.faults.buried.contains(node) && !self.faults.absent.contains(node);
+            let is_changing = real.facts().borrow().pending_changes > 0;
+            if is_changing {
+                self.plan.cluster.controller_ids().for_each(|id| self.kernel.disturb(tribunal_contract::NodeId(id)));
+            }
             let serves =
                 |node| self.kernel.mode(node) == Mode::Running && real.facts().borrow().serving.contains(&node);
-            if self.faults.brokers.iter().filter(is_due).copied().all(serves) || is_open && self.kernel.now() >= limit {
+            if !is_changing && self.faults.brokers.iter().filter(is_due).copied().all(serves)
+                || is_open && self.kernel.now() >= limit
+            {
                 return;
             }
         }
@@ -94,6 +100,8 @@ impl Run<'_> {
         }
         self.learn_topics();
         attached.facts().borrow_mut().names = Some(self.names.clone());
+        attached.facts().borrow_mut().zero =
+            tribunal_contract::Time(self.real().map_or(0, |real| real.now().as_nanos() as u64));
     }
 
     /// Reports a last stable offset that still lags when every transaction must have timed out. Returns whether there is one.

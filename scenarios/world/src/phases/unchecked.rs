@@ -16,7 +16,7 @@ impl Run<'_> {
         let mut notes = Vec::new();
         let mut explained = SortedSet::<Property>::new();
         for workload in &self.plan.workloads {
-            let Workload::Group(group) = workload else { continue };
+            let Workload::Group(group @ Group { share: None, .. }) = workload else { continue };
             for (properties, why) in left_out(self.plan, group, &named) {
                 explained.extend(properties);
                 notes.push(format!("not checked for group {}: {}, because {why}", group.group, quoted(properties)));

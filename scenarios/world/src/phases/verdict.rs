@@ -70,6 +70,9 @@ impl Run<'_> {
                 self.nodes
                     .groups
                     .iter()
+                    .filter(|(name, _)| {
+                        self.plan.workloads.iter().filter_map(Workload::share_group).all(|(own, _)| own.group != *name)
+                    })
                     .flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
             );
             promises.readers.extend(self.kernel.observer().clients.readers());

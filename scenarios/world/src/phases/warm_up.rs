@@ -143,6 +143,7 @@ impl Run<'_> {
         for workload in &self.plan.workloads {
             if let (Workload::Group(group), Some(objectives)) = (workload, &mut observer.checks.objectives)
                 && group.start == Span::ZERO
+                && group.share.is_none()
             {
                 objectives.await_group(group.group.as_str().into());
             }

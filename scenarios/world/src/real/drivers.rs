@@ -88,6 +88,9 @@ pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
 
 /// Why no driver can run the plan, if it has one.
 pub fn driver_refusal(plan: &Plan, can: Capabilities) -> Option<String> {
+    if plan.workloads.iter().any(|workload| workload.share_group().is_some() && workload.driver().is_none()) {
+        return Some("Tribunal's own client has no share consumer: use the client java".to_owned());
+    }
     let client = plan.workloads.iter().find_map(Workload::driver)?;
     let is_lookup = |from: From| !matches!(from, From::Earliest | From::Latest);
     let mut driven = plan.workloads.iter().filter(|workload| workload.driver().is_some());

@@ -71,6 +71,10 @@ pub enum Order {
     FailLogDir(NodeId, usize, tribunal_language::internal::FailLogDir),
     /// Let the broker's next process find that directory repaired.
     RepairLogDir(NodeId, usize),
+    /// Change the voters, after the changes that were ordered before. A controller that is replaced has ended.
+    ChangeVoter(NodeId, tribunal_language::internal::VoterChange),
+    /// The same for feature levels.
+    UpgradeFeatures(tribunal_language::internal::Features),
     /// Held requests may have been released.
     Recheck,
     /// End the brokers, and add what their files show to [`Facts::findings`].
@@ -131,6 +135,12 @@ pub struct Facts {
     pub epochs: BTreeMap<NodeId, i64>,
     /// The newest quorum epoch, and its leader.
     pub controller: Option<(i32, NodeId)>,
+    /// The voters that this leader last listed.
+    pub voters: BTreeSet<NodeId>,
+    /// The number of the changes of voters, feature levels and group settings that Kafka has not confirmed yet.
+    pub pending_changes: usize,
+    /// A sentence for each that it has refused.
+    pub refused_changes: Vec<String>,
     /// The topics that exist.
     pub topics: BTreeMap<Str, Uuid>,
     /// The offsets of the partitions that have a leader.
@@ -157,6 +167,8 @@ pub struct Facts {
     pub notes: Vec<String>,
     /// The names of the run's nodes. `None` until the workload begins.
     pub names: Option<Names>,
+    /// What [`RealCluster::now`] showed when the workload began.
+    pub zero: Time,
     /// The nodes of a user's clients: [`FOREIGN`], and each `client.id` that a fault names.
     pub guests: BTreeMap<String, NodeId>,
     /// The nodes of the workloads whose requests faults can select.

@@ -9,8 +9,8 @@ mod schedule;
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
-use tribunal_faults::{Effect, Instead, Names, Request, Rule, Session, Verdict, subjects};
-use tribunal_language::internal::RequestFault;
+use tribunal_faults::{Effect, Names, Request, Rule, Session, Verdict, subjects};
+use tribunal_language::internal::{Api, RequestFault};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 
 pub(crate) use self::gate::{Gate, deliver_alone};
@@ -19,7 +19,7 @@ pub use self::schedule::{TAKES_EFFECT, leave_requests};
 /// The delay of `hold`. It outlasts every run.
 pub const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 
-/// The rule of a fault.
+/// The rule of a fault. For an API that our broker lacks, only its count and its effect apply.
 pub fn rule_of(request: &RequestFault) -> Rule {
     let RequestFault { api, topic, group, client_id, applied, .. } = request.clone();
     let time = |span: Span| Duration::from_nanos(span.as_nanos());
@@ -32,7 +32,7 @@ pub fn rule_of(request: &RequestFault) -> Rule {
         _ => Effect::Close { applied },
     };
     Rule {
-        api,
+        api: api.ours().unwrap_or(ApiKey::ApiVersions),
         version: request.version.map(|version| version as i16),
         topic,
         partition: request.partition.map(|index| index as i32),
@@ -96,7 +96,7 @@ impl Fault {
 #[derive(Clone, Debug)]
 struct Affected {
     fault: usize,
-    api: ApiKey,
+    api: Api,
     sender: NodeId,
     client_id: String,
     broker: NodeId,
@@ -143,20 +143,50 @@ impl Armed {
                 self.members.insert((request.client_id.to_owned(), group.clone()), (broker, member.clone()));
             }
         }
-        let matching = |fault: &&mut Fault| {
-            fault.senders.as_ref().map_or(self.clients.contains(&sender), |senders| senders.contains(&sender))
-                && fault.rule.matches(request, &self.names)
-        };
-        let fault = self.faults.iter_mut().filter(matching).find_map(|fault| {
-            fault.matched += 1;
-            fault.rule.affects_next(fault.matched - 1).then_some(fault)
+        let affected = Affected { fault: 0, api: request.api.into(), sender, client_id: String::new(), broker };
+        let index = self.next_affecting(&affected, |rule, names| rule.matches(request, names))?;
+        let verdict = self.faults[index].rule.verdict(request, &self.names)?;
+        Some(self.hit(index, Affected { client_id: request.client_id.to_owned(), ..affected }, verdict))
+    }
+
+    /// The same for an API that our broker lacks. The caller says which rules select the request, and gives errors itself.
+    pub fn judge_other(
+        &mut self,
+        (sender, broker): (NodeId, NodeId),
+        api: Api,
+        client_id: &str,
+        selects: impl Fn(&Rule) -> bool,
+    ) -> Option<(Hit, Effect)> {
+        let affected = Affected { fault: 0, api, sender, client_id: client_id.to_owned(), broker };
+        let index = self.next_affecting(&affected, |rule, _| {
+            rule.client_id.as_ref().is_none_or(|own| own == client_id) && selects(rule)
         })?;
-        let verdict = fault.rule.verdict(request, &self.names)?;
+        let effect = self.faults[index].rule.effect;
+        let verdict =
+            Verdict { delay: if let Effect::Delay(delay) = effect { Some(delay) } else { None }, ..Verdict::default() };
+        Some((self.hit(index, affected, verdict), effect))
+    }
+
+    /// Counts a request for the faults that match it. Returns the place of the first that affects it.
+    fn next_affecting(
+        &mut self,
+        Affected { api, sender, .. }: &Affected,
+        matches: impl Fn(&Rule, &Names) -> bool,
+    ) -> Option<usize> {
+        self.faults.iter_mut().position(|fault| {
+            let counts = fault.request.api == *api
+                && fault.senders.as_ref().map_or(self.clients.contains(sender), |senders| senders.contains(sender))
+                && matches(&fault.rule, &self.names);
+            fault.matched += u64::from(counts);
+            counts && fault.rule.affects_next(fault.matched - 1)
+        })
+    }
+
+    fn hit(&mut self, place: usize, affected: Affected, verdict: Verdict) -> Hit {
+        let fault = &self.faults[place];
         let wait = if verdict.delay.is_some() { fault.wait() } else { Wait::No };
-        let affected =
-            Affected { fault: fault.index, api: request.api, sender, client_id: request.client_id.to_owned(), broker };
-        let ticket = self.affect(affected, wait != Wait::No || matches!(verdict.instead, Some(Instead::Throttle(_))));
-        Some(Hit { ticket, wait, verdict })
+        let waits = wait != Wait::No || matches!(fault.rule.effect, Effect::Throttle(_));
+        Hit { ticket: self.affect(Affected { fault: fault.index, ..affected }, waits), wait, verdict }
     }
 
     fn affect(&mut self, affected: Affected, waits: bool) -> u64 {
@@ -176,7 +206,7 @@ impl Armed {
     pub fn applied(&mut self, index: usize, matched: u64, (sender, broker): (NodeId, NodeId)) -> Option<u64> {
         let fault = self.faults.iter_mut().find(|fault| fault.index == index)?;
         fault.matched = matched;
-        let (api, waits) = (fault.rule.api, matches!(fault.rule.effect, Effect::Delay(_)));
+        let (api, waits) = (fault.request.api, matches!(fault.rule.effect, Effect::Delay(_)));
         Some(self.affect(Affected { fault: index, api, sender, client_id: String::new(), broker }, waits))
     }
 

@@ -1,7 +1,7 @@
 //! Arms request faults, and schedules what follows when one affects a request.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{Action, Plan, RequestFault, Stop, Target};
+use tribunal_language::internal::{Action, Api, Plan, RequestFault, Stop, Target};
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
@@ -23,6 +23,13 @@ const BETWEEN_BROKERS: [ApiKey; 9] = [
     ApiKey::Vote,
     ApiKey::WriteTxnMarkers,
 ];
+
+fn is_between_brokers(api: Api) -> bool {
+    match api {
+        Api::Ours(api) => BETWEEN_BROKERS.contains(&api),
+        Api::OfKafka(api) => !api.is_of_clients(),
+    }
+}
 
 impl Faults {
     /// Says which nodes are clients. The admin, the prober and the auditor are none.
@@ -54,14 +61,14 @@ impl Faults {
         }
         let armed = &mut *kernel.observer().requests.borrow_mut();
         if request.release == Some(true) {
-            armed.faults.retain(|fault| fault.rule.api != request.api);
+            armed.faults.retain(|fault| fault.request.api != request.api);
             armed.waiting.retain(|_, held| held.api != request.api);
             armed.begun.insert(index);
             return self.log.begin(kernel.now(), index, Vec::new());
         }
         let senders = match &request.from {
             Some(from) => Some(self.resolve(kernel, from, resolve.0, resolve.1)),
-            None => BETWEEN_BROKERS.contains(&request.api).then(|| self.brokers.clone()),
+            None => is_between_brokers(request.api).then(|| self.brokers.clone()),
         };
         armed.triggered.push(index);
         armed.faults.push(Fault { index, rule: rule_of(request), request: request.clone(), senders, matched: 0 });

@@ -147,7 +147,7 @@ fn request_outlives_process(_: &mut Scenario, draws: &mut Draws) -> Sequence {
         ApiKey::BrokerRegistration,
     ]);
     let request = RequestFault {
-        api,
+        api: api.into(),
         times: 6,
         from: Some(Target::All),
         late: Some(millis(draws.pick(&[900, 2_000]))),
@@ -204,7 +204,7 @@ fn recoveries(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
 fn stale_leader(_: &mut Scenario, draws: &mut Draws) -> Sequence {
     let (expanded, millis) = (|| when(ObsKind::IsrExpanded, 1), Span::from_millis);
     let lost = RequestFault {
-        api: ApiKey::AlterPartition,
+        api: ApiKey::AlterPartition.into(),
         from: Some(Target::All),
         close: true,
         applied: true,
@@ -236,7 +236,11 @@ fn slow_start(_: &mut Scenario, draws: &mut Draws) -> Sequence {
         ApiKey::OffsetFetch,
     ]);
     let (error, times) = (Some(draws.pick(requests::retriable(api))), draws.pick(&[8, 20]));
-    vec![(Trigger::At(Span::ZERO), 0, Action::Request(RequestFault { api, error, times, ..RequestFault::default() }))]
+    vec![(
+        Trigger::At(Span::ZERO),
+        0,
+        Action::Request(RequestFault { api: api.into(), error, times, ..RequestFault::default() }),
+    )]
 }
 
 fn failed_recovery(_: &mut Scenario, draws: &mut Draws) -> Sequence {

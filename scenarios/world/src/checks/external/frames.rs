@@ -87,7 +87,7 @@ impl ExternalChecks {
     pub(super) fn see_quorum_leader(&mut self, node: NodeId, epoch: i32, leader: i32) {
         // These need no more than a quorum and a proxy, and a run may have no vote and no group.
         [VOTES, GENERATIONS, COMMITS].iter().for_each(|input| self.results.count(input, 0));
-        if self.voters().contains(&leader) {
+        if self.is_controller(leader) {
             self.results.note(&QUORUM_LEADERS, self.sampled.quorum_leader((self.now, node), epoch, leader));
         }
     }
@@ -96,7 +96,7 @@ impl ExternalChecks {
         let asked = request.topics.iter().flat_map(|topic| &topic.partitions);
         for (asked, said) in asked.zip(response.topics.iter().flat_map(|topic| &topic.partitions)) {
             self.see_quorum_leader(voter, said.leader_epoch, said.leader_id);
-            if asked.pre_vote || !self.voters().contains(&asked.replica_id) {
+            if asked.pre_vote || !self.is_controller(asked.replica_id) {
                 continue;
             }
             for node in [NodeId(asked.replica_id as u32)].into_iter().chain(said.vote_granted.then_some(voter)) {

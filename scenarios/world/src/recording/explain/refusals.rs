@@ -45,7 +45,7 @@ impl Refusal {
 impl Refusals {
     pub(crate) fn new(plan: &Plan) -> Refusals {
         let injected = plan.faults.iter().filter_map(|fault| match &fault.action {
-            Action::Request(request) => Some((request.api, request.error?)),
+            Action::Request(request) => Some((request.api.ours()?, request.error?)),
             _ => None,
         });
         Refusals {
