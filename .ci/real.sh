@@ -57,9 +57,18 @@ deciding_rows() {
 
 # Operators' actions take effect on Apache Kafka: each scenario passes, and prints what its `shows` lines say.
 operations() {
-    local file said pattern
-    for file in tests/operations/*.toml; do
-        said=$("$release" run "$file" --world kafka:4.1.1 --out "$work/operations") || { echo "$said" && return 1; }
+    operations_of "" tests/operations/*.toml
+}
+
+newer_features() {
+    operations_of --deterministic tests/operations/{share-group,voters-and-features}.toml
+}
+
+# Its arguments are a flag, which may be empty, and the files.
+operations_of() {
+    local file said pattern flags=(${1:+"$1"})
+    for file in "${@:2}"; do
+        said=$("$release" run "$file" --world kafka:4.1.1 --out "$work/operations" "${flags[@]}") || { echo "$said" && return 1; }
         while read -r pattern; do
             grep -E "$pattern" <<<"$said" || { echo "$file does not show: $pattern" && return 1; }
         done < <(sed -n 's/^# shows: //p' "$file")

@@ -77,6 +77,12 @@ impl StableHasher {
         StableHasher(seed)
     }
 
+    /// Takes in the whole words of some bytes, as [`Hasher::write`] does before their rest and their number.
+    #[doc(hidden)]
+    pub fn write_words(&mut self, bytes: &[u8]) {
+        bytes.as_chunks::<8>().0.iter().for_each(|word| self.word(u64::from_le_bytes(*word)));
+    }
+
     #[inline]
     fn word(&mut self, word: u64) {
         self.0 = fold(self.0 ^ word ^ P2, P0);

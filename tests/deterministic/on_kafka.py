@@ -126,13 +126,15 @@ def bugs(args: argparse.Namespace) -> Iterator[str]:
 
 
 def hunted(args: argparse.Namespace) -> Iterator[str]:
-    """Each file in the tables beside the scenarios violates its property on its release."""
+    """Each file in the tables beside the scenarios violates its property on its release, and passes on a fixed one that its row names."""
     folder = ROOT / "scenarios/kafka-bugs"
-    rows = re.findall(r"\]\(([^)]+\.toml)\) \| ([\d.]+) \| `([a-z-]+)`", (folder / "README.md").read_text())
+    rows = re.findall(r"\]\(([^)]+\.toml)\) \| ([\d.]+) \| `([a-z-]+)`(?: \| ([\d.]+) \|)?", (folder / "README.md").read_text())
     if not rows:
         yield "the tables name no file"
-    for file, release, violated in rows:
+    for file, release, violated, fixed in rows:
         if not args.names or Path(file).stem in args.names:
+            if fixed and tribunal(args, f"{Path(file).stem}-fixed", "run", folder / file, *world(fixed), "--no-report").code:
+                yield f"{file} does not pass on {fixed}"
             ran = tribunal(args, Path(file).stem, "run", folder / file, *world(release), "--no-report")
             if ran.code != VIOLATED or violated not in ran.text:
                 yield f"{file} does not violate {violated} on {release}"

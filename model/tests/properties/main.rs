@@ -17,6 +17,7 @@ mod random;
 mod refinement;
 mod replication;
 mod service;
+mod share_groups;
 mod static_members;
 mod transaction_histories;
 mod transactions;

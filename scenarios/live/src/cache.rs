@@ -107,13 +107,37 @@ fn write_manifest(entry: &Path) -> io::Result<()> {
     fs::write(entry.join(MANIFEST), serde_json::to_vec(&manifest)?)
 }
 
+/// Whether a file may run, and the `stable_hash` of its bytes. It is read in parts, as a snapshot would double the memory of a run.
 fn fingerprint(file: &Path) -> io::Result<(bool, u64)> {
-    Ok((file.metadata()?.permissions().mode() & 0o100 != 0, tribunal_sim::stable_hash(&fs::read(file)?)))
+    use std::hash::Hasher;
+    use std::io::Read;
+    let (mut file, mut hash, mut part) = (fs::File::open(file)?, tribunal_sim::StableHasher::new(0), vec![0; 1 << 16]);
+    let about = file.metadata()?;
+    hash.write_u64(about.len());
+    for start in (0..=about.len()).step_by(part.len()) {
+        let length = part.len().min((about.len() - start) as usize);
+        file.read_exact(&mut part[..length])?;
+        // The last word is filled up with zeros, even if it has no byte.
+        part[length..].fill(0);
+        hash.write_words(&part[..part.len().min(length + 8)]);
+    }
+    hash.write_u64(about.len());
+    Ok((about.permissions().mode() & 0o100 != 0, hash.finish()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_has_the_hash_that_earlier_manifests_list() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for length in [0, 3, 8, 65_535, 65_536, 65_541] {
+            let bytes = Vec::from_iter((1..=251_u8).cycle().take(length));
+            fs::write(&file, &bytes).unwrap();
+            assert_eq!(fingerprint(file.path()).unwrap().1, tribunal_sim::stable_hash(&bytes), "{length}");
+        }
+    }
 
     #[test]
     fn a_damaged_entry_is_replaced_and_an_intact_one_is_kept() {

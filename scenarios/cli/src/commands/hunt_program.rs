@@ -81,6 +81,9 @@ pub(crate) struct ProgramArgs {
     /// End once each single fault has been tried, without combinations of faults
     #[arg(long, requires = "live")]
     single_faults: bool,
+    /// Try only the faults at Kafka requests, without those at other calls, deploys, outages and unusual input
+    #[arg(long, requires = "live", requires = "deterministic")]
+    requests_only: bool,
     /// End without a verdict if nothing is found and less than this percentage of the single faults at Kafka requests was injected
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100), requires = "live")]
     min_coverage: Option<u8>,
@@ -307,6 +310,7 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
 fn more_options(args: &HuntArgs, options: &Options) -> Result<MoreOptions, Wrong> {
     let (program, mut more) = (&args.program, MoreOptions::default());
     more.has_default_jobs = args.jobs.is_none();
+    more.requests_only = program.requests_only;
     (more.single_faults, more.min_coverage) = (program.single_faults, program.min_coverage.unwrap_or(0));
     more.accepted =
         program.accept.as_deref().map(Accepted::read).transpose().map_err(Wrong::Usage)?.unwrap_or_default();

@@ -41,6 +41,7 @@ fn every_action_has_a_row() {
             .iter()
             .map(|row| row.action)
             .chain(["process", "alter_broker", "fail_log_dir", "quota"])
+            .chain(["add_controller", "remove_controller", "replace_controller", "upgrade_features"])
             .chain(of_services)
             .collect()
     );

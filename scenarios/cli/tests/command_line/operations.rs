@@ -29,6 +29,10 @@ fn our_brokers_name_the_command_for_kafka() {
         ("", "reassign = { partition = 't/0', replicas = [1], throttle = '1MiB/s' }"),
         ("log_dirs = 2", "fail_log_dir = { broker = 'any' }"),
         ("log_dirs = 2", ELECT),
+        ("dynamic_quorum = true", "replace_controller = { controller = 'controller' }"),
+        ("features = { 'metadata.version' = '3.9' }", ELECT),
+        ("", "upgrade_features = { 'metadata.version' = 'latest' }"),
+        ("", "request = { api = 'ShareFetch', close = true }"),
     ] {
         for command in [RUN, "run --world processes", "hunt --seeds 0..1", "serve --scenario"] {
             let (code, said) = run("operations-refused", command, [cluster, "", fault]);
@@ -66,6 +70,12 @@ fn wrong_operations_say_what_to_do() {
         ("", "reassign = { partition = 't/0', cancel = true, throttle = 1 }", "does not go with"),
         ("", "fail_log_dir = { broker = 'any' }", "add `log_dirs = 2`"),
         ("log_dirs = 2", "fail_log_dir = { broker = 'any', dir = 3 }", "1 to 2"),
+        ("", "add_controller = { controller = 'controller 1' }", "add `dynamic_quorum = true`"),
+        ("dynamic_quorum = true", "remove_controller = { controller = 'all' }", "is not one controller"),
+        ("dynamic_quorum = true, spare_controllers = 3", ELECT, "0 to 2"),
+        ("features = { 'kraft.version' = 1 }", ELECT, "use `dynamic_quorum`"),
+        ("", "upgrade_features = { 'metadata.version' = '2.8' }", "no known level"),
+        ("", "request = { api = 'UpdateRaftVoter', error = 'NOT_CONTROLLER' }", "is not possible"),
     ] {
         let (code, said) = run("operations-wrong", "validate", [cluster, "", fault]);
         assert!(code == 96 && said.contains(help), "{said}");

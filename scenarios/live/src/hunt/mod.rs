@@ -126,6 +126,8 @@ impl Options {
 pub struct MoreOptions {
     /// Whether the hunt ends after the single faults.
     pub single_faults: bool,
+    /// Whether a service gets no faults but those at its Kafka requests.
+    pub requests_only: bool,
     /// The percentage of single faults that a hunt without findings must inject to have a verdict.
     pub min_coverage: u8,
     /// The causes that are no findings.

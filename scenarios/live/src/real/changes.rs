@@ -1,7 +1,6 @@
 //! Changes voters, feature levels and the settings of share groups as Kafka's tools do: one at a time, each until it is confirmed.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -54,21 +53,20 @@ pub(super) struct Changes {
     confirmed: SortedMap<NodeId, bool>,
 }
 
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Change::AddVoter(node) => write!(f, "the addition of node {} to the voters", node.0),
-            Change::Features(features) => write!(f, "the upgrade to {features}"),
-            Change::GroupSettings(group, _) => write!(f, "the settings of share group {group}"),
-            Change::RemoveVoter(node, _) => write!(f, "the removal of node {} from the voters", node.0),
-        }
-    }
-}
-
 /// An error code and its message.
 type Said = (i16, Option<Str>);
 
 impl Cluster {
+    fn describe(&self, change: &Change) -> String {
+        let name = |node: &NodeId| self.plan.cluster.target_of(node.0);
+        match change {
+            Change::AddVoter(node) => format!("the addition of {} to the voters", name(node)),
+            Change::Features(features) => format!("the upgrade to {features}"),
+            Change::GroupSettings(group, _) => format!("the settings of share group {group}"),
+            Change::RemoveVoter(node, _) => format!("the removal of {} from the voters", name(node)),
+        }
+    }
+
     /// The id of a node's present disk. Those of a dynamic quorum are part of the formatted storage, which all seeds share.
     pub(super) fn directory_id(&self, node: NodeId) -> Uuid {
         let disk = self.changes.borrow().disks.get(&node).copied();
@@ -107,7 +105,7 @@ impl Cluster {
                 (Err(why), _) => self.facts.borrow_mut().refused_changes.push(why),
                 (Ok(true), Change::AddVoter(_) | Change::Features(_) | Change::RemoveVoter(..)) => {
                     let took = duration(clock::since(ordered).as_secs_f64());
-                    self.facts.borrow_mut().notes.push(format!("{change} took {took}"));
+                    self.facts.borrow_mut().notes.push(format!("{} took {took}", self.describe(&change)));
                 }
                 (Ok(_), _) => {}
             }
@@ -137,7 +135,7 @@ impl Cluster {
             let why = format!("{}: {:.300}", error.name(), message.unwrap_or_default().as_str());
             (refusals, is_first) = (refusals + u32::from(!error.is_retriable()), false);
             if refusals == MOST_REFUSALS {
-                return Err(format!("Kafka refused {change} with {why}"));
+                return Err(format!("Kafka refused {} with {why}", self.describe(change)));
             }
             self.changes.borrow_mut().last_error = why;
             clock::sleep(BACKOFF).await;
@@ -182,6 +180,7 @@ impl Cluster {
         let (Changes { waiting, last_error, confirmed, .. }, facts) =
             (&*self.changes.borrow(), &mut *self.facts.borrow_mut());
         if let Some((change, ordered)) = waiting.front() {
+            let change = self.describe(change);
             let waited = duration(clock::since(*ordered).as_secs_f64());
             let detail = format!("{change} is not confirmed after {waited}; its last attempt ended with {last_error}");
             return facts.findings.push((Property::NoProgress, None, detail));
@@ -194,7 +193,7 @@ impl Cluster {
                 facts.findings.push((
                     Property::QuorumLeaderCompleteness,
                     None,
-                    format!("node {} {what} was confirmed", node.0),
+                    format!("{} {what} was confirmed", self.plan.cluster.target_of(node.0)),
                 ));
             }
         }

@@ -14,7 +14,7 @@ use super::{Draws, Id, Processes};
 use crate::Tree;
 
 /// The system calls before its first connection from which a command starts slowly. Its real time must not decide a run.
-const SLOW_START: u32 = 3_000;
+const SLOW_START: u32 = 2_000;
 /// The nanoseconds between the wall clocks of two starts. No supervisor restarts a process sooner.
 const APART: u64 = 200_000_000;
 /// The nanoseconds for which a start may keep other programs waiting.

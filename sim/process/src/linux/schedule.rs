@@ -37,7 +37,7 @@ const FREE_CALLS: (u64, u64) = (50_000, 1_000);
 const LONGEST_REST: u64 = 10_000_000;
 /// The calls without progress before the first rest.
 const PATIENCE: u32 = 8;
-/// The number of those after which the verdict has a note. They take a second. The threads of librdkafka get none, as they only wait.
+/// The number of those after which the verdict has a note. They take a second.
 const NOTED_RESTS: u32 = PATIENCE + 112;
 /// Programs time a loop, and double it until it takes a microsecond. So after this many clock readings in a row, the next one takes
 /// time. That costs a stop, and happens only so often for a thread.
@@ -237,7 +237,7 @@ impl Processes {
         let rest =
             thread.idle_calls.checked_sub(PATIENCE).map(|doublings| (CALL << doublings.min(20)).min(LONGEST_REST));
         let rest = rest.max(thread.pace.take_rest());
-        if thread.idle_calls == NOTED_RESTS && !self.is_sealed() && !self.thread().name.starts_with("rdk:") {
+        if thread.idle_calls == NOTED_RESTS && !self.only_waits_for_brokers() {
             self.note_on_time("kept finding nothing to do, and was given 10 ms for each call");
         }
         if let Some(until) = self.take_delay() {
@@ -251,6 +251,12 @@ impl Processes {
         self.now >= self.early_starts.until().unwrap_or(end)
             || !self.may_run(id)
             || self.scheduler.draws.below(PREEMPTS) == 0
+    }
+
+    /// Whether the current thread is one of Kafka, of librdkafka or the network thread of a Java consumer. Those poll without
+    /// a timeout while they wait for a broker, and have no other work meanwhile.
+    pub(super) fn only_waits_for_brokers(&mut self) -> bool {
+        self.is_sealed() || ["rdk:", "consumer_backgr"].iter().any(|start| self.thread().name.starts_with(start))
     }
 
     pub(super) fn hold_until(&mut self, until: u64) {

@@ -4,6 +4,7 @@
 mod calls;
 mod disks;
 mod faults;
+mod images;
 mod limits;
 mod programs;
 mod run;

@@ -16,7 +16,7 @@ pub const REMOTE: &str = "198.18.0.1:9092";
 static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| compile("program"));
 static CALLS: LazyLock<PathBuf> = LazyLock::new(|| compile("calls"));
 
-fn compile(name: &str) -> PathBuf {
+pub fn compile(name: &str) -> PathBuf {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/processes/{name}.c"));
     // Another test process may be running the last version.
     let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -47,29 +47,29 @@ pub struct Run {
 
 impl Run {
     pub fn start(seed: u64, script: &str) -> Run {
-        Run::new(seed, script, false, false)
+        Run::new(seed, script, false, |_| {})
     }
 
     /// A script whose working folder is the disk of a host.
     pub fn on_host(script: &str) -> Run {
-        Run::new(1, script, true, false)
+        Run::new(1, script, true, |_| {})
     }
 
     pub fn for_snapshot(script: &str) -> Run {
-        Run::new(1, script, true, true)
+        Run::new(1, script, true, |settings| settings.is_for_snapshot = true)
     }
 
     pub fn apply(&mut self, fault: Fault) {
         self.processes.apply(self.host.unwrap(), fault).unwrap();
     }
 
-    fn new(seed: u64, script: &str, has_host: bool, is_for_snapshot: bool) -> Run {
+    pub fn new(seed: u64, script: &str, has_host: bool, change: impl FnOnce(&mut Settings)) -> Run {
         let (folder, mut command) = (TempDir::new().unwrap(), shell(script));
         let mut settings = Settings::new(Seed(seed), folder.path().into());
         settings.hosts.push(("broker1".into(), [198, 18, 0, 1].into()));
         settings.remote.push(REMOTE.parse().unwrap());
         settings.spin_limit = Duration::from_millis(500);
-        settings.is_for_snapshot = is_for_snapshot;
+        change(&mut settings);
         let mut processes = Processes::new(settings).unwrap();
         let host = has_host.then(|| {
             let disk = folder.path().join("disk");

@@ -74,6 +74,8 @@ impl Hunter<'_> {
         }
         if !options.is_simulated() || options.has_command() {
             return;
+        } else if self.more.requests_only {
+            return state.warn("with --requests-only, no other faults were tried or counted".to_owned());
         } else if has_episodes(&scenario.plan) {
             return state.warn(
                 "the scenario has episodes of its own, so the hunt adds only faults at Kafka requests".to_owned(),

@@ -33,7 +33,7 @@ impl Processes {
     /// loops have no such work, and the threads of librdkafka call `poll` without a pause for as long as a broker is silent.
     fn may_have_ready_work(&mut self) -> bool {
         let is_event_loop = self.call().held.is_some() || self.current == self.thread().process;
-        is_event_loop && !self.is_sealed() && !self.thread().pace.is_known_to_poll()
+        is_event_loop && !self.only_waits_for_brokers() && !self.thread().pace.is_known_to_poll()
     }
 
     /// Returns the number of ready descriptors, or waits for one.
