@@ -158,6 +158,11 @@ impl SharePartition {
         self.records.get(&offset)?.deliveries.iter().rfind(|one| one.name == *name).cloned()
     }
 
+    /// How often the record with this offset was delivered.
+    pub fn attempts(&self, offset: i64) -> usize {
+        self.records.get(&offset).map_or(0, |record| record.deliveries.len())
+    }
+
     /// A member has ended or replaced its session, or has lost its connection.
     pub fn end_session(&mut self, member: Str, at: Time) {
         self.session_ends.insert(member, at);

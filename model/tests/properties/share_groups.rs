@@ -29,7 +29,7 @@ fn delivery(member: &str, count: i16, leader_epoch: i32, at: Time) -> Delivery {
 fn after(events: &[Event]) -> (SharePartition, Option<Property>) {
     let (mut own, mut at, mut found) = (SharePartition::default(), Time(0), None);
     for event in [Gets("a", 1, 1)].iter().chain(events) {
-        at = at + Span::from_secs(if let Waits(seconds) = event { *seconds } else { 1 });
+        at += Span::from_secs(if let Waits(seconds) = event { *seconds } else { 1 });
         match *event {
             Gets(member, count, epoch) => found = found.or(own.deliver(0, delivery(member, count, epoch, at), LIMIT)),
             Asks(kind) => _ = own.acknowledge(0, &"a".into(), kind),

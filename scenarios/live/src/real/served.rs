@@ -73,6 +73,10 @@ impl ServedCluster for Cluster {
         self.shares.borrow().last_fetch
     }
 
+    fn share_attempts(&self, topic: &str, place: (i32, i64)) -> Option<usize> {
+        self.count_share_attempts(topic, place)
+    }
+
     fn brokers(&self) -> Vec<(i32, SocketAddr, bool)> {
         self.nodes
             .iter()

@@ -72,7 +72,11 @@ impl Shares {
 
     pub(super) fn see_administration(&mut self, body: &RequestBody) {
         match body {
-            RequestBody::DeleteGroups(request) => self.groups.retain(|name, _| !request.groups_names.contains(name)),
+            RequestBody::DeleteGroups(request)
+                if request.groups_names.iter().any(|name| self.groups.contains_key(name)) =>
+            {
+                self.forget_deliveries()
+            }
             RequestBody::IncrementalAlterConfigs(request) => {
                 for group in request.resources.iter().filter(|one| one.resource_type == GROUP_RESOURCE) {
                     for one in group.configs.iter().filter(|one| one.name == *"share.delivery.count.limit") {
@@ -149,7 +153,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn see_share_request(&self, broker: NodeId, request: &ShareRequest) -> Asked {
+    pub(super) fn see_share_request(&self, sender: NodeId, request: &ShareRequest) -> Asked {
         let (at, (member, epoch)) = (self.time(), request.session().unwrap_or((Str::default(), 1)));
         if epoch <= 0 {
             self.end_share_session(&(request.group(), member.clone()), &|_| false);
@@ -158,7 +162,7 @@ impl Cluster {
         let group = groups.entry(request.group()).or_default();
         if let Body::ReadState(read) = &request.body {
             for (id, one) in partitions!(read.topics, partition) {
-                group.loads.insert((broker, id), Load { at, leader_epoch: one.leader_epoch });
+                group.loads.insert((sender, id), Load { at, leader_epoch: one.leader_epoch });
                 group.partitions.entry(id).or_default();
             }
         }
@@ -212,7 +216,12 @@ impl Cluster {
         let (said, (member, _), (_, limit)) = (fetched?, request.session()?, self.delivery_limits(group));
         let lock = Span::from_millis(said.acquisition_lock_timeout_ms.try_into().unwrap_or(0));
         for (id, one) in partitions!(said.responses, partition_index) {
-            let Some(&load) = group.loads.get(&(broker, id)) else { continue };
+            let Some(&load) = group.loads.get(&(broker, id)) else {
+                if !one.acquired_records.is_empty() {
+                    self.fail(format!("broker {} delivers to a share group without a ReadShareGroupState that Tribunal can read; use Kafka 4.1 to 4.4 with its default persister", broker.0));
+                }
+                continue;
+            };
             for range in &one.acquired_records {
                 let delivery = Delivery {
                     member: member.clone(),
@@ -303,6 +312,14 @@ impl Cluster {
             (batch.base_offset..batch.next_offset())
                 .find(|offset| kept.contains(offset) && own.is_owed((*offset, *at), limit))
         })
+    }
+
+    pub(super) fn count_share_attempts(&self, topic: &str, (partition, offset): (i32, i64)) -> Option<usize> {
+        let groups = &self.shares.borrow().groups;
+        let is_meant =
+            |id: &TopicIdPartition| id.partition == partition && self.topic_name(id.topic).as_deref() == Some(topic);
+        let all = groups.values().flat_map(|group| &group.partitions).filter(|(id, _)| is_meant(id));
+        all.map(|(_, own)| own.attempts(offset)).max()
     }
 
     /// The groups as the checks of a service see them: the first owed record stands for a committed offset.

@@ -64,6 +64,10 @@ pub(crate) trait ServedCluster: Attachment {
     fn last_share_fetch(&self) -> Option<std::time::Instant> {
         None
     }
+    /// How often a share group got the record with this partition and offset. `None` if no share group reads the partition.
+    fn share_attempts(&self, _topic: &str, _place: (i32, i64)) -> Option<usize> {
+        None
+    }
     fn with_recording(&self, _read: &mut dyn FnMut(&Recording)) {}
     /// Has the brokers close their logs at the end.
     fn keep_data(&self) {}

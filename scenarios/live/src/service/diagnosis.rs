@@ -15,6 +15,7 @@ use super::overtime::Overtime;
 use super::reader::Reader;
 use super::{has_committed_all, topics_of};
 use crate::duration;
+use crate::serve::context::ServedCluster;
 use crate::transcript::attempts::{Attempt, RecordLog, Transaction};
 
 /// The most lines about one check, and the most offset ranges and attempts in a line.
@@ -68,6 +69,7 @@ pub(super) struct Evidence<'e> {
     pub(super) has_restarted: bool,
     pub(super) requests: &'e [Logged],
     pub(super) groups: &'e [GroupView],
+    pub(super) cluster: &'e dyn ServedCluster,
     pub(super) reader: &'e Reader,
     /// Whether every partition was read to its log end.
     pub(super) is_read: bool,
@@ -86,6 +88,8 @@ struct Trail {
     /// Whether a later input of its partition or its command has arrived.
     is_overtaken: bool,
     is_from_command: bool,
+    /// Whether a share group reads it, which acknowledges records and commits no offsets.
+    is_shared: bool,
     /// `None` if unknown, or if the output does not go to Kafka.
     attempts: Option<Vec<Attempt>>,
     /// `None` if no group reads the topic, or its groups differ.
@@ -164,7 +168,7 @@ impl Evidence<'_> {
             let is_lost = is_gone && !may_be_unmatched;
             let is_forgotten = fate == Fate::Unknown && self.has_restarted && !may_be_unmatched;
             diagnosis.proves_loss |= is_lost && self.is_read;
-            remedies.extend(trail.remedy_for_loss().filter(|_| is_lost || is_forgotten));
+            remedies.extend(trail.remedy_for_loss().filter(|_| (is_lost || is_forgotten) && !trail.is_shared));
             let label = if input.is_unique { "missing" } else { "missing, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
@@ -259,6 +263,9 @@ impl Evidence<'_> {
         }));
         let (fetches, is_skipped) = self.log.ok().map(|log| log.fetches(topic, partition, offset)).unzip();
         let is_committed = (passed.len() == 1).then(|| passed.contains(&true));
+        if let fetches @ Some(_) = self.cluster.share_attempts(topic, (partition, offset)) {
+            return Trail { fetches, is_shared: true, is_committed, ..Trail::default() };
+        }
         Trail { fetches, is_skipped: is_skipped == Some(true), is_committed, ..Trail::default() }
     }
 
@@ -352,6 +359,11 @@ impl Trail {
             }
         });
         let committed = match self.is_committed {
+            Some(true) if self.is_shared && self.fetches == Some(0) => {
+                "the share group has started behind it, as its share.auto.offset.reset allows"
+            }
+            Some(true) if self.is_shared => "acknowledged to the share group, or at its delivery limit",
+            Some(false) if self.is_shared => "not acknowledged to the share group",
             Some(true) => "offset committed",
             Some(false) => "offset not committed",
             None if self.is_from_command => "the command has succeeded",
@@ -389,6 +401,10 @@ impl Trail {
     }
 
     fn remedy_for_repeat(&self) -> Option<Remedy> {
+        if self.is_shared && self.fetches? > 1 {
+            // Acknowledgements cannot be part of a transaction.
+            return None;
+        }
         let is_refetched = !self.is_from_command && self.fetches? > 1 && self.has_resumed;
         let Some(attempts) = &self.attempts else {
             return is_refetched.then_some(Remedy::IdempotentWrite);

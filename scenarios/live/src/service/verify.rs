@@ -94,6 +94,7 @@ impl Service {
                     has_restarted,
                     requests,
                     groups,
+                    cluster: &*context.cluster,
                     reader,
                     is_read: *is_read,
                     overtime: &overtime,

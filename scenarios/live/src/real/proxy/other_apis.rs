@@ -99,7 +99,7 @@ impl Relay<'_> {
     }
 
     async fn forward(&self, frame: &[u8], request: Option<&ShareRequest>, upstream: &mut Upstream) -> Option<Bytes> {
-        let asked = request.map(|request| self.cluster.see_share_request(self.broker, request));
+        let asked = request.map(|request| self.cluster.see_share_request(self.sender, request));
         self.share_session.borrow_mut().is_fetching =
             request.is_some_and(|request| matches!(request.body, Body::Fetch(_)));
         write(&mut upstream.0, frame).await?;
