@@ -96,7 +96,7 @@ two_simulated_programs() {
 # Programs in each language repeat, each example's mistake is found and replays, and no corrected twin is blamed.
 simulated_programs() {
     tests/interop/install.sh python_clients kafkajs_client example_programs postgresql && deterministic repeats && deterministic hunts &&
-        deterministic portable
+        deterministic portable && deterministic images
 }
 
 # CPython's own tests pass inside the simulator, and test tools and .NET repeat there.

@@ -142,6 +142,24 @@ def repeats(workspace: Workspace, program: str, seeds: int) -> str:
     return f"{seeds} seeds repeat, with {lines} lines of output; {held} held"
 
 
+def images(workspace: Workspace, program: str) -> str:
+    """Runs a scenario as a trial of a hunt does: without images, then to make them, and then from them."""
+    folder = workspace.folder / "images"
+    folder.mkdir()
+    # That file has every request with its time in nanoseconds.
+    serve = ["serve", "--deterministic", "--scenario", write_scenario(workspace, program), "--observed", "observed.json"]
+    runs = set()
+    for flags in [[], *[["--images", str(folder)]] * 2]:
+        with workspace.start("serve", True, *serve, *flags) as process:
+            process.wait(600)
+        runs.add(((workspace.folder / "observed.json").read_text(), workspace.log("serve")))
+        (workspace.folder / "observed.json").unlink()
+    workspace.require(len(runs) == 1, "serve", "the requests or the output differ with images")
+    used = sum(json.loads(history.read_text())["credit"] > 0 for history in folder.glob("*.json"))
+    workspace.require(used, "serve", "no process has started from an image")
+    return f"the same requests and output; starts from images: {used}"
+
+
 def hunts(workspace: Workspace, twin_budget: str) -> str:
     flags = ("--deterministic",)
     (workspace.folder / "replay.log").touch()
@@ -258,6 +276,7 @@ def parse_arguments() -> argparse.Namespace:
     subparsers = parser.add_subparsers(dest="part", required=True)
     parts: dict[str, tuple[list[str], str]] = {
         "repeats": (list(PROGRAMS), "each seed gives the same trace and output three times, once under load"),
+        "images": (["kafkajs", "java", "spring-boot"], "a run has the same requests and output with and without images"),
         "hunts": (list(EXAMPLES), "each mistake is found and replays, and no corrected twin is blamed"),
         "portable": (list(EDITS), "a finding replays in another shell, and its regression survives harmless edits"),
         "benchmark": (list(LEAST_SPEEDUP), "the time to cover all single faults against real time, and Tribunal's memory"),
@@ -289,6 +308,8 @@ def main() -> None:
         try:
             if args.part == "repeats":
                 result = repeats(workspace, name, args.seeds)
+            elif args.part == "images":
+                result = images(workspace, name)
             elif args.part == "hunts":
                 result = hunts(workspace, args.twin_budget)
             elif args.part == "portable":
