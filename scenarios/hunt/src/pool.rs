@@ -251,14 +251,16 @@ mod tests {
             });
             let mut pool =
                 Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library, is_upgrade: true })) };
-            let mut with_faults = 0;
+            let (mut with_faults, mut share_groups) = (0, 0);
             for seed in 0..30 {
                 let mut draft = pool.next(seed, "drawn");
                 draft.scenario =
                     whole::written(&draft.scenario, "drawn").unwrap_or_else(|wrong| panic!("{seed}: {wrong}")).into();
                 let plan = Plan::parse(Source::new("plan", draft.plan().to_toml())).unwrap();
                 assert_eq!(capabilities.refusal("it", &plan), None, "{seed}");
-                let driven = Vec::from_iter(plan.workloads.iter().filter(|workload| workload.driver().is_some()));
+                let driven = plan.workloads.iter().filter(|workload| workload.driver().is_some());
+                let (shared, driven): (Vec<_>, Vec<_>) = driven.partition(|workload| workload.share_group().is_some());
+                share_groups += shared.len();
                 assert_eq!(driven.len(), usize::from(features.is_some()));
                 assert!(
                     features != Some("")
@@ -283,6 +285,7 @@ mod tests {
                 pool.take(draft, &mut trial);
             }
             assert!(with_faults > 20, "{with_faults}");
+            assert_eq!(share_groups > 0, capabilities == Capabilities::SIMULATED_PROCESSES);
         }
     }
 

@@ -186,7 +186,9 @@ fn faults_page() -> String {
     let mut page =
         String::from("# Faults\n\nA [`[[fault]]`](scenario-keys.md#fault) has a trigger and one of these actions.\n");
     let (listing, faults) = (reference(), faults());
-    page += &table(["Action", "Effect"], faults.iter().map(|(name, about)| [link(name), escaped(about)]));
+    // An action whose keys are Kafka's own names has no section.
+    let title = |name: &str| if sections(&listing).any(|one| one.name() == name) { link(name) } else { code(name) };
+    page += &table(["Action", "Effect"], faults.iter().map(|(name, about)| [title(name), escaped(about)]));
     for section in sections(&listing) {
         if let Some((name, about)) = faults.iter().find(|(name, _)| *name == section.name()) {
             page += &format!("\n## {name}\n\n{}\n{}", escaped(about), section.key_tables());

@@ -186,7 +186,11 @@ const SLIPS_OF_A_FILE: &[(&str, &str, &str)] = &[
     ("[[topic]]", "[[topics]]", "did you mean `topic`?"),
     ("[[topic]]", "[[topic]", "not TOML: unclosed array table"),
     ("kind = \"producer\"", "kind = \"Producer\"", "did you mean `producer`?"),
-    ("kind = \"producer\"\n", "", "needs `kind`, \"producer\", \"consumer\", \"group\", \"listener\" or \"registry\""),
+    (
+        "kind = \"producer\"\n",
+        "",
+        "needs `kind`, \"producer\", \"consumer\", \"group\", \"listener\", \"registry\" or \"share-group\"",
+    ),
     ("name = \"orders\"\n[", "[cluster]\nname = \"orders\"\n[", "`name` stands at the top of the file"),
     ("name = \"orders\"\n[", "name = orders\n[", "string values must be quoted"),
 ];

@@ -17,7 +17,8 @@ const GROUP: &str = "queue";
 /// Adds them to a scenario whose other faults are under way at these milliseconds.
 pub(super) fn extend(scenario: &mut Scenario, times: &[u64], scope: &HuntScope, draws: &mut Draws) {
     let has = |feature| scope.capabilities.has(feature) && !times.is_empty();
-    if has(Feature::ShareGroups) && draws.percent(40) {
+    // The members use the Java client, so a hunt in one library has none.
+    if has(Feature::ShareGroups) && scope.library.is_none() && draws.percent(40) {
         add_share_group(scenario, draws);
         times.iter().for_each(|at| add(scenario, *at, share_fault(draws)));
     }

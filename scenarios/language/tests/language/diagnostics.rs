@@ -90,7 +90,7 @@ fn unknown_names_get_the_nearest_known_one() {
         (
             "kind = \"producer\"",
             "kind = \"producr\"",
-            "10:8 expected \"producer\", \"consumer\", \"group\", \"listener\" or \"registry\", found \"producr\" | did you mean `producer`?",
+            "10:8 expected \"producer\", \"consumer\", \"group\", \"listener\", \"registry\" or \"share-group\", found \"producr\" | did you mean `producer`?",
         ),
         ("topic = \"orders\"\nacks", "topic = \"order\"\nacks", "11:9 unknown topic `order` | did you mean `orders`?"),
         ("crash = { broker", "crsh = { broker", "20:1 unknown key `crsh` in [[fault]] | did you mean `crash`?"),
@@ -203,7 +203,7 @@ fn workloads_are_checked() {
         (
             "kind = \"producer\"\n",
             "",
-            "9:1 missing key `kind` in [[workload]] | needs `kind`, \"producer\", \"consumer\", \"group\", \"listener\" or \"registry\"",
+            "9:1 missing key `kind` in [[workload]] | needs `kind`, \"producer\", \"consumer\", \"group\", \"listener\", \"registry\" or \"share-group\"",
         ),
         ("topic = \"orders\"\nacks", "acks", "9:1 missing key `topic` in [[workload]] | needs `topic`, a text"),
         (
