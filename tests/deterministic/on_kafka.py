@@ -147,6 +147,38 @@ def regressions(args: argparse.Namespace) -> Iterator[str]:
             yield f"{file.name} does not pass"
 
 
+def checkpoints(args: argparse.Namespace) -> Iterator[str]:
+    """A plan shrinks to the same plan with and without them."""
+    file, plans, seconds = ROOT / "scenarios/kafka-bugs/removed-voter-stops-leader.toml", set(), []
+    for folder, prefix in [("with", ()), ("without", ("env", "TRIBUNAL_NO_IMAGES=1"))]:
+        ran = tribunal(args, folder, "shrink", file, "--seed", "0", *world("4.4.0"), "--max-runs", "10", prefix=prefix)
+        plans.add("".join(saved.read_text() for saved in (args.work / folder).glob("scenarios/regressions/*.toml")))
+        seconds.append(round(ran.cpu_s))
+        if "SHRINK" not in ran.text or ("checkpoints replaced" in ran.text) != (folder == "with"):
+            yield f"the plan does not shrink {folder} checkpoints"
+    print(f"CPU seconds with and without checkpoints: {seconds}")
+    if len(plans) > 1:
+        yield "the shrunk plans differ"
+
+
+def share_consumer(args: argparse.Namespace) -> Iterator[str]:
+    """A user's share consumer loses jobs in a crash only if it accepts them before it does them."""
+    cache = Path(os.environ.get("TRIBUNAL_CACHE") or Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "tribunal"))
+    for accepts, code, text in [("early", VIOLATED, "; acknowledged to the share group"), ("late", 0, "PASS")]:
+        command = ["java", "-cp", f"{cache}/kafka-4.4.0/libs/*", str(HERE / "ShareWorker.java"), accepts]
+        file = args.work / f"{accepts}.toml"
+        file.write_text(
+            'name = "jobs"\ncluster = { brokers = 1 }\ntopic = [{ name = "jobs" }, { name = "done" }]\n'
+            f'app = [{{ name = "worker", command = {json.dumps(command)} }}]\n'
+            'workload = [{ kind = "producer", topic = "jobs", serializer = "json", rate = "5/s", for = "8s" }]\n'
+            'delivery = [{ from = "jobs", to = "done", guarantee = "at-least-once", match = "json:id", within = "40s" }]\n'
+            'fault = [{ at = "9s", crash = { broker = "app:worker" }, restart_after = "1s" }]\n'
+        )
+        ran = tribunal(args, accepts, "run", file, *world("4.4.0"), "--seed", "0", "--no-report")
+        if ran.code != code or text not in ran.text:
+            yield f"a consumer that accepts {accepts} exits with {ran.code}, or lacks `{text}`"
+
+
 def power(args: argparse.Namespace) -> Iterator[str]:
     """A broker recovers from power losses at 20 events. Without syncs it recovers too, and lacks acknowledged records."""
     unsynced = args.work / "unsynced.toml"
@@ -181,7 +213,7 @@ def benchmark(args: argparse.Namespace) -> Iterator[str]:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in [repeats, bugs, hunted, regressions, power, benchmark]}
+    parts = {part.__name__: part for part in [repeats, bugs, hunted, regressions, checkpoints, share_consumer, power, benchmark]}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
     parser.add_argument("work", type=lambda path: Path(path).resolve())

@@ -6,7 +6,7 @@ use std::task::Waker;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_language::internal::ProcessFault;
-use tribunal_process::{Host, Processes, Socket, Tree};
+use tribunal_process::{Host, Resumable, Socket, Tree};
 use tribunal_sim::streams::{NodeAddress, StreamEnd, Streams, TcpTimeouts};
 use tribunal_sim::{Fault, Seed};
 
@@ -91,7 +91,7 @@ impl Hosts {
     }
 
     /// Adds a broker, which programs also reach at these ports of `localhost`.
-    pub fn add_broker(&mut self, node: NodeId, address: Ipv4Addr, local_ports: &[u16], processes: &mut Processes) {
+    pub fn add_broker(&mut self, node: NodeId, address: Ipv4Addr, local_ports: &[u16], processes: &mut Resumable) {
         self.nodes.insert(
             node,
             Node { host: None, is_broker: true, address, names: vec![format!("b{}", node.0)], unreported_losses: 0 },
@@ -110,7 +110,7 @@ impl Hosts {
     }
 
     /// Puts a new command on the host of a node, which that turns on. A host gets its names with its first command.
-    pub fn place(&mut self, tree: Tree, node: NodeId, names: Vec<String>, processes: &mut Processes) {
+    pub fn place(&mut self, tree: Tree, node: NodeId, names: Vec<String>, processes: &mut Resumable) {
         if !self.nodes.contains_key(&node) {
             let (host, address) = (Some(processes.add_open_host(self.has_disks)), self.free_address());
             let is_free = |name: &String| !self.nodes.values().any(|one| one.is_broker && one.names.contains(name));
@@ -126,7 +126,7 @@ impl Hosts {
         Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + self.addresses.len() as u32)
     }
 
-    fn publish(&mut self, id: NodeId, processes: &mut Processes) {
+    fn publish(&mut self, id: NodeId, processes: &mut Resumable) {
         let node = &self.nodes[&id];
         self.addresses.insert(node.address, self.streams.address(id));
         node.host.into_iter().filter(|_| !node.is_broker).for_each(|host| processes.set_address(host, node.address));
@@ -136,7 +136,7 @@ impl Hosts {
         }
     }
 
-    pub fn change_address(&mut self, id: NodeId, processes: &mut Processes) {
+    pub fn change_address(&mut self, id: NodeId, processes: &mut Resumable) {
         let (address, Some(node)) = (self.free_address(), self.nodes.get_mut(&id)) else { return };
         node.address = address;
         self.streams.change_address(id);
@@ -155,7 +155,7 @@ impl Hosts {
     ///
     /// # Errors
     /// If the file of the fault cannot be changed.
-    pub fn apply(&mut self, fault: Fault, processes: &mut Processes) -> io::Result<()> {
+    pub fn apply(&mut self, fault: Fault, processes: &mut Resumable) -> io::Result<()> {
         self.streams.apply(fault);
         let Some(node) = fault.nodes()[0].and_then(|id| self.nodes.get_mut(&id)) else { return Ok(()) };
         // Kafka reads one request at a time, so its sockets often have unread bytes. Here the proxy or the decoder has taken those.
@@ -192,19 +192,19 @@ impl Hosts {
         self.faults.values().flat_map(|(nodes, _)| nodes.clone()).collect()
     }
 
-    pub fn begin_fault(&mut self, index: usize, nodes: Vec<NodeId>, fault: ProcessFault, processes: &mut Processes) {
+    pub fn begin_fault(&mut self, index: usize, nodes: Vec<NodeId>, fault: ProcessFault, processes: &mut Resumable) {
         self.faults.insert(index, (nodes.clone(), fault));
         self.review(nodes, processes);
     }
 
     /// Ends that fault, or with `None` all of them.
-    pub fn end_fault(&mut self, index: Option<usize>, processes: &mut Processes) {
+    pub fn end_fault(&mut self, index: Option<usize>, processes: &mut Resumable) {
         let nodes = self.faulty_nodes();
         self.faults.retain(|own, _| index.is_some_and(|index| index != *own));
         self.review(nodes, processes);
     }
 
-    fn review(&mut self, nodes: Vec<NodeId>, processes: &mut Processes) {
+    fn review(&mut self, nodes: Vec<NodeId>, processes: &mut Resumable) {
         for node in nodes {
             let percent = self.faults_of(node).map(|fault| fault.packet_loss).max().unwrap_or(0);
             let drops_syns = self.faults_of(node).any(|fault| fault.connect_hangs);

@@ -56,8 +56,8 @@ impl Programs {
             return;
         }
         self.inspector.result.get_or_init(|| {
+            let (mut processes, mut stacks) = (self.direct(), Vec::new());
             self.inspector.files.iter().try_for_each(|folder| self.copy_files(folder))?;
-            let (processes, mut stacks) = (&mut *self.processes.borrow_mut(), Vec::new());
             for (&tree, started) in &*self.started.borrow() {
                 if is_meant(&started.role) {
                     stacks.extend(processes.take_stacks(tree).into_iter().map(|one| (started.role.clone(), one)));

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tribunal_contract::{NodeId, SortedMap};
-use tribunal_process::{Disconnect, Processes, Socket};
+use tribunal_process::{Disconnect, Resumable, Socket};
 
 use crate::Hosts;
 use crate::programs::{Programs, programs};
@@ -38,7 +38,7 @@ impl Streams {
     }
 
     /// Takes up a change of the faults.
-    pub(crate) fn review(&mut self, hosts: &Hosts, processes: &mut Processes) {
+    pub(crate) fn review(&mut self, hosts: &Hosts, processes: &mut Resumable) {
         let full =
             hosts.faulty_nodes().into_iter().filter(|node| hosts.faults_of(*node).any(|fault| fault.full_send_buffer));
         let before = std::mem::replace(&mut self.blocked, full.collect());

@@ -71,7 +71,7 @@ impl SimulatedProcess {
                 _ => return None,
             })
         };
-        programs().processes.borrow_mut().watch_effects(self.tree, Box::new(watcher));
+        programs().direct().watch_effects(self.tree, Box::new(watcher));
     }
 }
 

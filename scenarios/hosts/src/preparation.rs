@@ -1,7 +1,7 @@
 //! Runs a command whose results later runs take from the cache. It is simulated too, so that every cache gives the same runs.
 
 use tribunal_contract::Time;
-use tribunal_process::{BEFORE_RUNS, Event, Processes, Tree};
+use tribunal_process::{BEFORE_RUNS, Event, Processes, Resumable, Tree};
 
 use crate::Launch;
 
@@ -11,7 +11,7 @@ use crate::Launch;
 /// # Errors
 /// If it cannot be simulated.
 pub fn run_alone(
-    processes: &mut Processes,
+    processes: &mut Resumable,
     launch: &Launch,
     date: u64,
     mut is_done: impl FnMut(&Processes, Tree, &[u8]) -> bool,
@@ -32,7 +32,7 @@ pub fn run_alone(
                 _ => {}
             }
         }
-        if is_done(processes, tree, &printed[before..]) {
+        if is_done(processes.direct(), tree, &printed[before..]) {
             return Ok(Ok(tree));
         }
     }

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::{fmt, io};
 
 use tribunal_contract::NodeId;
-use tribunal_process::{Host, Processes, Tree};
+use tribunal_process::{Host, Resumable, Tree};
 
 /// What a process is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,14 +62,13 @@ impl Launch {
     }
 
     /// Starts it as a simulated process. Only a driver and a JVM that will be saved keep their standard input.
-    pub(crate) fn spawn(&self, processes: &mut Processes) -> io::Result<Tree> {
+    pub(crate) fn spawn(&self, processes: &mut Resumable) -> io::Result<Tree> {
         let name = self.role.to_string();
         let tree = match self.host {
-            Some(host) => processes.spawn_on(host, &name, &self.command)?,
             None if matches!(self.role, Role::App(_)) && !self.refuses_root => {
-                processes.spawn_app(&name, &self.command)?
+                processes.direct().spawn_app(&name, &self.command)?
             }
-            None => processes.spawn(&name, &self.command)?,
+            host => processes.spawn(host, &name, &self.command)?,
         };
         if let Some(snapshot) = &self.snapshot {
             processes.restore(tree, snapshot).map_err(|error| {
@@ -84,7 +83,7 @@ impl Launch {
             processes.allow_images(tree);
         }
         if self.refuses_root {
-            processes.hide_root(tree);
+            processes.direct().hide_root(tree);
         }
         if !matches!(self.role, Role::Driver(..) | Role::WarmUp) {
             processes.close_input(tree);

@@ -1,6 +1,6 @@
 //! The commands that a run has started, and what they print.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 
 use rustix::process::Signal;
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_process::{Output, Processes, Tree};
+use tribunal_process::{Output, Processes, Resumable, Tree};
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
@@ -40,7 +40,7 @@ pub enum Echo {
 }
 
 pub struct Programs {
-    pub processes: RefCell<Processes>,
+    pub processes: RefCell<Resumable>,
     pub hosts: Rc<RefCell<Hosts>>,
     pub(crate) started: RefCell<SortedMap<Tree, Started>>,
     /// The folder that programs see as their temporary one.
@@ -95,7 +95,7 @@ impl Drop for Installed {
 
 impl Programs {
     pub fn install(
-        processes: Processes,
+        processes: Resumable,
         hosts: Hosts,
         temporary: PathBuf,
         echo: Echo,
@@ -125,8 +125,22 @@ impl Programs {
         CURRENT.with_borrow(Clone::clone)
     }
 
+    /// The processes, for what no checkpoint can replace.
+    pub fn direct(&self) -> RefMut<'_, Processes> {
+        RefMut::map(self.processes.borrow_mut(), Resumable::direct)
+    }
+
+    /// Tribunal itself is about to read or change the files of a node, if the current run is simulated.
+    pub fn before_file_access(node: NodeId) {
+        if let Some(programs) = Programs::current()
+            && let Some(host) = programs.hosts.borrow().host(node)
+        {
+            programs.processes.borrow_mut().before_file_access(host);
+        }
+    }
+
     /// Does something after which the processes may have work.
-    pub fn change<T>(&self, act: impl FnOnce(&mut Processes) -> T) -> T {
+    pub fn change<T>(&self, act: impl FnOnce(&mut Resumable) -> T) -> T {
         self.have_news.set(true);
         act(&mut self.processes.borrow_mut())
     }
@@ -258,7 +272,9 @@ impl SimulatedProcess {
     pub fn status(&self) -> Option<ExitStatus> {
         let (status, is_app) = self.with(|started| (started.status, matches!(started.role, Role::App(_))));
         // An app may put itself in the background, as `setsid` does.
-        status.filter(|status| !(is_app && status.success() && programs().processes.borrow().has_processes(self.tree)))
+        status.filter(|status| {
+            !(is_app && status.success() && programs().processes.borrow_mut().has_processes(self.tree))
+        })
     }
 
     pub fn has_faulty_disk(&self) -> bool {

@@ -1,6 +1,7 @@
-//! Slows down a broker that repeats a request without a pause.
+//! Slows down a broker or a consumer that repeats a request without a pause.
 //!
-//! Kafka does that with transaction markers that are refused, and with the quorum's fetches while there is no leader. A thousand
+//! Kafka does that with transaction markers that are refused, and with the quorum's fetches while there is no leader. It also
+//! responds at once to a consumer that waits behind an open transaction in an earlier segment. A thousand
 //! such requests per simulated second would take most of a run's real time. A later response is one that any network may give.
 
 use std::collections::VecDeque;
@@ -10,6 +11,8 @@ use tribunal_sim::stable_hash;
 
 /// The number of earlier exchanges with which one is compared, and the repeats in a row that get no delay.
 const REMEMBERED: usize = 8;
+/// The further repeats without a delay for a consumer, which may also just have a short `fetch.max.wait.ms`.
+const FREE_FOR_CONSUMER: usize = 1_000;
 const LONGEST_DELAY: Duration = Duration::from_millis(100);
 /// A repeat after this time has had a pause.
 const PAUSE: Duration = Duration::from_millis(150);
@@ -22,9 +25,14 @@ pub struct Retries {
     hashes: VecDeque<u64>,
     last: Option<Instant>,
     repeats: usize,
+    free: usize,
 }
 
 impl Retries {
+    pub fn of_consumer() -> Retries {
+        Retries { free: FREE_FOR_CONSUMER, ..Retries::default() }
+    }
+
     /// The delay of a response. It grows while the same requests get the same responses.
     pub fn delay(&mut self, request: &[u8], response: &[u8], now: Instant) -> Option<Duration> {
         let is_prompt = self.last.replace(now).is_some_and(|last| now - last < PAUSE);
@@ -34,7 +42,7 @@ impl Retries {
         self.repeats = if is_prompt && bodies.is_some() && self.hashes.contains(&hash) { self.repeats + 1 } else { 0 };
         self.hashes.push_front(hash);
         self.hashes.truncate(REMEMBERED);
-        let doublings = self.repeats.checked_sub(REMEMBERED)?;
+        let doublings = self.repeats.checked_sub(REMEMBERED + self.free)?;
         Some(Duration::from_millis(1 << doublings.min(10)).min(LONGEST_DELAY))
     }
 }
@@ -42,6 +50,12 @@ impl Retries {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_consumer_is_delayed_only_after_many_repeats() {
+        let (mut retries, now) = (Retries::of_consumer(), Instant::now());
+        assert_eq!((0..2_000).position(|_| retries.delay(&[0; 9], &[0; 5], now).is_some()), Some(1_008));
+    }
 
     #[test]
     fn only_prompt_repeats_with_the_same_response_are_delayed() {

@@ -4,7 +4,7 @@ use std::net::SocketAddrV4;
 use std::sync::Arc;
 
 use tribunal_contract::NodeId;
-use tribunal_process::{Disconnect, Processes, Socket};
+use tribunal_process::{Disconnect, Resumable, Socket};
 use tribunal_sim::streams::{NodeAddress, StreamEnd, StreamState, Streams};
 
 use crate::Hosts;
@@ -39,7 +39,7 @@ pub(crate) struct Carried {
 
 impl Hosts {
     /// A socket of a node begins to connect.
-    pub fn connect(&mut self, socket: Socket, from: (NodeId, Arc<u16>), to: SocketAddrV4, processes: &mut Processes) {
+    pub fn connect(&mut self, socket: Socket, from: (NodeId, Arc<u16>), to: SocketAddrV4, processes: &mut Resumable) {
         let Some(target) = self.route(to) else { return processes.reset(socket) };
         let may_move = self.is_broker_at(to) && self.client_nodes.values().any(|(_, nodes)| nodes.contains(&from.0));
         let end = self.attempt(from, target, to.port());
@@ -65,7 +65,7 @@ impl Hosts {
         end
     }
 
-    fn add_socket(&mut self, socket: Socket, carried: Carried, processes: &mut Processes) {
+    fn add_socket(&mut self, socket: Socket, carried: Carried, processes: &mut Resumable) {
         self.socket_of.insert(carried.end, socket);
         self.sockets.insert(socket, carried);
         self.serve(socket, processes);
@@ -87,7 +87,7 @@ impl Hosts {
         Some(end)
     }
 
-    pub fn release(&mut self, end: StreamEnd, processes: &mut Processes) {
+    pub fn release(&mut self, end: StreamEnd, processes: &mut Resumable) {
         self.held.remove(&end);
         if let Some(&socket) = self.socket_of.get(&end) {
             self.serve(socket, processes);
@@ -95,7 +95,7 @@ impl Hosts {
     }
 
     /// Resets the connection of a socket at both ends, as a proxy between them may.
-    pub fn abort(&mut self, socket: Socket, processes: &mut Processes) {
+    pub fn abort(&mut self, socket: Socket, processes: &mut Resumable) {
         let Some(Carried { end, .. }) = self.sockets.remove(&socket) else { return };
         self.socket_of.remove(&end);
         self.streams.reset(end);
@@ -103,7 +103,7 @@ impl Hosts {
     }
 
     /// A program has closed a socket, with these bytes still in its send buffer.
-    pub fn close(&mut self, socket: Socket, rest: Vec<u8>, processes: &mut Processes) {
+    pub fn close(&mut self, socket: Socket, rest: Vec<u8>, processes: &mut Resumable) {
         self.send(socket, rest);
         let Some(Carried { end, .. }) = self.sockets.remove(&socket) else { return };
         self.socket_of.remove(&end);
@@ -132,7 +132,7 @@ impl Hosts {
     }
 
     /// Moves what can move between a socket and its end of a stream.
-    pub fn serve(&mut self, socket: Socket, processes: &mut Processes) {
+    pub fn serve(&mut self, socket: Socket, processes: &mut Resumable) {
         let Some(&Carried { end, is_blocked: was_blocked, .. }) = self.sockets.get(&socket) else { return };
         let (Some(state), node) = (processes.watch_socket(socket), self.streams.node(end)) else { return };
         let is_broker = self.nodes.get(&node).is_some_and(|one| one.is_broker);
@@ -170,7 +170,7 @@ impl Hosts {
     }
 
     /// Lets `carry` move the streams, and hands on what has arrived. Returns whether a program has got something.
-    pub fn exchange(&mut self, processes: &mut Processes, carry: &mut dyn FnMut(&mut Streams)) -> bool {
+    pub fn exchange(&mut self, processes: &mut Resumable, carry: &mut dyn FnMut(&mut Streams)) -> bool {
         let mut has_served = false;
         loop {
             carry(&mut self.streams);
@@ -194,7 +194,7 @@ impl Hosts {
         }
     }
 
-    fn answer(&mut self, attempt: Attempt, processes: &mut Processes) {
+    fn answer(&mut self, attempt: Attempt, processes: &mut Resumable) {
         let (end, node) = (attempt.end, &self.nodes[&attempt.to]);
         if node.is_broker {
             return self.arrived.push(attempt);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
 use tribunal_language::internal::{Plan, ProcessFault, Target};
-use tribunal_process::{Event, Processes, Socket, Tree};
+use tribunal_process::{Event, Resumable, Socket, Tree};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_reports::words::count;
 use tribunal_sim::Fault;
@@ -73,7 +73,7 @@ impl Supervisor {
         self.cluster().facts().borrow_mut().notes.push(note);
     }
 
-    fn change<T>(&self, act: impl FnOnce(&mut Hosts, &mut Processes) -> T) -> T {
+    fn change<T>(&self, act: impl FnOnce(&mut Hosts, &mut Resumable) -> T) -> T {
         self.programs.change(|processes| act(&mut self.programs.hosts.borrow_mut(), processes))
     }
 
@@ -298,7 +298,7 @@ impl ProcessControl for Supervisor {
         self.zero.set(zero);
         let now = clock::time_of(clock::now()).unwrap_or_default();
         self.programs.started.borrow_mut().values_mut().for_each(|started| self.programs.end_lines(started, now));
-        let processes = self.programs.processes.borrow();
+        let processes = self.programs.direct();
         self.undelayed.take().into_values().chain(processes.notes()).for_each(|note| self.note(note));
         if let dropped @ 1.. = self.programs.dropped_lines() {
             let kept = KEPT_OUTPUT >> 20;

@@ -1,5 +1,6 @@
 //! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
+mod checkpoints;
 mod explanation;
 mod images;
 mod known_bugs;
@@ -23,7 +24,7 @@ use tribunal_language::internal::{
     Action, Client, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload, parse_seed,
 };
 use tribunal_model::ProgramProperty;
-use tribunal_process::{Processes, Settings};
+use tribunal_process::{Processes, Resumable, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
@@ -365,7 +366,7 @@ impl DeterministicWorld {
     }
 
     /// A run that has the addresses of its brokers, and no process yet.
-    fn hosts(&self, plan: &Plan, mut settings: Settings) -> Result<(Processes, Hosts), String> {
+    fn hosts(&self, plan: &Plan, how: &How<'_>, mut settings: Settings) -> Result<(Resumable, Hosts), String> {
         let brokers =
             (1..=if self.brokers.is_some() { plan.cluster.nodes() } else { plan.cluster.brokers }).map(NodeId);
         let ports = |node| {
@@ -379,7 +380,8 @@ impl DeterministicWorld {
             .remote
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         settings.brokers.extend(brokers.clone().flat_map(|node| [address_of(node), local_address_of(node)]));
-        let mut processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let mut processes = Resumable::new(processes, checkpoints::earlier_runs(self.brokers(), plan, how));
         let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
         let keep_alive = tribunal_world::real::kernel_config(plan).net.keepalive.max;
         let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
@@ -397,7 +399,7 @@ impl DeterministicWorld {
         inspector: &Rc<Inspector>,
     ) -> Result<Ran, String> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
-        let (processes, hosts) = self.hosts(&plan, settings)?;
+        let (processes, hosts) = self.hosts(&plan, how, settings)?;
         let installed = Programs::install(processes, hosts, temporary, echo, inspector.clone());
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let (supervisor, shown) = (
@@ -430,11 +432,12 @@ impl DeterministicWorld {
             }
         };
         let ended = run_loop.block_on(phases);
-        let unfit_image = programs.processes.borrow().unfit_image();
+        let unfit_image = programs.direct().unfit_image();
         if unfit_image.is_some() {
             return Ok(Ran { unfit_image, ..Ran::default() });
         }
         let (mut trial, mut answer) = ended?;
+        checkpoints::keep(programs, how, &trial);
         if self.brokers.is_none() {
             crate::real::set_library_signatures(&plan, &mut trial);
         }
@@ -452,7 +455,7 @@ impl DeterministicWorld {
             crate::serve::unconnected::mark(&plan, &[], &mut trial);
         }
         // Without a fault before it, nothing tells an endless computation from a long one.
-        if let Some((at, what)) = programs.processes.borrow().long_computation()
+        if let Some((at, what)) = programs.direct().long_computation()
             && !trial.violations.is_empty()
             && trial.struck.iter().all(|struck| supervisor.zero.get() + struck.at > at)
         {
@@ -461,12 +464,12 @@ impl DeterministicWorld {
             trial.limit =
                 Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
         }
-        trial.notes.extend(programs.processes.borrow().keep_compiled_files());
+        trial.notes.extend(programs.direct().keep_compiled_files());
         if !is_trial && !IS_QUIET.get() {
-            trial.notes.extend(programs.processes.borrow().keep_files_in_tmp());
+            trial.notes.extend(programs.direct().keep_files_in_tmp());
         }
         let record = {
-            let processes = &mut *programs.processes.borrow_mut();
+            let processes = &mut *programs.direct();
             // The brokers' own folders are gone after the run.
             let own = inspector.of_brokers.borrow();
             let is_input = |file: &PathBuf| {
@@ -486,7 +489,7 @@ impl DeterministicWorld {
         }
         let mut observed = observed.and_then(|observed| observed.take());
         if let Some(observed) = observed.as_mut().filter(|_| is_trial) {
-            let processes = programs.processes.borrow();
+            let processes = programs.direct();
             (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
             observed.has_started_early = processes.has_started_early();
             observed.programs = processes.programs_from_path();
@@ -494,7 +497,7 @@ impl DeterministicWorld {
             // JSON has no other paths.
             observed.files.retain(|path| path.to_str().is_some());
         }
-        let processes = &mut *programs.processes.borrow_mut();
+        let processes = &mut *programs.direct();
         let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
         Ok(Ran {
             unfit_image,

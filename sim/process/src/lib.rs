@@ -11,7 +11,7 @@
 //! | which thread runs, and what its calls cost | `linux/schedule.rs` |
 //! | `ptrace`, and the memory of a program | `linux/tracee.rs` |
 //! | clock readings without a system call | `linux/shared_page.rs` |
-//! | the calls that need no stop | `linux/shortcuts.rs` |
+//! | the calls that need no stop | `linux/shortcuts.rs`, `linux/queued_calls.rs` |
 //! | threads, child processes and signals | `linux/calls/processes.rs`, `linux/calls/signals.rs`, `linux/calls/futex.rs` |
 //! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/poll.rs` |
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |
@@ -19,6 +19,7 @@
 //! | pausing a program at a send or a write | `effect.rs`, `linux/calls/effects.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | starting any program from an image | `linux/images/mod.rs`, `linux/early_starts.rs` |
+//! | continuing a run from a checkpoint | `resumable/mod.rs`, `linux/checkpoint/mod.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
@@ -30,6 +31,7 @@ mod evidence;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod log;
+mod resumable;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 mod unsupported;
 
@@ -44,8 +46,14 @@ use tribunal_sim::Seed;
 pub use self::effect::{Effect, EffectWatcher, PauseAt};
 pub use self::evidence::{Incident, IncidentKind, ProcessStacks, Runtime};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+use self::linux::Checkpoint;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use self::linux::Processes;
 pub use self::log::CallLog;
+#[doc(hidden)]
+pub use self::resumable::{EarlierRuns, Resumable};
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+use self::unsupported::Checkpoint;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use self::unsupported::Processes;
 
@@ -61,7 +69,7 @@ pub const BEFORE_RUNS: Span = Span::from_secs(100);
 /// How the name of the folder in `/tmp` begins in which JVMs publish their counters.
 const JVM_COUNTERS: &str = "hsperfdata_";
 
-/// The variable that turns the images of starts off, with any value.
+/// The variable that turns the images of starts and the checkpoints of runs off, with any value.
 #[doc(hidden)]
 pub const NO_IMAGES: &str = "TRIBUNAL_NO_IMAGES";
 
@@ -208,7 +216,7 @@ pub enum Event {
 }
 
 /// Why a connection has ended, or has not come about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Disconnect {
     /// The peer has closed it, or has refused the attempt.
     ByPeer,

@@ -40,6 +40,11 @@ impl CallLog {
         }
     }
 
+    #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), expect(dead_code))]
+    pub(crate) fn bytes(&self) -> u64 {
+        size_of_val(&self.calls[..]) as u64
+    }
+
     /// The log as text: the descriptions, an empty line, and a line for each call.
     pub fn to_text(&self) -> String {
         let mut text = String::from_iter(self.texts.iter().map(|description| format!("{description}\n")));

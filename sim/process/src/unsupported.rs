@@ -12,6 +12,7 @@ use tribunal_sim::{DiskConfig, Fault};
 use crate::{CallLog, Disconnect, Event, Host, Settings, Socket, SocketState, Tree, Unsupported};
 
 pub enum Processes {}
+pub enum Checkpoint {}
 
 macro_rules! unreachable_methods {
     ($($name:ident($self:ty $(, $argument:ty)*) -> $result:ty;)*) => {
@@ -47,6 +48,12 @@ impl Processes {
         add_open_host(&mut Self, bool) -> Host;
         apply(&mut Self, Host, Fault) -> std::io::Result<()>;
         can_save(&Self, Tree) -> bool;
+        checkpoint(&mut Self) -> Option<Checkpoint>;
+        continue_from(&mut Self, &Checkpoint) -> std::io::Result<()>;
+        folder_digest(&Self, Host) -> u64;
+        memory_with(&Self, &[&Checkpoint]) -> u64;
+        settings_digest(&Self) -> u64;
+        work(&Self) -> u64;
         close_input(&mut Self, Tree) -> ();
         connect_to(&mut Self, u16) -> Option<Socket>;
         connected(&mut Self, Socket) -> ();

@@ -10,7 +10,7 @@ use tribunal_hunt::internal::{Shrunk, shrink_while};
 use tribunal_hunt::shrink::Size;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
-use tribunal_live::{ImageFolder, Variations};
+use tribunal_live::{DeterministicWorld, ImageFolder, Variations};
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_world::internal::{How, RunError, World, answer_caught, findings_text};
@@ -53,6 +53,9 @@ pub(super) fn with_progress(
         if INTERRUPTED.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     bar.finish_and_clear();
+    if let percent @ 1.. = DeterministicWorld::skipped_percent() {
+        note(format!("checkpoints replaced {percent}% of the brokers' work while shrinking"));
+    }
     shrunk
 }
 

@@ -20,7 +20,7 @@ struct KnownBug {
 
 const STALL: &[&str] = &["group-stuck", "no-progress", "served-in-time", "stalled", "at the end ("];
 
-const KNOWN: [KnownBug; 9] = [
+const KNOWN: [KnownBug; 11] = [
     KnownBug {
         number: 1,
         library: Library::Librdkafka,
@@ -92,6 +92,20 @@ const KNOWN: [KnownBug; 9] = [
         symptom: &[&["without broker"], &["has read nothing of"]],
         about: "after a rebalance a group reads nothing while one partition has no leader; 1.48.0 reads on",
     },
+    KnownBug {
+        number: 10,
+        library: Library::Kafkajs,
+        versions: [1, 0]..=[2, 2],
+        symptom: &[&["KafkaJSGroupCoordinatorNotFound"]],
+        about: "a consumer stops for good if FindCoordinator fails once at each broker (kafkajs #1630)",
+    },
+    KnownBug {
+        number: 11,
+        library: Library::Kafkajs,
+        versions: [1, 0]..=[2, 2],
+        symptom: &[&["without broker"], &["has read nothing of"]],
+        about: "a consumer reads nothing while one partition of its topics has no leader",
+    },
 ];
 
 /// The client libraries of a run with their versions: as they tell the brokers, or else as their files or the plan say.
@@ -107,7 +121,7 @@ pub(super) fn versions(plan: &Plan, programs: &Programs) -> Vec<(String, String)
         (name.to_owned(), version.rsplit("rdkafka-").next().unwrap_or(version).trim_start_matches('v').to_owned())
     }));
     all.retain(|(_, version)| numbers(version).is_some());
-    let read = programs.processes.borrow().files_read();
+    let read = programs.direct().files_read();
     for (library, file, key) in
         [(Library::Aiokafka, "__init__.py", "__version__"), (Library::Kafkajs, "package.json", "\"version\"")]
     {

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::LocalSet;
 use tribunal_common::{Bug, SaferPath};
 use tribunal_contract::{NodeId, Time, TimerId};
-use tribunal_hosts::{RunLoop, Supervisor};
+use tribunal_hosts::{Programs, RunLoop, Supervisor};
 use tribunal_language::internal::{Plan, Trigger};
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str};
@@ -264,7 +264,7 @@ impl Cluster {
                             .notes
                             .push(format!("b{id} stopped after a fault of its disk ({status})"));
                     }
-                    Some(_) if log_dirs::have_all_failed(&node.data()) => self
+                    Some(_) if log_dirs::have_all_failed(&node.data_path()) => self
                         .facts
                         .borrow_mut()
                         .notes
@@ -548,6 +548,7 @@ impl real::RealCluster for Cluster {
     }
 
     fn read_file(&self, broker: NodeId, name: &str) -> Option<Vec<u8>> {
+        Programs::before_file_access(broker);
         fs::read(self.node(broker)?.disk().join(name)).ok()
     }
 

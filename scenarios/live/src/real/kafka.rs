@@ -274,7 +274,7 @@ impl Release {
                 true => ("controller.quorum.bootstrap.servers", controllers(cluster, bootstrap, |_, address| address)),
                 false => ("controller.quorum.voters", cluster.voters()),
             },
-            ("log.dirs", node.visible(&node.data()).display().to_string()),
+            ("log.dirs", node.visible(&node.data_path()).display().to_string()),
         ];
         settings.retain(|(_, value)| !value.is_empty());
         let number = |name| settings::written(cluster, name)?.parse::<u64>().ok();
@@ -287,7 +287,7 @@ impl Release {
         ];
         settings.extend(tuning.into_iter().filter(|(own, _)| settings::written(cluster, own).is_none()));
         let config = node.write_config(&settings::properties(cluster, node, settings))?;
-        if !node.data().exists() {
+        if !node.data_path().exists() {
             self.format(cluster, node, &config)?;
             cluster.changed_disk(node, Ok(()))?;
         }

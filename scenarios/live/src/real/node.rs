@@ -10,6 +10,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tribunal_common::SaferPath;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::Versions;
+use tribunal_hosts::Programs;
 
 use super::at;
 use super::host_ports::{own_address, proxy_address};
@@ -156,7 +157,14 @@ impl Node {
         self.folder.join("disk")
     }
 
+    /// The broker's data folder, for reading or changing its files.
     pub(super) fn data(&self) -> PathBuf {
+        Programs::before_file_access(self.id);
+        self.data_path()
+    }
+
+    /// The same for its name, and for what Tribunal itself has put there. The broker's own files may still be in a checkpoint.
+    pub(super) fn data_path(&self) -> PathBuf {
         self.disk().join("data")
     }
 
@@ -172,7 +180,7 @@ impl Node {
     pub(super) fn has_faulty_disk(&self) -> bool {
         let running = self.running.borrow();
         running.as_ref().and_then(|own| own.process.simulated()).is_some_and(|own| own.has_faulty_disk())
-            || super::log_dirs::has_any_failed(&self.data())
+            || super::log_dirs::has_any_failed(&self.data_path())
     }
 
     /// The paths that our broker has logged as safer than Kafka. Only its log outlasts a kill and a wiped disk.
@@ -197,6 +205,9 @@ impl Node {
     /// Returns the path under which its process finds the file.
     pub(super) fn write_config(&self, text: &str) -> Result<PathBuf, String> {
         let path = self.config();
+        if fs::read(&path).is_ok_and(|former| former != text.as_bytes()) {
+            Programs::before_file_access(self.id);
+        }
         fs::write(&path, text).map_err(at(&path))?;
         Ok(self.visible(&path))
     }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use tribunal_contract::{NodeId, StableSort};
 use tribunal_hosts::{Notice, RunLoop};
-use tribunal_process::{Host, Processes};
+use tribunal_process::{Host, Resumable};
 use tribunal_reports::Answer;
 use tribunal_reports::words::count;
 use tribunal_sim::Config;
@@ -63,7 +63,7 @@ impl Hosts {
         self.all[node.id.index() - 1]
     }
 
-    pub(super) fn with<T>(&self, node: &Node, act: impl FnOnce(&mut Processes, Host) -> T) -> T {
+    pub(super) fn with<T>(&self, node: &Node, act: impl FnOnce(&mut Resumable, Host) -> T) -> T {
         self.run_loop.supervisor.programs.change(|processes| act(processes, self.of(node)))
     }
 }
@@ -116,13 +116,13 @@ impl Cluster {
 
     /// Takes the result of adding files to a broker's disk, or of removing some.
     pub(super) fn changed_disk<T>(&self, node: &Node, result: io::Result<T>) -> Result<T, String> {
-        self.hosts.iter().for_each(|hosts| hosts.with(node, Processes::note_changed_disk));
+        self.hosts.iter().for_each(|hosts| hosts.with(node, Resumable::note_changed_disk));
         result.map_err(at(&node.data()))
     }
 
     /// A frame has arrived at a node, whose processor may be slow.
     pub(super) fn see_arrival(&self, node: NodeId) {
-        self.hosts.iter().zip(self.node(node)).for_each(|(hosts, node)| hosts.with(node, Processes::occupy));
+        self.hosts.iter().zip(self.node(node)).for_each(|(hosts, node)| hosts.with(node, Resumable::occupy));
     }
 
     /// Lists the files of the brokers, which have ended.

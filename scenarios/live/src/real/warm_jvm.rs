@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use tribunal_hosts::{Launch, Role, run_alone};
-use tribunal_process::{BEFORE_RUNS, Processes, Settings};
+use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings};
 use tribunal_sim::{Config, Seed};
 
 use crate::hunt::quoted;
@@ -50,7 +50,7 @@ pub(super) fn run_tool(mut tool: Launch, node: &Node, snapshot: Option<&Path>) -
     let ((temporary, _watchdog), config) = (scratch()?, Config::new(0));
     let mut settings = Settings::new(Seed(0), temporary.path().to_owned());
     (settings.spin_limit, settings.is_for_snapshot) = (SPIN_LIMIT, snapshot.is_some());
-    let mut processes = Processes::new(settings).map_err(|why| why.to_string())?;
+    let mut processes = Resumable::new(Processes::new(settings).map_err(|why| why.to_string())?, None);
     tool.host = Some(processes.add_host(&node.disk(), config.disk, &node.mounts).map_err(at(&node.folder))?);
     let (date, mut is_warm) = (config.epoch.0 - snapshot.map_or(0, |_| BEFORE_RUNS.0), false);
     let ran = run_alone(&mut processes, &tool, date, |processes, tree, printed| {
@@ -58,7 +58,7 @@ pub(super) fn run_tool(mut tool: Launch, node: &Node, snapshot: Option<&Path>) -
         is_warm && processes.can_save(tree)
     });
     match (ran?, snapshot) {
-        (Ok(tree), Some(folder)) => processes.save(tree, folder).map(Ok).map_err(at(folder)),
+        (Ok(tree), Some(folder)) => processes.into_processes().save(tree, folder).map(Ok).map_err(at(folder)),
         (ran, _) => Ok(ran.map(drop).map_err(|printed| quoted(&crate::excerpt::excerpt_of_text(&printed)))),
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use tribunal_contract::{SortedMap, Span};
 use tribunal_hosts::{Hosts, Mark, Place, Programs, Role, Visit};
 use tribunal_language::internal::{PlaceEvent, PlaceFault};
-use tribunal_process::{PauseAt, Processes, Socket};
+use tribunal_process::{PauseAt, Resumable, Socket};
 use tribunal_world::real::Signal;
 
 use super::apps::means;
@@ -210,7 +210,7 @@ impl Hit {
     }
 }
 
-fn change<T>(act: impl FnOnce(&mut Hosts, &mut Processes) -> T) -> Option<T> {
+fn change<T>(act: impl FnOnce(&mut Hosts, &mut Resumable) -> T) -> Option<T> {
     let programs = Programs::current()?;
     Some(programs.change(|processes| act(&mut programs.hosts.borrow_mut(), processes)))
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tribunal_hosts::{InstalledServer, Launch, RegistryOrders, Role, Supervisor, run_alone};
 use tribunal_language::internal::{Live, Plan};
 use tribunal_language::live::Server;
-use tribunal_process::{BEFORE_RUNS, Processes, Settings, inherited_variables};
+use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings, inherited_variables};
 use tribunal_sim::{Config, Seed, stable_hash};
 
 use crate::excerpt::excerpt_of_text;
@@ -47,8 +47,7 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
     let version = stable_hash(&(fs::read(program).map_err(at(program))?, &words));
     let entry = cache::folder()?.join("servers").join(format!("{version:016x}"));
     let make = |scratch: &Path, made: &Path| {
-        let mut processes =
-            Processes::new(Settings::new(Seed(0), scratch.to_owned())).map_err(|why| why.to_string())?;
+        let processes = Processes::new(Settings::new(Seed(0), scratch.to_owned())).map_err(|why| why.to_string())?;
         let mut format = Command::new(&words[0]);
         inherited_variables().for_each(|(name, _)| _ = format.env_remove(name));
         format
@@ -57,7 +56,12 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
             .env("PATH", format!("{}:/usr/bin:/bin", program.with_file_name("").display()));
         let mut launch = Launch::new(Role::Check(words[0].clone()), format);
         launch.refuses_root = true;
-        let ran = run_alone(&mut processes, &launch, Config::new(0).epoch.0 - BEFORE_RUNS.0, |_, _, _| false)?;
+        let ran = run_alone(
+            &mut Resumable::new(processes, None),
+            &launch,
+            Config::new(0).epoch.0 - BEFORE_RUNS.0,
+            |_, _, _| false,
+        )?;
         ran.map_err(|said| {
             format!("{} has failed for app {}{}", words[0], server.name(), quoted(&excerpt_of_text(&said)))
         })?;

@@ -19,6 +19,7 @@ use tribunal_contract::{SortedMap, StableSort};
 use tribunal_sim::StableHasher;
 
 use super::calls::FileId;
+use super::checkpoint::Relocation;
 use super::tracee::data_after;
 use crate::IncidentKind;
 
@@ -26,6 +27,7 @@ const PAGE: usize = 4_096;
 /// The calls of [`Disk::write_back`] that dirty pages outlast.
 const DIRTY_ROUNDS: u32 = 6;
 
+#[derive(Clone)]
 pub(super) struct Disk {
     pub(super) folder: PathBuf,
     /// The folder for removed files that a power loss would bring back.
@@ -40,7 +42,7 @@ pub(super) struct Disk {
 }
 
 /// A file, and its contents on the medium.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Written {
     path: PathBuf,
     /// Its length on the medium.
@@ -61,6 +63,7 @@ struct Written {
     occupied: u64,
 }
 
+#[derive(Clone)]
 enum Change {
     Created(PathBuf),
     /// A file that was removed has moved to [`Disk::removed`].
@@ -144,7 +147,7 @@ impl Written {
 }
 
 /// Visits the pages of a range that are not all zeros. Kafka's indexes are 10 MiB each, and nearly all of that is a hole.
-fn for_each_page(path: &Path, range: Range<u64>, mut visit: impl FnMut(u64, &[u8])) -> io::Result<()> {
+pub(super) fn for_each_page(path: &Path, range: Range<u64>, mut visit: impl FnMut(u64, &[u8])) -> io::Result<()> {
     let (file, mut at, mut page) = (File::open(path)?, range.start, [0; PAGE]);
     while let Some(data) = data_after(&file, at).filter(|data| *data < range.end) {
         at = at.max(data - data % PAGE as u64);
@@ -175,6 +178,19 @@ pub(super) fn walk(folder: &Path) -> Vec<PathBuf> {
 impl Disk {
     pub(super) fn new(folder: PathBuf, removed: PathBuf) -> Disk {
         Disk { folder, removed, files: SortedMap::new(), journal: Vec::new(), journal_rounds: 0, free: None }
+    }
+
+    pub(super) fn relocate(&mut self, to: &Relocation) {
+        to.change_keys(&mut self.files);
+        let paths = self.files.values_mut().map(|written| &mut written.path);
+        paths.chain([&mut self.folder, &mut self.removed]).for_each(|path| to.change_path(path));
+        for change in &mut self.journal {
+            match change {
+                Change::Created(path) | Change::RemovedFolder(path) => to.change_path(path),
+                Change::Moved { from, to: new } => [from, new].into_iter().for_each(|path| to.change_path(path)),
+                Change::Resized { file, .. } => to.change_file(file),
+            }
+        }
     }
 
     /// Stops following a file, whose present contents and name then survive.

@@ -13,6 +13,7 @@ use tribunal_contract::{DiskError, SortedMap};
 use tribunal_sim::{DiskConfig, DiskOp, Fault, Repeat, stable_hash};
 
 use super::calls::{FileId, Halt, SYNC};
+use super::checkpoint::Relocation;
 use super::disk::{Disk, content_hash, walk};
 use super::paths::below;
 use super::schedule::Timer;
@@ -30,10 +31,11 @@ pub(super) enum HostKind {
     WithoutDisk,
 }
 
+#[derive(Clone)]
 pub(super) struct HostState {
     pub(super) kind: HostKind,
     /// The folders that its programs see under other paths: the visible path, and the real one.
-    mounts: Vec<(Vec<u8>, Vec<u8>)>,
+    pub(super) mounts: Vec<(Vec<u8>, Vec<u8>)>,
     pub(super) disk: Disk,
     device: DiskConfig,
     draws: Draws,
@@ -59,6 +61,12 @@ pub(super) struct HostState {
 impl HostState {
     pub(super) fn is_sealed(&self) -> bool {
         self.kind == HostKind::Sealed
+    }
+
+    pub(super) fn relocate(&mut self, to: &Relocation) {
+        self.mounts.iter_mut().for_each(|(_, real)| to.change_bytes(real));
+        self.misdirection.iter_mut().flat_map(|(one, other, _)| [one, other]).for_each(|path| to.change_path(path));
+        self.disk.relocate(to);
     }
 
     pub(super) fn real_path(&self, given: &[u8]) -> Option<Vec<u8>> {

@@ -18,7 +18,7 @@ const OF_SOCKETS: [(i32, &str); 4] = [
 const REPEATS_WITHIN: u64 = 1_000_000_000;
 const MOST: usize = 20_000;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Incidents {
     all: Vec<Incident>,
     /// The number of those whose time is certain.

@@ -1,6 +1,7 @@
 //! The processes of a run, on Linux.
 
 mod calls;
+mod checkpoint;
 mod disk;
 mod dns;
 mod early_starts;
@@ -12,6 +13,7 @@ mod objects;
 mod outside;
 mod pace;
 mod paths;
+mod queued_calls;
 mod routes;
 mod schedule;
 mod shared_page;
@@ -39,9 +41,10 @@ use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_sim::{Seed, StableHasher};
 
 use self::calls::{Call, FileId, Files, Futexes, IntervalTimer, Segment, Signal, SignalActions};
+pub(crate) use self::checkpoint::Checkpoint;
 use self::hosts::HostState;
 use self::objects::{Descriptor, Endpoint, Family, Objects, Peer};
-use self::schedule::{Delay, Scheduler};
+use self::schedule::{Delay, Pinning, Scheduler};
 use self::shared_page::SharedPage;
 use self::table::Table;
 use self::tracee::Tracee;
@@ -56,6 +59,7 @@ pub struct Processes {
     settings: Settings,
     page: SharedPage,
     watchdog: Watchdog,
+    _pinning: Pinning,
     /// Nanoseconds since the start of the run. It is ahead of the caller's time by what calls have cost.
     now: u64,
     /// The value of `now` at the last clock reading, and the nanoseconds that readings have added to it.
@@ -92,6 +96,7 @@ pub struct Processes {
     executed: SortedSet<String>,
 }
 
+#[derive(Clone)]
 struct Thread {
     tracee: Tracee,
     process: Id,
@@ -169,6 +174,7 @@ struct Process {
     status: Option<i32>,
 }
 
+#[derive(Clone)]
 struct TreeState {
     name: String,
     host: Option<Host>,
@@ -235,8 +241,9 @@ impl Processes {
         let make = || {
             io::Result::Ok(Processes {
                 page: SharedPage::new()?,
-                // Its thread must not inherit the one processor that the scheduler takes.
+                // Its thread must not inherit the one processor that the run takes.
                 watchdog: Watchdog::start()?,
+                _pinning: Pinning::new(),
                 scheduler: Scheduler::new(settings.seed),
                 files: Files::new(&settings)?,
                 settings,

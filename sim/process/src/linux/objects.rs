@@ -2,13 +2,16 @@
 //! descriptor in place of each, so that Linux counts the numbers.
 
 use std::collections::VecDeque;
+use std::fs::File;
 use std::net::SocketAddrV4;
 use std::ops::{Index, IndexMut};
+use std::sync::Arc;
 
 use libc::{POLLERR, POLLHUP, POLLIN, POLLOUT, POLLRDHUP};
 use tribunal_contract::{SortedMap, SortedSet};
 
 use super::calls::{FileId, Inotify, IntervalTimer};
+use super::checkpoint::Relocation;
 use super::outside::Outside;
 use super::{Id, Processes};
 use crate::{Event, Host, Output, Socket, Tree};
@@ -23,6 +26,7 @@ pub(super) struct Descriptor {
     pub(super) closes_on_exec: bool,
 }
 
+#[derive(Clone)]
 pub(super) struct Object {
     pub(super) kind: Kind,
     /// The number of its descriptors in all processes.
@@ -33,6 +37,7 @@ pub(super) struct Object {
     pub(super) watchers: SortedSet<u64>,
 }
 
+#[derive(Clone)]
 pub(super) enum Kind {
     /// A real file or folder.
     File {
@@ -65,6 +70,7 @@ pub(super) enum Kind {
     Epoll(SortedMap<(u64, i32), Interest>),
 }
 
+#[derive(Clone)]
 pub(super) struct Interest {
     pub(super) events: u32,
     pub(super) data: u64,
@@ -75,6 +81,7 @@ pub(super) struct Interest {
 }
 
 /// A socket, or one end of a pipe.
+#[derive(Clone)]
 pub(super) struct Endpoint {
     pub(super) tree: Tree,
     pub(super) family: Family,
@@ -134,6 +141,7 @@ pub(super) enum Name {
 /// Whether a socket is for datagrams, its name, and the host of its port.
 pub(super) type Binding = (bool, Name, Option<Host>);
 
+#[derive(Clone)]
 pub(super) enum Peer {
     /// It is not connected.
     None,
@@ -174,14 +182,14 @@ impl Endpoint {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Objects {
     all: SortedMap<u64, Object>,
     pub(super) last: u64,
     /// The sockets that have an address. Several share a port with `SO_REUSEPORT`, or on different addresses.
     pub(super) bound: SortedMap<Binding, Vec<u64>>,
     /// The files whose descriptors were sent to another process, each with its offset and flags.
-    pub(super) sent_files: SortedMap<u64, (std::fs::File, u64, i32)>,
+    pub(super) sent_files: SortedMap<u64, (Arc<File>, u64, i32)>,
     /// The process of each `signalfd`.
     pub(super) signal_readers: SortedMap<u64, Id>,
     /// The carried connections that have closed with a reset, until the caller has asked.
@@ -202,6 +210,20 @@ impl Objects {
         self.last += 1;
         self.all.insert(self.last, Object { kind, references: 1, is_nonblocking: false, waiters, watchers });
         self.last
+    }
+
+    /// Whether Linux has state for them beyond open files.
+    pub(super) fn have_real_state(&self) -> bool {
+        self.bound.keys().any(|(_, name, _)| matches!(name, Name::File(_)))
+            || self.sent_files.len() + self.outside.len() + self.fifos.len() + self.inotify.len() > 0
+    }
+
+    pub(super) fn relocate(&mut self, to: &Relocation) {
+        for object in self.all.values_mut() {
+            if let Kind::File { written, on_disk, .. } = &mut object.kind {
+                written.iter_mut().chain(on_disk).for_each(|file| to.change_file(file));
+            }
+        }
     }
 
     pub(super) fn add_endpoint(&mut self, endpoint: Endpoint) -> u64 {

@@ -9,6 +9,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tribunal_contract::SortedSet;
@@ -37,9 +38,10 @@ const RESPONDS_WITHIN: Duration = Duration::from_secs(10);
 /// The sockets of the system's own services. The C library does without them.
 const OF_THE_SYSTEM: [&str; 5] = ["/dev/log", "/run/dbus/", "/run/systemd/", "/var/run/dbus/", "/var/run/nscd/"];
 
+#[derive(Clone)]
 pub(super) struct Outside {
     /// A TCP or Unix socket, which never waits in a read.
-    stream: File,
+    stream: Arc<File>,
     /// The real time for which the clock waits when the programs are next idle.
     waits: Option<Duration>,
     patience: Duration,
@@ -105,7 +107,7 @@ impl Processes {
         self.objects.outside.insert(id);
         // Some servers speak first.
         Ok(Outside {
-            stream: stream.into(),
+            stream: Arc::new(stream.into()),
             waits: Some(PATIENCE),
             patience: PATIENCE,
             follows: Duration::ZERO,

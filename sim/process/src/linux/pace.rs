@@ -24,7 +24,7 @@ const LEAST: i64 = -200_000 * FRUITLESS;
 /// A thread rests only once it owes so many nanoseconds, because each rest takes real time.
 const SHORTEST_REST: u64 = 1_000_000;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Pace {
     count: i64,
     owed: u64,

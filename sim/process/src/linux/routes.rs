@@ -9,7 +9,7 @@ use super::calls::FileId;
 use super::objects::{Address, Binding, Kind, Name};
 use crate::Host;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Routes {
     /// Every address that a name of the run has had.
     known: SortedSet<Ipv4Addr>,

@@ -14,6 +14,7 @@ use tribunal_contract::{SortedSet, Time};
 use tribunal_sim::Seed;
 
 use super::calls::{Call, Halt, Reply, lookup, word};
+use super::shared_page::MOST_QUEUED;
 use super::spinning::Examined;
 use super::tracee::{Affinity, Stop};
 use super::{Draws, Id, Processes};
@@ -66,6 +67,7 @@ pub(super) enum Timer {
 }
 
 /// A thread that is yet to be delayed.
+#[derive(Clone)]
 pub(super) struct Delay {
     name: String,
     /// The points of preemption that it still passes.
@@ -80,20 +82,22 @@ impl Delay {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct Scheduler {
     /// The threads that wait for nothing but their turn.
     pub(super) ready: Vec<Id>,
     pub(super) timers: SortedSet<(u64, Timer)>,
     pub(super) draws: Draws,
-    /// The affinity to restore, and the claim on the one processor that the run uses meanwhile.
-    pinned: Option<(Affinity, UnixListener)>,
 }
 
-impl Scheduler {
+/// The affinity to restore, and the claim on the one processor that the run uses meanwhile.
+pub(super) struct Pinning(Option<(Affinity, UnixListener)>);
+
+impl Pinning {
     /// A switch between this thread and a program is several times faster on one processor than between two. Runs on one
     /// machine claim different processors, each by an abstract socket name, which ends with its process.
-    pub(super) fn new(seed: Seed) -> Scheduler {
-        let pinned = Affinity::current().ok().and_then(|before| {
+    pub(super) fn new() -> Pinning {
+        Pinning(Affinity::current().ok().and_then(|before| {
             let all = before.processors();
             let mut names = (0..64).flat_map(|round| all.iter().map(move |processor| (round, *processor)));
             names.find_map(|(round, processor)| {
@@ -102,8 +106,13 @@ impl Scheduler {
                 before.only(processor).apply();
                 Some((before, claim))
             })
-        });
-        Scheduler { ready: Vec::new(), timers: SortedSet::new(), draws: Draws(seed.fork("threads"), 0), pinned }
+        }))
+    }
+}
+
+impl Scheduler {
+    pub(super) fn new(seed: Seed) -> Scheduler {
+        Scheduler { ready: Vec::new(), timers: SortedSet::new(), draws: Draws(seed.fork("threads"), 0) }
     }
 
     pub(super) fn delay(&mut self, name: &str, until: Time) -> Delay {
@@ -111,9 +120,9 @@ impl Scheduler {
     }
 }
 
-impl Drop for Scheduler {
+impl Drop for Pinning {
     fn drop(&mut self) {
-        if let Some((before, _)) = &self.pinned {
+        if let Some((before, _)) = &self.0 {
             before.apply();
         }
     }
@@ -224,14 +233,14 @@ impl Processes {
             if self.process().is_stopped {
                 return Ok(());
             }
-            if !self.run_to_call()? || self.pauses_at_effect()? {
+            if !self.run_to_call(end)? || self.pauses_at_effect()? {
                 return Ok(());
             }
         }
     }
 
     /// Charges the call that has just returned, and decides whether its thread goes on.
-    fn is_preempted(&mut self, end: u64) -> bool {
+    pub(super) fn is_preempted(&mut self, end: u64) -> bool {
         self.charge(CALL);
         let (id, thread) = (self.current, self.thread());
         let rest =
@@ -251,6 +260,25 @@ impl Processes {
         self.now >= self.early_starts.until().unwrap_or(end)
             || !self.may_run(id)
             || self.scheduler.draws.below(PREEMPTS) == 0
+    }
+
+    /// The number of the current thread's next calls at which [`Processes::is_preempted`] is sure to be false, if it may queue calls.
+    fn calls_without_preemption(&mut self, end: u64) -> u64 {
+        let (now, thread) = (self.now, self.thread());
+        let is_undisturbed = thread.idle_calls < PATIENCE
+            && thread.delayed_until <= now
+            && thread.signals.is_empty()
+            && thread.spin.waits.is_none()
+            && thread.spin.computes.is_none()
+            && !thread.pace.must_rest();
+        if !(is_undisturbed && self.is_sealed() && self.process().signals.is_empty())
+            || self.is_to_be_delayed()
+            || self.may_fail_read()
+        {
+            return 0;
+        }
+        let mut draws = self.scheduler.draws.clone();
+        (1..=MOST_QUEUED).take_while(|calls| now + calls * CALL < end && draws.below(PREEMPTS) != 0).count() as u64
     }
 
     /// Whether the current thread is one of Kafka, of librdkafka or the network thread of a Java consumer. Those poll without
@@ -296,7 +324,7 @@ impl Processes {
     }
 
     /// Resumes the current thread until it enters its next system call. False if it must rest before.
-    fn run_to_call(&mut self) -> Result<bool, Halt> {
+    fn run_to_call(&mut self, end: u64) -> Result<bool, Halt> {
         let mut readings = CALL - 1 - self.fraction();
         if self.is_to_be_delayed() {
             readings = readings.min(self.scheduler.draws.below(4));
@@ -306,7 +334,10 @@ impl Processes {
         let (tracee, offsets) = (self.thread().tracee, (self.tree().wall_offset, self.tree().boot));
         self.page.set_clock(self.now + self.fraction(), offsets, readings as i64);
         self.page.set_thread(self.current);
+        let calls = self.calls_without_preemption(end);
+        self.page.open_queue(self.now, calls);
         let stop = self.run_or_repeat()?;
+        self.serve_queued_calls(end)?;
         match self.page.clock().0.saturating_sub(self.now) {
             fraction @ ..CALL => self.read = (self.now, fraction),
             taken => self.charge(whole(taken)),

@@ -5,8 +5,9 @@
 
 use std::io;
 
+use super::calls::{Arguments, set, word};
 use super::tracee::{SharedMemory, Tracee};
-use super::x86_64::{CALL_AND_TRAP, CLOCK_FUNCTIONS, ELF_MACHINE, clock_code};
+use super::x86_64::{CALL_AND_TRAP, CLOCK_FUNCTIONS, ELF_MACHINE, clock_code, queueing_code};
 
 const PAGE: usize = 4_096;
 /// The address of the vDSO in every program. Linux puts nothing there unless a program asks for it.
@@ -17,6 +18,14 @@ pub(super) const CODE_START: u64 = START + CODE;
 /// The address of five words: the run's time, the offset of the wall clock, the readings left before a system call, the id of
 /// the thread that runs, and the offset of the monotonic clock.
 pub(super) const DATA: u64 = START + PAGE as u64;
+/// The offset after those of three more words: the calls that the thread may queue, those that it has queued, and the run's time after
+/// them. The calls follow. Each has its number, three arguments, and a copy of the event to which its fourth one points.
+pub(super) const QUEUE: usize = 40;
+pub(super) const QUEUED_CALLS: usize = QUEUE + 24;
+pub(super) const QUEUED_CALL: usize = 48;
+pub(super) const MOST_QUEUED: u64 = 4;
+/// The offset of the code that queues them.
+pub(super) const QUEUEING_CODE: u64 = 0x800;
 /// The places for the arguments of a call that we make for a program.
 const SLOTS: usize = 2;
 const SLOT: usize = 2 * PAGE;
@@ -59,6 +68,23 @@ impl SharedPage {
         (u64::from_ne_bytes(words[0]), i64::from_ne_bytes(words[2]))
     }
 
+    pub(super) fn open_queue(&mut self, now: u64, calls: u64) {
+        set(self.0.bytes(), PAGE + QUEUE, [calls, 0, now].map(u64::to_ne_bytes).as_flattened());
+    }
+
+    /// Returns the number of queued calls.
+    pub(super) fn close_queue(&mut self) -> usize {
+        let calls = word(self.0.bytes(), PAGE + QUEUE + 8).min(MOST_QUEUED);
+        self.open_queue(0, 0);
+        calls as usize
+    }
+
+    pub(super) fn queued_call(&mut self, index: usize) -> (i64, Arguments) {
+        let start = PAGE + QUEUED_CALLS + index * QUEUED_CALL;
+        let [number, first, second, third] = [0, 8, 16, 24].map(|offset| word(self.0.bytes(), start + offset));
+        (number as i64, [first, second, third, START + start as u64 + 32, 0, 0])
+    }
+
     /// Puts bytes and a zero into a slot. Returns their address in programs.
     pub(super) fn put(&mut self, slot: usize, bytes: &[u8]) -> u64 {
         let (start, length) = (2 * PAGE + slot * SLOT, bytes.len().min(SLOT - 1));
@@ -66,6 +92,14 @@ impl SharedPage {
         space[..length].copy_from_slice(&bytes[..length]);
         space[length] = 0;
         START + start as u64
+    }
+
+    /// Replaces the memory of another run in a process.
+    pub(super) fn replace_in(&mut self, tracee: Tracee) -> io::Result<()> {
+        let address = self.put(0, &[]);
+        tracee.write(address, format!("{}\0", self.0.path()).as_bytes());
+        let file = tracee.make_call(libc::SYS_open, &[address, libc::O_RDWR as u64])?;
+        map(file, |number, arguments| tracee.make_call(number, &arguments))
     }
 
     /// Prepares a program that stands before its first instruction. `random` replaces the bytes that Linux has given it.
@@ -77,7 +111,7 @@ impl SharedPage {
         if !entry.is_of_64_bit_program() {
             return Err(io::Error::other("it is a 32-bit program"));
         }
-        let word = |address| tracee.read(address, 8).map(|bytes| super::calls::word(&bytes, 0)).ok_or_else(unreadable);
+        let word = |address| tracee.read(address, 8).map(|bytes| word(&bytes, 0)).ok_or_else(unreadable);
         let code = word(entry.instruction())?;
         tracee.write_code(entry.instruction(), CALL_AND_TRAP)?;
         let call = |number, arguments| tracee.run_to_trap(&entry.calling(number, arguments));
@@ -88,12 +122,7 @@ impl SharedPage {
             call(libc::SYS_openat, [libc::AT_FDCWD as u64, space, libc::O_RDWR as u64, 0, 0, 0])
         };
         let file = open(self.0.path()).or_else(|error| self.0.lend(tracee.user_and_group().ok_or(error)?, open))?;
-        let flags = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
-        for (offset, length, access) in [(0, PAGE, libc::PROT_EXEC), (PAGE, LENGTH - PAGE, libc::PROT_WRITE)] {
-            let (offset, access) = (offset as u64, (libc::PROT_READ | access) as u64);
-            call(libc::SYS_mmap, [START + offset, length as u64, access, flags, file, offset])?;
-        }
-        call(libc::SYS_close, [file, 0, 0, 0, 0, 0])?;
+        map(file, call)?;
         if !filter.is_empty() {
             // A `sock_fprog`, and its instructions.
             let program = [&[filter.len() as u64, space + 16], filter].concat();
@@ -124,6 +153,17 @@ impl SharedPage {
         }
         Ok(paths)
     }
+}
+
+/// Has a program map the memory, which it has open, and close it.
+fn map(file: u64, call: impl Fn(i64, Arguments) -> io::Result<u64>) -> io::Result<()> {
+    let flags = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
+    for (offset, length, access) in [(0, PAGE, libc::PROT_EXEC), (PAGE, LENGTH - PAGE, libc::PROT_WRITE)] {
+        let (offset, access) = (offset as u64, (libc::PROT_READ | access) as u64);
+        call(libc::SYS_mmap, [START + offset, length as u64, access, flags, file, offset])?;
+    }
+    call(libc::SYS_close, [file, 0, 0, 0, 0, 0])?;
+    Ok(())
 }
 
 /// The smallest ELF library in which glibc, musl and Go find the clock functions.
@@ -161,5 +201,6 @@ fn vdso() -> Vec<u8> {
     // DT_VERSYM, DT_VERDEF and DT_VERDEFNUM.
     put(DYNAMIC + 0x60, &words(&[0x6fff_fff0, SYMBOL_VERSIONS, 0x6fff_fffc, VERSIONS, 0x6fff_fffd, 2]));
     put(CODE, clock_code());
+    put(QUEUEING_CODE, queueing_code());
     image
 }

@@ -188,6 +188,13 @@ impl Processes {
         let restored = read(folder).and_then(|snapshot| {
             snapshot.mapped.iter().for_each(|file| self.files.note_read(file.as_os_str().as_bytes()));
             self.restore_memory(&snapshot.regions, folder)?;
+            // Its first thread waits in the C library.
+            let code = snapshot.threads.first().map_or(0, |first| first.context.registers().instruction());
+            if let Some(library) =
+                snapshot.regions.iter().find(|one| (one.start..one.start + one.length).contains(&code))
+            {
+                self.queue_calls_of(library)?;
+            }
             snapshot.descriptors.iter().try_for_each(|(fd, saved)| self.restore_descriptor(*fd, saved))?;
             for (signal, action) in snapshot.actions.structures() {
                 let address = self.page.put(0, &action);
@@ -201,9 +208,7 @@ impl Processes {
 
     /// Has the current thread, which is in no call, make one.
     fn make_call(&mut self, number: i64, given: &[u64]) -> io::Result<u64> {
-        let (tracee, mut arguments) = (self.thread().tracee, [0; 6]);
-        arguments[..given.len()].copy_from_slice(given);
-        tracee.run_to_trap(&tracee.registers()?.at_bare_call().calling(number, arguments))
+        self.thread().tracee.make_call(number, given)
     }
 
     fn open_for_reading(&mut self, file: &Path) -> io::Result<u64> {
@@ -255,11 +260,9 @@ impl Processes {
     }
 
     fn restore_threads(&mut self, saved: &[SavedThread]) -> io::Result<()> {
-        let flags = libc::CLONE_FILES | libc::CLONE_FS | libc::CLONE_SIGHAND | libc::CLONE_THREAD | libc::CLONE_VM;
         let mut ids = vec![self.current];
         for thread in saved.iter().skip(1) {
-            let (tracee, id) = (Tracee(self.make_call(libc::SYS_clone, &[flags as u64])? as i32), self.new_id());
-            tracee.wait();
+            let (tracee, id) = (self.thread().tracee.make_thread()?, self.new_id());
             self.add_thread((self.current, id), tracee, thread.name.clone());
             ids.push(id);
         }

@@ -23,7 +23,7 @@ const RESTS: (u64, u64) = (50_000, 10_000_000);
 /// The processor time of each later turn of a thread that has once reached the spin limit.
 const SLICE: Duration = Duration::from_millis(250);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Spin {
     /// Since when it has stood in a loop that changes nothing, and the number of that loop's instructions.
     pub(super) waits: Option<(u64, usize)>,

@@ -22,6 +22,7 @@ const MARK: u32 = 874_286_257;
 /// Java's temporary files have the usual mode, and a number of at least so many digits in their names.
 const RANDOM_DIGITS: usize = 15;
 
+#[derive(Clone)]
 pub(super) struct SystemTmp {
     /// The real folder of the run's own entries.
     pub(super) own: Vec<u8>,

@@ -5,6 +5,7 @@ use std::ops::{Index, IndexMut};
 use super::Id;
 
 /// Ids are counted out from a small number, so an id is its value's place.
+#[derive(Clone)]
 pub(super) struct Table<T>(Vec<Option<Box<T>>>);
 
 impl<T> Table<T> {

@@ -51,6 +51,12 @@ pub(super) struct Context(
     u64,
 );
 
+impl Context {
+    pub(super) fn registers(&self) -> Registers {
+        Registers::from_words(self.0)
+    }
+}
+
 impl Tracee {
     /// Starts a command, which stops before its first instruction.
     pub(super) fn spawn(command: &mut Command) -> io::Result<Tracee> {
@@ -174,6 +180,33 @@ impl Tracee {
         }
         let result = self.registers()?.result();
         u64::try_from(result).map_err(|_| io::Error::from_raw_os_error(-result as i32))
+    }
+
+    /// Has it make a system call in place of any that it has entered. Its registers stay changed.
+    pub(super) fn make_call(self, number: i64, given: &[u64]) -> io::Result<u64> {
+        let mut arguments = [0; 6];
+        arguments[..given.len()].copy_from_slice(given);
+        self.run_to_trap(&self.registers()?.before_bare_call(number).with_arguments(arguments))
+    }
+
+    /// The same for a `clone`. Returns the new thread or process, which is stopped.
+    pub(super) fn make_clone(self, flags: i32) -> io::Result<Tracee> {
+        let new = Tracee(self.make_call(libc::SYS_clone, &[flags as u64])? as libc::pid_t);
+        new.wait();
+        Ok(new)
+    }
+
+    pub(super) fn make_thread(self) -> io::Result<Tracee> {
+        self.make_clone(libc::CLONE_FILES | libc::CLONE_FS | libc::CLONE_SIGHAND | libc::CLONE_THREAD | libc::CLONE_VM)
+    }
+
+    /// The offset and the flags of one of its descriptors.
+    pub(super) fn offset_and_flags(self, fd: i32) -> Option<(u64, i32)> {
+        let mut bytes = [0; 128];
+        let length = io::Read::read(&mut File::open(format!("/proc/{}/fdinfo/{fd}", self.0)).ok()?, &mut bytes).ok()?;
+        let info = str::from_utf8(&bytes[..length]).ok()?;
+        let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        Some((field("pos:")?.parse().ok()?, i32::from_str_radix(field("flags:")?, 8).ok()?))
     }
 
     /// The real id of the thread or process that it has just made.
@@ -397,8 +430,12 @@ impl Affinity {
 
     /// Applies it to the calling thread and its future children. Only speed depends on that.
     pub(super) fn apply(&self) {
+        self.apply_to(Tracee(0));
+    }
+
+    pub(super) fn apply_to(&self, Tracee(id): Tracee) {
         // SAFETY: the size is that of the set.
-        unsafe { libc::sched_setaffinity(0, size_of_val(&self.0), &self.0) };
+        unsafe { libc::sched_setaffinity(id, size_of_val(&self.0), &self.0) };
     }
 }
 

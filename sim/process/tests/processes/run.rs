@@ -15,6 +15,7 @@ pub const REMOTE: &str = "198.18.0.1:9092";
 
 static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| compile("program"));
 static CALLS: LazyLock<PathBuf> = LazyLock::new(|| compile("calls"));
+pub static WORKERS: LazyLock<PathBuf> = LazyLock::new(|| compile("workers"));
 
 pub fn compile(name: &str) -> PathBuf {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/processes/{name}.c"));

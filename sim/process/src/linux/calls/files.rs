@@ -13,6 +13,7 @@ use tribunal_contract::SortedSet;
 use super::Halt::{self, Fails};
 use super::metadata::Inodes;
 use super::{Arguments, Buffer, FileId, Reply};
+use crate::linux::checkpoint::Relocation;
 use crate::linux::objects::Kind;
 use crate::linux::paths::{below, path};
 use crate::linux::system_tmp::{SystemTmp, TMP};
@@ -22,6 +23,7 @@ use crate::{Settings, TEMPORARY, WORKING};
 /// Each run has its own, because runs with one seed give their semaphores the same random names.
 const SHARED_MEMORY: &str = "/dev/shm";
 
+#[derive(Clone)]
 pub(in crate::linux) struct Files {
     /// The real folder that programs see as [`TEMPORARY`].
     temporary: Vec<u8>,
@@ -67,6 +69,15 @@ impl Files {
             read: SortedSet::new(),
             first_shared: None,
         })
+    }
+
+    pub(in crate::linux) fn relocate(&mut self, to: &Relocation) {
+        let mut read = Vec::from_iter(std::mem::take(&mut self.read));
+        let folders = [&mut self.temporary, &mut self.private, &mut self.shared, &mut self.tmp.own];
+        read.iter_mut().chain(folders).for_each(|path| to.change_bytes(path));
+        self.read.extend(read);
+        to.change_file(&mut self.shared_id);
+        self.inodes.relocate(to);
     }
 
     pub(super) fn give_to(&self, user: u32) -> io::Result<()> {

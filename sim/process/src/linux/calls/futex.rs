@@ -10,7 +10,7 @@ use crate::linux::{Id, Processes};
 /// place in a page, and a wake-up reaches all that wait there. A thread checks its futex again when it is woken.
 type Key = (Option<Id>, u64);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::linux) struct Futexes {
     /// The waiting threads with their bit sets, each futex's in the order of their arrival.
     queues: SortedMap<(Key, u64), (Id, u32)>,

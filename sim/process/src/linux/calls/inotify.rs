@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::Read;
 use std::mem::offset_of;
+use std::sync::Arc;
 
 use libc::{EINVAL, inotify_event};
 
@@ -17,8 +18,9 @@ const OF_READING: u32 = libc::IN_ACCESS | libc::IN_CLOSE_NOWRITE | libc::IN_OPEN
 /// Linux's default for the events that an instance keeps.
 const QUEUED_EVENTS: usize = 16_384;
 
+#[derive(Clone)]
 pub(in crate::linux) struct Inotify {
-    real: File,
+    real: Arc<File>,
     /// The real cookie of the last move, and the number of moves. Linux counts those of the whole machine.
     cookie: (i32, u32),
 }
@@ -29,7 +31,7 @@ impl Processes {
         let real = tracee::inotify().map_err(|error| self.unsupported(&format!("watches files ({error})")))?;
         let endpoint = Endpoint::new(self.thread().tree, Family::Unix, Peer::None);
         let id = self.objects.add_endpoint(Endpoint { datagrams: Some(Default::default()), ..endpoint });
-        self.objects.inotify.insert(id, Inotify { real, cookie: (0, 0) });
+        self.objects.inotify.insert(id, Inotify { real: real.into(), cookie: (0, 0) });
         self.open_existing(id, flags)
     }
 

@@ -13,6 +13,7 @@ use super::Halt::{self, Fails};
 use super::time::{SECOND, split};
 use super::{Reply, set, word};
 use crate::linux::Processes;
+use crate::linux::checkpoint::Relocation;
 use crate::linux::objects::Family;
 use crate::linux::paths::{below, path};
 
@@ -30,6 +31,7 @@ impl FileId {
 }
 
 /// What programs see of a file.
+#[derive(Clone)]
 struct Inode {
     number: u64,
     /// The wall clock at its last change. `None` until that is known.
@@ -38,6 +40,7 @@ struct Inode {
     accessed: Option<u64>,
 }
 
+#[derive(Clone)]
 pub(in crate::linux) struct Inodes {
     all: SortedMap<FileId, Inode>,
     pub(in crate::linux) last: u64,
@@ -48,6 +51,10 @@ pub(in crate::linux) struct Inodes {
 impl Inodes {
     pub(super) fn new(began: u64, is_for_snapshot: bool) -> Inodes {
         Inodes { all: SortedMap::new(), last: u64::from(is_for_snapshot) << 30, began }
+    }
+
+    pub(super) fn relocate(&mut self, to: &Relocation) {
+        to.change_keys(&mut self.all);
     }
 
     fn get(&mut self, file: FileId) -> &mut Inode {

@@ -178,9 +178,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn offset_and_flags(&mut self, fd: i32) -> Option<(u64, i32)> {
-        let info = fs::read_to_string(format!("/proc/{}/fdinfo/{fd}", self.thread().tracee.0)).ok()?;
-        let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-        Some((field("pos:")?.parse().ok()?, i32::from_str_radix(field("flags:")?, 8).ok()?))
+        self.thread().tracee.offset_and_flags(fd)
     }
 
     pub(in crate::linux) fn ftruncate(&mut self, fd: i32, length: u64) -> Reply {

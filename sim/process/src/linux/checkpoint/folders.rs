@@ -1,0 +1,131 @@
+//! The files of a checkpoint, and their places in the run that continues from it.
+
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use crate::linux::calls::FileId;
+use crate::linux::disk::{for_each_page, walk};
+use crate::linux::paths::path;
+
+/// A run with more data in one folder gets no checkpoint.
+const MOST_BYTES: u64 = 64 << 20;
+
+/// Each run has other real folders, and a restored file has another inode.
+pub(in crate::linux) struct Relocation {
+    folders: Vec<(PathBuf, PathBuf)>,
+    files: SortedMap<FileId, FileId>,
+}
+
+impl Relocation {
+    pub(super) fn new(from: &[(PathBuf, FileId)], to: &[(PathBuf, FileId)]) -> Relocation {
+        let (folders, files) =
+            from.iter().zip(to).map(|(old, new)| ((old.0.clone(), new.0.clone()), (old.1, new.1))).unzip();
+        Relocation { folders, files }
+    }
+
+    pub(super) fn path(&self, saved: &Path) -> PathBuf {
+        let moved = self.folders.iter().find_map(|(old, new)| Some(new.join(saved.strip_prefix(old).ok()?)));
+        moved.map_or_else(|| saved.to_owned(), |moved| moved.components().collect())
+    }
+
+    pub(in crate::linux) fn change_path(&self, saved: &mut PathBuf) {
+        *saved = self.path(saved);
+    }
+
+    pub(in crate::linux) fn change_bytes(&self, saved: &mut Vec<u8>) {
+        *saved = self.path(&path(&saved)).into_os_string().into_vec();
+    }
+
+    pub(in crate::linux) fn change_file(&self, saved: &mut FileId) {
+        *saved = *self.files.get(saved).unwrap_or(saved);
+    }
+
+    /// Also drops the entries of deleted files whose inodes Linux has given to restored ones.
+    pub(in crate::linux) fn change_keys<T>(&self, saved: &mut SortedMap<FileId, T>) {
+        let taken = SortedSet::from_iter(self.files.values().copied());
+        let new_key = |old| self.files.get(&old).copied().or((!taken.contains(&old)).then_some(old));
+        *saved = std::mem::take(saved).into_iter().filter_map(|(old, value)| Some((new_key(old)?, value))).collect();
+    }
+}
+
+struct Entry {
+    path: PathBuf,
+    metadata: Metadata,
+    /// By position, without those that hold only zeros.
+    pages: Vec<(u64, Vec<u8>)>,
+}
+
+/// A folder and all below it, with the folder first.
+pub(super) struct SavedFolder(Vec<Entry>);
+
+impl SavedFolder {
+    /// `None` if it is too large, or has links or special files.
+    pub(super) fn of(folder: &Path) -> Option<SavedFolder> {
+        let mut left = MOST_BYTES;
+        let save = |path: PathBuf| {
+            let (metadata, mut pages) = (fs::symlink_metadata(&path).ok()?, Vec::new());
+            if !metadata.is_dir() {
+                left = left
+                    .checked_sub(512 * metadata.blocks())
+                    .filter(|_| metadata.is_file() && metadata.nlink() == 1)?;
+                for_each_page(&path, 0..u64::MAX, |at, bytes| pages.push((at, bytes.to_vec()))).ok()?;
+            }
+            Some(Entry { path, metadata, pages })
+        };
+        walk(folder).into_iter().map(save).collect::<Option<_>>().map(SavedFolder)
+    }
+
+    pub(super) fn path_of(&self, file: FileId) -> Option<&Path> {
+        self.0.iter().find(|entry| FileId::of(&entry.metadata) == file).map(|entry| &*entry.path)
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.0.iter().flat_map(|entry| &entry.pages).map(|(_, bytes)| bytes.len() as u64).sum()
+    }
+
+    /// Replaces the same folder of another run, and adds its files to the relocation.
+    pub(super) fn restore(&self, relocation: &mut Relocation) -> io::Result<Replaced> {
+        let folder = relocation.path(&self.0[0].path);
+        let former = folder.with_added_extension("former");
+        fs::rename(&folder, &former)?;
+        let replaced = Replaced { folder, former: Some(former) };
+        for Entry { path, metadata, pages } in &self.0 {
+            let new = relocation.path(path);
+            let file = match metadata.is_dir() {
+                true => fs::create_dir(&new).and_then(|()| File::open(&new))?,
+                false => File::create_new(&new).and_then(|file| file.set_len(metadata.len()).map(|()| file))?,
+            };
+            pages.iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
+            file.set_modified(metadata.modified()?)?;
+            file.set_permissions(metadata.permissions())?;
+            relocation.files.insert(FileId::of(metadata), FileId::of(&file.metadata()?));
+        }
+        Ok(replaced)
+    }
+}
+
+/// Brings the former folder back when it is dropped, unless it is confirmed.
+pub(super) struct Replaced {
+    folder: PathBuf,
+    former: Option<PathBuf>,
+}
+
+impl Replaced {
+    pub(super) fn confirm(mut self) {
+        _ = self.former.take().map(fs::remove_dir_all);
+    }
+}
+
+impl Drop for Replaced {
+    fn drop(&mut self) {
+        if let Some(former) = &self.former {
+            _ = fs::remove_dir_all(&self.folder);
+            _ = fs::rename(former, &self.folder);
+        }
+    }
+}

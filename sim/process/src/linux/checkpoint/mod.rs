@@ -1,0 +1,179 @@
+//! A copy of all processes of a run, with their files and the state of the emulation. A later run on the same thread can continue
+//! from it.
+//!
+//! It lacks the locks of files and the signal stacks of threads. A broker on a JVM depends on neither.
+
+mod folders;
+mod process;
+
+use std::hash::{Hash, Hasher};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use tribunal_contract::{SortedMap, SortedSet, Time};
+use tribunal_sim::{StableHasher, stable_hash};
+
+pub(super) use self::folders::Relocation;
+use self::folders::SavedFolder;
+use self::process::SavedProcess;
+use super::calls::{FileId, Files, Futexes};
+use super::disk::{content_hash, walk};
+use super::hosts::HostState;
+use super::incidents::Incidents;
+use super::objects::Objects;
+use super::paths::path;
+use super::routes::Routes;
+use super::schedule::Scheduler;
+use super::table::Table;
+use super::tracee::Tracee;
+use super::{Id, Process, Processes, Thread, TreeState};
+use crate::{CallLog, Event, Host, Settings};
+
+macro_rules! state {
+    ($($field:ident: $type:ty,)*) => {
+        /// The fields of [`Processes`] that a checkpoint has.
+        struct State {
+            $($field: $type,)*
+        }
+
+        impl State {
+            fn of(run: &Processes) -> State {
+                // The pattern has no `..`, so that a new field cannot be forgotten.
+                let Processes {
+                    $($field,)* page: _, watchdog: _, _pinning, segments: _, watchers: _, images: _, early_starts: _,
+                    has_used_outside: _,
+                } = run;
+                State { $($field: Clone::clone($field),)* }
+            }
+
+            fn copy_to(&self, run: &mut Processes) {
+                $(run.$field.clone_from(&self.$field);)*
+            }
+        }
+    };
+}
+
+state! {
+    settings: Settings,
+    now: u64,
+    read: (u64, u64),
+    current: Id,
+    last_id: Id,
+    threads: Table<Thread>,
+    processes: SortedMap<Id, Process>,
+    trees: Vec<TreeState>,
+    hosts: Vec<HostState>,
+    scheduler: Scheduler,
+    futexes: Futexes,
+    objects: Objects,
+    files: Files,
+    routes: Routes,
+    incidents: Incidents,
+    resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
+    events: Vec<Event>,
+    digest: StableHasher,
+    log: CallLog,
+    described: Table<SortedMap<Vec<u8>, u32>>,
+    notes: SortedSet<String>,
+    has_looped: bool,
+    long_computation: Option<(Time, String)>,
+    executed: SortedSet<String>,
+}
+
+pub(crate) struct Checkpoint {
+    state: State,
+    /// The result of [`Processes::roots`].
+    roots: Vec<(PathBuf, FileId)>,
+    folders: Vec<SavedFolder>,
+    processes: Vec<(Id, SavedProcess)>,
+}
+
+impl Processes {
+    /// A count that grows by one or two with each system call.
+    pub(crate) fn work(&self) -> u64 {
+        self.scheduler.draws.1
+    }
+
+    /// A hash of the settings, without the run's own folder.
+    pub(crate) fn settings_digest(&self) -> u64 {
+        stable_hash(&format!("{:?}", Settings { temporary: PathBuf::new(), ..self.settings.clone() }))
+    }
+
+    /// The folder around the disk of a sealed host, which has all that its programs write.
+    fn folder_of(&self, Host(index): Host) -> Option<&Path> {
+        self.hosts.get(index).filter(|host| host.is_sealed())?.disk.folder.parent()
+    }
+
+    /// A hash of the names and contents in that folder.
+    pub(crate) fn folder_digest(&self, host: Host) -> u64 {
+        let mut hasher = StableHasher::new(0);
+        if let Some(folder) = self.folder_of(host) {
+            walk(folder)
+                .iter()
+                .for_each(|one| (one.strip_prefix(folder).ok(), content_hash(one).ok()).hash(&mut hasher));
+        }
+        hasher.finish()
+    }
+
+    /// The real folders that programs see under fixed paths.
+    fn roots(&self) -> io::Result<Vec<(PathBuf, FileId)>> {
+        let mounted = self.hosts.iter().flat_map(|host| &host.mounts).map(|(_, real)| path(real));
+        let all = mounted.chain([self.files.folders("").0]);
+        all.map(|folder| fs::metadata(&folder).map(|metadata| (folder, FileId::of(&metadata)))).collect()
+    }
+
+    /// `None` if the run has something at this moment that cannot be copied. It goes on unchanged in either case.
+    pub(crate) fn checkpoint(&mut self) -> Option<Checkpoint> {
+        let is_plain = self.processes.keys().all(|id| self.trees.iter().any(|tree| tree.root == *id))
+            && self.trees.iter().all(|tree| !tree.has_images)
+            && self.threads.values().all(|thread| thread.delivering.is_none())
+            && self.segments.is_empty()
+            && self.watchers.of_trees.is_empty()
+            && self.shared_file().is_none()
+            && !(self.has_used_outside || self.settings.has_early_starts || self.objects.have_real_state());
+        is_plain.then_some(())?;
+        let temporary = self.files.folders("").0;
+        let written = self.trees.iter().filter_map(|tree| self.folder_of(tree.host?)).chain([&*temporary]);
+        let folders = SortedSet::from_iter(written).into_iter().map(SavedFolder::of).collect::<Option<Vec<_>>>()?;
+        let processes = self.processes.keys().map(|id| Some((*id, self.save_process(*id, &folders)?)));
+        let processes = processes.collect::<Option<_>>()?;
+        Some(Checkpoint { state: State::of(self), roots: self.roots().ok()?, folders, processes })
+    }
+
+    /// Turns a run that has the same sealed hosts, and no process yet, into a copy of the saved one. An error leaves it unchanged.
+    pub(crate) fn continue_from(&mut self, saved: &Checkpoint) -> io::Result<()> {
+        let mut relocation = Relocation::new(&saved.roots, &self.roots()?);
+        let replaced =
+            saved.folders.iter().map(|folder| folder.restore(&mut relocation)).collect::<io::Result<Vec<_>>>()?;
+        let copies = saved.processes.iter().map(|(_, process)| process.restore(&mut self.page, &relocation));
+        let (copies, temporary) = (copies.collect::<io::Result<Vec<_>>>()?, self.settings.temporary.clone());
+        replaced.into_iter().for_each(folders::Replaced::confirm);
+        saved.state.copy_to(self);
+        self.settings.temporary = temporary;
+        for ((id, _), copy) in saved.processes.iter().zip(copies) {
+            for (thread, tracee) in self.threads_of(*id).into_iter().zip(copy.into_threads()) {
+                (self.threads[thread].tracee, self.threads[thread].is_at_entry) = (tracee, false);
+            }
+        }
+        for (id, process) in &mut self.processes {
+            process.leader = self.threads[*id].tracee;
+            process.mappings.values_mut().for_each(|(_, file)| relocation.change_file(file));
+        }
+        self.hosts.iter_mut().for_each(|host| host.relocate(&relocation));
+        self.objects.relocate(&relocation);
+        self.files.relocate(&relocation);
+        Ok(())
+    }
+
+    /// The bytes of memory that the programs and these checkpoints take together. Most of their pages are shared.
+    pub(crate) fn memory_with(&self, checkpoints: &[&Checkpoint]) -> u64 {
+        let share = |Tracee(id)| {
+            let totals = fs::read_to_string(format!("/proc/{id}/smaps_rollup")).ok()?;
+            Some(totals.split_once("\nPss:")?.1.split_whitespace().next()?.parse::<u64>().ok()? << 10)
+        };
+        let saved = checkpoints.iter().flat_map(|one| &one.processes).map(|(_, process)| process.holder());
+        let of_processes = self.processes.values().map(|process| process.leader).chain(saved).filter_map(share);
+        let of_files = checkpoints.iter().flat_map(|one| &one.folders).map(SavedFolder::bytes);
+        of_processes.chain(of_files).chain(checkpoints.iter().map(|one| one.state.log.bytes())).sum()
+    }
+}
