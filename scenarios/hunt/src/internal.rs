@@ -10,3 +10,4 @@ pub use crate::shrink::shrunk::{Shrunk, shrink, shrink_while};
 pub use crate::space::roles::roles;
 pub use crate::space::whole::{draw, written};
 pub use crate::sweep::request::SweepRequest;
+pub use crate::symptoms::{failed_check, first_words};

@@ -17,7 +17,7 @@
 //! | small scenarios, and faults that are timed by activities | `space/focus.rs`, `space/reactions.rs` |
 //! | the same for client libraries and real brokers | `space/themes.rs`, `space/libraries.rs`, `space/episodes.rs`, `space/limits.rs` |
 //! | when a failure became inevitable | `shrink/reruns.rs`, `shrink/explanation.rs` |
-//! | failures and their signatures | `failure.rs` |
+//! | failures and their signatures | `failure.rs`, `symptoms.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
 //! | sweeps | `sweep/request.rs` |
@@ -37,6 +37,7 @@ mod pool;
 pub mod shrink;
 pub mod space;
 pub mod sweep;
+mod symptoms;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

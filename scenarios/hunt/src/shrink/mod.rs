@@ -22,6 +22,7 @@ pub(crate) mod explanation;
 mod fault_subsets;
 mod merge;
 mod named;
+mod overlaps;
 mod passes;
 mod plain;
 mod real;
@@ -44,6 +45,7 @@ pub use crate::compat::{Shrunk, shrink};
 use crate::engine::cancellable;
 use crate::explained;
 use crate::space::groups::drop_orphans;
+use crate::symptoms::failed_check;
 
 /// The default limit on the number of runs of a shrinking.
 pub const MAX_RUNS: u64 = 12_000;
@@ -118,6 +120,7 @@ impl Search<'_> {
                 && !self.world.runs_in_real_time();
         match self.bugs {
             [] if !self.world.starts_programs() || names_cause => violation.signature == self.signature,
+            [] if self.world.starts_brokers() && failed_check(violation) != failed_check(&self.violation) => false,
             _ => violation.property == self.signature.property,
         }
     }

@@ -25,6 +25,12 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     if search.world.starts_brokers() && search.best.live == Default::default() {
         keep_faults_of_finding(search)?;
         narrow_period(search)?;
+        let before = search.runs;
+        super::overlaps::try_pairs(search)?;
+        // An interruption has set the limit to 0.
+        if search.max_runs > 0 {
+            search.max_runs = allowed.min(search.max_runs + search.runs - before);
+        }
         remove_kinds(search)?;
     }
     reduce(search.best.faults.clone(), |rest| search.change(|plan| plan.faults = rest.to_vec()))?;
@@ -36,7 +42,6 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     if search.world.runs_in_real_time() {
         return Ok(());
     }
-    // An interruption has set the limit to 0.
     if search.world.starts_brokers() && !search.has_few_faults() && search.max_runs > 0 {
         search.max_runs = allowed.min(search.runs + MAX_RUNS);
         remove_with_other_seeds(search)?;
@@ -135,7 +140,7 @@ fn keep_period(plan: &mut Plan, start: Span, length: Span) {
     shorten(plan, plan.duration.min(Span::from_millis((length + AFTERWARDS).as_millis())));
 }
 
-fn shorten(plan: &mut Plan, duration: Span) {
+pub(super) fn shorten(plan: &mut Plan, duration: Span) {
     plan.duration = duration;
     for workload in &mut plan.workloads {
         if let Workload::Producer(producer) = workload {
@@ -168,18 +173,26 @@ fn input(search: &mut Search<'_>) -> Result<(), RunError> {
 #[cfg(test)]
 mod tests {
     use tribunal_language::Source;
-    use tribunal_language::internal::Scenario;
+    use tribunal_language::internal::{Fault, Scenario};
+    use tribunal_model::Property;
     use tribunal_reports::ReportError;
     use tribunal_world::KernelWorld;
     use tribunal_world::internal::{Trial, World};
 
     use super::*;
 
-    struct Costly;
+    /// Its function may give a plan a failure of its own.
+    struct Costly(fn(&Plan) -> Option<&'static str>);
 
     impl World for Costly {
         fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-            KernelWorld.run(plan, how)
+            let Some(detail) = self.0(plan) else { return KernelWorld.run(plan, how) };
+            let mut trial = KernelWorld.run(&with_late_power_loss(), &How::default())?;
+            trial.violations.truncate(1);
+            let one = &mut trial.violations[0];
+            (one.property, one.signature.property, one.detail) =
+                (Property::NoProgress, Property::NoProgress, detail.into());
+            Ok(trial)
         }
 
         fn starts_brokers(&self) -> bool {
@@ -191,18 +204,43 @@ mod tests {
         }
     }
 
-    #[test]
-    fn one_late_fault_among_many_moves_to_the_start_of_a_short_run() {
+    fn with_late_power_loss() -> Plan {
+        with_pauses("{ at = '35500ms', crash = { broker = 'broker 1', power = 'lost' }, restart_after = '1s' }")
+    }
+
+    fn with_pauses(fault: &str) -> Plan {
         let pauses = (1..40).map(|at| format!("{{ at = '{at}s', pause = {{ broker = 'broker 1' }}, for = '10ms' }},"));
         let text = format!(
             "name = 's'\nduration = '50s'\ncluster = {{ brokers = 1, fault_atlas = false }}\n\
              topic = [{{ name = 't', partitions = 1, replication = 1, min_insync = 1 }}]\n\
              workload = [{{ kind = 'producer', topic = 't', rate = '4/s' }}]\n\
-             fault = [{} {{ at = '35500ms', crash = {{ broker = 'broker 1', power = 'lost' }}, restart_after = '1s' }}]",
+             fault = [{} {fault}]",
             String::from_iter(pauses)
         );
-        let plan = Plan::generate(&Scenario::parse(Source::new("s.toml", &text)).unwrap(), 0);
-        let small = crate::shrink::shrunk::shrink(&plan, &[], 1_000, &Costly).unwrap().unwrap();
+        Plan::generate(&Scenario::parse(Source::new("s.toml", &text)).unwrap(), 0)
+    }
+
+    #[test]
+    fn faults_that_meet_only_in_the_whole_plan_are_overlapped_and_another_stall_is_not_taken() {
+        let world = Costly(|plan| match &plan.faults[..] {
+            all if all.len() == 40 => Some("t/0: not in sync"),
+            [Fault { action: Action::Pause { lasts, .. }, .. }, _] if *lasts > Span::from_secs(1) => {
+                Some("t/0: not in sync")
+            }
+            _ => Some("b1 does not finish its shutdown"),
+        });
+        let plan = with_pauses("{ at = '2s', recreate_topic = { topic = 't' } }");
+        let small = crate::shrink::shrunk::shrink(&plan, &[], 16, &world).unwrap().unwrap();
+        assert_eq!(
+            Vec::from_iter(small.plan.faults.iter().map(|fault| fault.action.name())),
+            ["pause", "recreate_topic"]
+        );
+    }
+
+    #[test]
+    fn one_late_fault_among_many_moves_to_the_start_of_a_short_run() {
+        let plan = with_late_power_loss();
+        let small = crate::shrink::shrunk::shrink(&plan, &[], 1_000, &Costly(|_| None)).unwrap().unwrap();
         assert!(small.runs <= MAX_RUNS && small.plan.duration <= SHORT_PERIOD + AFTERWARDS, "{}", small.plan.to_toml());
         assert_eq!(Vec::from_iter(small.plan.faults.iter().map(|fault| fault.action.name())), ["crash"]);
     }

@@ -7,6 +7,7 @@ use std::sync::{Mutex, OnceLock};
 
 use tribunal_contract::SortedSet;
 use tribunal_host::lock;
+use tribunal_hunt::internal::{failed_check, first_words};
 use tribunal_language::internal::{Action, Client, Plan, Workload};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_protocol::ApiKey;
@@ -120,9 +121,7 @@ pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
         let roles = driven_roles(plan).filter(|_| is_of_role);
         violation.signature.tuple = roles.unwrap_or_else(|| match injected.len() {
             ..=MOST_KINDS => injected.clone(),
-            _ if [Property::NoProgress, Property::OffsetLookup].contains(&violation.property) => {
-                vec![first_words(&violation.detail, 4)]
-            }
+            _ if let Some(check) = failed_check(violation) => vec![check],
             _ if violation.property.kind() == PropertyKind::Validation => late_transaction_ends(plan),
             _ => Vec::new(),
         });
@@ -152,14 +151,6 @@ pub(crate) fn set_library_signatures(plan: &Plan, trial: &mut Trial) {
             how.or(error.filter(|_| violation.property == Property::LostWrite).map(|error| error.name().to_owned()));
         violation.signature.tuple = roles.iter().cloned().chain(how).collect();
     }
-}
-
-/// The start of a sentence without its numbered names. It tells apart the checks of a property that has many.
-fn first_words(detail: &str, count: usize) -> String {
-    let words = detail
-        .split([' ', ','])
-        .filter(|word| !word.is_empty() && word.chars().all(|one| one.is_alphabetic() || one == '_'));
-    Vec::from_iter(words.take(count)).join(" ")
 }
 
 /// The kinds of faults in a run. Without a causal chain, they tell one failure from another.
