@@ -2,8 +2,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Acks, Action, Assignor, ClientKind, Cluster, Commit, Compression, Consumer, From, Group, ProcessFault, Producer,
-    Protocol, RequestFault, Reset, Scenario, Target, Workload,
+    Acks, Action, Assignor, Client, ClientKind, Cluster, Commit, Compression, Consumer, From, Group, Library,
+    ProcessFault, Producer, Protocol, RequestFault, Reset, Scenario, Target, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_world::internal::HuntedLibrary;
@@ -36,6 +36,14 @@ pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &m
     });
     let reader = reader.cloned();
     scenario.workloads.retain(|workload| matches!(workload, Workload::Producer(_)));
+    // KafkaJS needs further packages to read the other codecs.
+    if matches!(library.client, Client::Library(Library::Kafkajs, _)) {
+        for workload in &mut scenario.workloads {
+            if let Workload::Producer(own) = workload {
+                own.compression = own.compression.map(|_| Compression::Gzip);
+            }
+        }
+    }
     // Few libraries notice that a log was truncated (KIP-320), and none promises anything about expired offsets.
     scenario.topics.iter_mut().for_each(|topic| topic.unclean_election = false);
     scenario.cluster.offsets_retention = Cluster::default().offsets_retention;

@@ -2,8 +2,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Action, After, Api, Controller, Crash, Features, Group, Isolation, KafkaAction, KafkaApi, Pause, RequestFault,
-    Scenario, Sharing, SpanRange, Target, VoterChange, Workload,
+    Action, After, Api, Controller, Crash, DiskLoss, FaultKind, Features, Group, Isolation, KafkaAction, KafkaApi,
+    Pause, Power, RequestFault, Scenario, ScenarioFault, Sharing, SpanRange, Stop, Target, VoterChange, Workload,
 };
 use tribunal_protocol::ErrorCode;
 use tribunal_world::capabilities::Feature;
@@ -53,6 +53,8 @@ fn add_share_group(scenario: &mut Scenario, draws: &mut Draws) {
     // A request that a fault has stranded takes the library's 30 s, and so does Kafka's next attempt to initialise a partition.
     let within = &mut scenario.expect.eventually.group_within;
     *within = Span::from_secs(90).max(*within);
+    // Each such attempt is one write. If it rolls a segment on a slow disk, a short timeout would fail every one of them.
+    scenario.cluster.settings.set("offsets.commit.timeout.ms", 5_000);
     if draws.percent(50) {
         scenario.cluster.settings.set("share.coordinator.snapshot.update.records.per.snapshot", 5);
     }
@@ -106,15 +108,39 @@ fn change_voters(scenario: &mut Scenario, at: u64, draws: &mut Draws) {
 fn upgrade_features(scenario: &mut Scenario, at: u64, has_group_version: bool, has_eligible_replicas: bool) {
     /// The levels of Kafka 3.3 and 3.9.
     const OLDEST: (i16, i16) = (7, 21);
+    /// That of Kafka 4.0.
+    const WITH_ELIGIBLE_REPLICAS: i16 = 25;
+    const ELIGIBLE: &str = "eligible.leader.replicas.version";
     let levels = |all: &[(&str, Option<i16>, bool)]| {
         Features(
             all.iter().filter(|(.., is_used)| *is_used).map(|(name, level, _)| (name.to_string(), *level)).collect(),
         )
     };
-    let first = if has_group_version || scenario.cluster.has_dynamic_quorum() { OLDEST.1 } else { OLDEST.0 };
-    scenario.cluster.features =
-        Some(levels(&[(Features::METADATA, Some(first), true), ("group.version", Some(1), has_group_version)]));
-    let latest =
-        levels(&[(Features::METADATA, None, true), ("eligible.leader.replicas.version", None, has_eligible_replicas)]);
+    let loses_data = |action: &Action| match action {
+        Action::Crash { what, .. } => what.power == Power::Lost || what.disk != DiskLoss::Kept,
+        Action::RestartLoop(what) => what.stop == Stop::PowerLoss,
+        Action::RollingRestart(what) => what.stop == Stop::PowerLoss,
+        _ => false,
+    };
+    // Without eligible leader replicas, Kafka is known to lose records with the disk of its last in-sync replica (KIP-966).
+    let keeps_eligible = has_eligible_replicas
+        && scenario.faults.iter().any(|fault| match fault {
+            ScenarioFault::Once(one) => loses_data(&one.action),
+            ScenarioFault::Random(storm) => storm
+                .kinds
+                .iter()
+                .any(|kind| matches!(kind, FaultKind::OldDisk | FaultKind::PowerLoss | FaultKind::WipedDisk)),
+        });
+    let first = match () {
+        () if keeps_eligible => WITH_ELIGIBLE_REPLICAS,
+        () if has_group_version || scenario.cluster.has_dynamic_quorum() => OLDEST.1,
+        () => OLDEST.0,
+    };
+    scenario.cluster.features = Some(levels(&[
+        (Features::METADATA, Some(first), true),
+        (ELIGIBLE, Some(1), keeps_eligible),
+        ("group.version", Some(1), has_group_version),
+    ]));
+    let latest = levels(&[(Features::METADATA, None, true), (ELIGIBLE, None, has_eligible_replicas)]);
     add(scenario, at, Action::Kafka { what: KafkaAction::UpgradeFeatures(latest), lasts: None });
 }

@@ -9,6 +9,8 @@ const { Kafka, CompressionTypes, Partitioners, logLevel } = require("kafkajs");
 // It retries each call of `send` on its own, in no order, and its transactions carry no generation (KIP-447).
 const SUPPORTS = ["assign", "auto-commit", "commit-outcome", "idempotence", "pipeline", "subscribe", "transactions"];
 const POLL_MS = 100;
+const DEFAULT_FETCH_WAIT_MS = 5000;
+const SESSION_FOR_ASSIGN_MS = 10000;
 
 /** @type {(message: Message) => void} */
 const write = (message) => void process.stdout.write(JSON.stringify(message) + "\n");
@@ -118,6 +120,13 @@ class Reader {
       given["request.timeout.ms"] += given["session.timeout.ms"];
       translated["request.timeout.ms"] = `${given["request.timeout.ms"]} in groups, to outlast a SyncGroup`;
     }
+    // It sends heartbeats only between two fetches.
+    if (given["session.timeout.ms"] < 2 * DEFAULT_FETCH_WAIT_MS && !("fetch.max.wait.ms" in given)) {
+      given["fetch.max.wait.ms"] = Math.ceil(given["session.timeout.ms"] / 6);
+      translated["session.timeout.ms"] = `sessionTimeout with maxWaitTimeInMs = ${given["fetch.max.wait.ms"]}, because a fetch holds up heartbeats`;
+    }
+    // After an error it joins as a new member, and waits for the end of its former session.
+    if (assign) given["session.timeout.ms"] ??= SESSION_FOR_ASSIGN_MS;
     if ("max.poll.interval.ms" in given) translated["max.poll.interval.ms"] = "rebalanceTimeout";
     this.consumer = client(given).consumer({
       groupId: this.group,

@@ -188,6 +188,17 @@ impl Driver {
                         .filter(|id| stored.contains(id))
                     {
                         wire.commits.entry(id).or_default().push(one.committed_offset);
+                        // KafkaJS resets a position by committing -1 or -2, and does not tell its application.
+                        if one.committed_offset < 0 && wire.out_of_range.contains(&id) {
+                            let reset = ClientObs::OffsetCommitted {
+                                group: request.group_id.clone(),
+                                generation: wire.member.1,
+                                topic: cluster.topic_name(id.topic).unwrap_or_default(),
+                                partition: id.partition,
+                                offset: one.committed_offset,
+                            };
+                            cluster.observe(self.driven.node, Obs::Client(reset));
+                        }
                     }
                 }
             }

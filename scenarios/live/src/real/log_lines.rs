@@ -1,8 +1,10 @@
 //! What Kafka's log lines show: the statements that a run has reached, and the exceptions that nothing has handled.
 
 use std::fs::File;
+use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 
+use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_hosts::{parts_of_log_line, statement_of_log_line as statement};
 use tribunal_model::Property;
@@ -14,6 +16,8 @@ use super::node::Node;
 
 /// What the JVM, Kafka's threads and its scheduler print for an exception that ends a thread or a task.
 const UNCAUGHT: [&str; 3] = ["Exception in thread ", "Uncaught exception in ", "]: Error due to"];
+/// The end of a log in which an election is looked for.
+const RECENT_BYTES: usize = 256 << 10;
 /// The exceptions with which a fault of the disk reaches a thread.
 const OF_DISKS: [&str; 3] = ["IOException", "KafkaStorageException", "CorruptRecordException"];
 
@@ -74,7 +78,27 @@ pub(super) struct LogLines {
     fatal: Vec<(Vec<String>, String)>,
 }
 
+/// The leader epochs that began with an unclean election, by the log of a controller. `name` is such as `orders-0 with topic ID …`.
+fn unclean_epochs(log: &str, name: &str) -> Vec<i32> {
+    let epoch = |rest: &str| rest.lines().next()?.split_once("leaderEpoch: ")?.1.split([' ', ',']).nth(2)?.parse().ok();
+    log.split(&format!("UNCLEAN partition change for {name}: ")).skip(1).filter_map(epoch).collect()
+}
+
 impl Cluster {
+    /// Whether a controller has begun one of these epochs with an unclean election. Metadata does not say so, and polls can miss an ISR.
+    pub(super) fn has_logged_unclean_election(&self, id: TopicIdPartition, epochs: RangeInclusive<i32>) -> bool {
+        let topic =
+            self.facts.borrow().topic_name(id.topic).filter(|name| !epochs.is_empty() && !name.starts_with("__"));
+        let Some(name) = topic.map(|topic| format!("{topic}-{} with topic ID {}", id.partition, id.topic)) else {
+            return false;
+        };
+        self.nodes.iter().any(|node| {
+            let (start, mut bytes) = (node.log_length().saturating_sub(RECENT_BYTES as u64), vec![0; RECENT_BYTES]);
+            let length = File::open(node.log()).and_then(|log| log.read_at(&mut bytes, start)).unwrap_or(0);
+            unclean_epochs(&String::from_utf8_lossy(&bytes[..length]), &name).iter().any(|epoch| epochs.contains(epoch))
+        })
+    }
+
     /// Reads the lines that a broker had logged at the last look. By now their stack traces are complete.
     pub(super) fn read_log_lines(&self, node: &Node) -> Option<()> {
         let (seen, length) = (&mut self.view.borrow_mut().log_lines, self.release().map(|_| node.log_length())?);
@@ -154,6 +178,20 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unclean_election_counts_only_for_its_partition_and_its_new_epoch() {
+        let line = |kind, name| {
+            format!(
+                "{kind} partition change for {name} with topic ID x: leader: 1 -> 3, leaderEpoch: 7 -> 8, partitionEpoch: 2 -> 3\n"
+            )
+        };
+        assert_eq!(unclean_epochs(&line("UNCLEAN", "orders-1"), "orders-1 with topic ID x"), [8]);
+        assert!(
+            unclean_epochs(&(line("UNCLEAN", "orders-10") + &line("Replayed", "orders-1")), "orders-1 with topic ID x")
+                .is_empty()
+        );
+    }
 
     #[test]
     fn lines_of_one_statement_count_once() {

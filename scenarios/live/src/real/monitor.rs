@@ -318,8 +318,10 @@ impl Cluster {
             if known.is_some_and(|known| state.isr.iter().any(|id| !known.isr.contains(id))) {
                 self.observe(node, Obs::IsrProposed { partition, size: state.isr.len() as u32, shrink: false });
             }
+            let epochs = known.map_or(epoch, |known| known.leader_epoch) + 1..=epoch;
             state.partition_epoch += 1;
             view.partitions.insert(partition, state.clone());
+            state.unclean = self.has_logged_unclean_election(partition, epochs);
             self.observe(node, Obs::PartitionCommitted { offset: -1, state });
         }
         view.epochs.insert((partition, node), epoch);

@@ -264,7 +264,10 @@ impl Relay<'_> {
         upstream: &mut Upstream,
     ) -> Option<Call> {
         let mut session = Session::default();
-        let mut retries = self.cluster.node(self.sender).filter(|node| node.is_simulated()).map(|_| Retries::default());
+        let mut retries = self.cluster.hosts.as_ref().and_then(|_| match self.cluster.node(self.sender) {
+            Some(_) => Some(Retries::default()),
+            None => (self.port.is_none() && self.driver().is_none()).then(Retries::of_consumer),
+        });
         loop {
             let call = tokio::select! {
                 biased;
