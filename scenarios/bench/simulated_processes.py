@@ -25,7 +25,7 @@ SERVICE = """name = "service"
 topic = [{{ name = "orders", partitions = 3, replication = 3 }}, {{ name = "copies", replication = 3 }}]
 app = [{{ name = "service", command = {command}, env = {{ GUARANTEE = "at-least-once" }} }}]
 workload = [{{ kind = "producer", topic = "orders", serializer = "json", rate = "40/s", for = "500ms" }}]
-delivery = [{{ from = "orders", to = "copies", guarantee = "at-least-once", match = "json:id" }}]
+delivery = [{{ from = "orders", to = "copies", guarantee = "at-least-once", match = "json:id", within = "60s" }}]
 """
 RUN, HUNT = "run --no-report", "hunt --single-faults --budget 2h --scenario"
 # Each work has its command, and one that fills the cache first.

@@ -190,9 +190,10 @@ def bugs():
         violated = file.read_text().splitlines()[0].split("`")[1]
         if file.name.startswith(tuple(CLIENTS)):
             # The Java consumer's bug needs a certain order of its threads, and a group counts as stuck only after minutes.
-            is_simulated = file.name.startswith(("franz-go", "java", "librdkafka-discards", "librdkafka-never", "sarama"))
+            is_simulated = file.name.startswith(("franz-go", "java", "kafkajs-stops", "librdkafka-discards", "librdkafka-never", "sarama"))
             how = ["kafka:4.4.0", "--deterministic"] if is_simulated else ["kafka:4.1.1", "--seeds", "0..3"]
-            yield file.stem, [file, "--world", *how], 100, violated
+            only_on_ours = file.stem == "franz-go-skips-revocation-callback"
+            yield file.stem, [file, *(["--deterministic"] if only_on_ours else ["--world", *how])], 100, violated
 
 
 FOLDER.mkdir(parents=True, exist_ok=True)

@@ -20,7 +20,7 @@ struct KnownBug {
 
 const STALL: &[&str] = &["group-stuck", "no-progress", "served-in-time", "stalled", "at the end ("];
 
-const KNOWN: [KnownBug; 11] = [
+const KNOWN: [KnownBug; 12] = [
     KnownBug {
         number: 1,
         library: Library::Librdkafka,
@@ -105,6 +105,13 @@ const KNOWN: [KnownBug; 11] = [
         versions: [1, 0]..=[2, 2],
         symptom: &[&["without broker"], &["has read nothing of"]],
         about: "a consumer reads nothing while one partition of its topics has no leader",
+    },
+    KnownBug {
+        number: 12,
+        library: Library::FranzGo,
+        versions: [0, 7]..=[1, 22],
+        symptom: &[&["one-owner-per-generation"], &["and still holds it since generation"]],
+        about: "a GroupTransactSession calls OnPartitionsRevoked only once until its next transaction ends",
     },
 ];
 
