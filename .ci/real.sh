@@ -160,8 +160,8 @@ on_kafka() {
 
 # Kafka repeats on three releases with the JDK of JAVA_HOME, has its known bugs, and recovers from power losses.
 simulated_kafka() {
-    on_kafka repeats --releases 3.6.1 4.1.1 4.4.0 && on_kafka bugs && on_kafka hunted && on_kafka regressions &&
-        on_kafka checkpoints && on_kafka share_consumer && on_kafka power
+    on_kafka repeats --releases 3.6.1 4.1.1 4.4.0 && on_kafka bugs && on_kafka hunted &&
+        on_kafka checkpoints && on_kafka share_consumer && on_kafka power && on_kafka regressions
 }
 
 # Every driver runs each kind of workload, and has the results of docs/found-bugs.md.
