@@ -11,7 +11,7 @@
 //! | which thread runs, and what its calls cost | `linux/schedule.rs` |
 //! | `ptrace`, and the memory of a program | `linux/tracee.rs` |
 //! | clock readings without a system call | `linux/shared_page.rs` |
-//! | the calls that need no stop | `linux/shortcuts.rs`, `linux/queued_calls.rs` |
+//! | the calls that need no stop | `linux/shortcuts.rs` |
 //! | threads, child processes and signals | `linux/calls/processes.rs`, `linux/calls/signals.rs`, `linux/calls/futex.rs` |
 //! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/poll.rs` |
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |

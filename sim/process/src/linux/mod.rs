@@ -13,7 +13,6 @@ mod objects;
 mod outside;
 mod pace;
 mod paths;
-mod queued_calls;
 mod routes;
 mod schedule;
 mod shared_page;

@@ -14,7 +14,6 @@ use tribunal_contract::{SortedSet, Time};
 use tribunal_sim::Seed;
 
 use super::calls::{Call, Halt, Reply, lookup, word};
-use super::shared_page::MOST_QUEUED;
 use super::spinning::Examined;
 use super::tracee::{Affinity, Stop};
 use super::{Draws, Id, Processes};
@@ -233,14 +232,14 @@ impl Processes {
             if self.process().is_stopped {
                 return Ok(());
             }
-            if !self.run_to_call(end)? || self.pauses_at_effect()? {
+            if !self.run_to_call()? || self.pauses_at_effect()? {
                 return Ok(());
             }
         }
     }
 
     /// Charges the call that has just returned, and decides whether its thread goes on.
-    pub(super) fn is_preempted(&mut self, end: u64) -> bool {
+    fn is_preempted(&mut self, end: u64) -> bool {
         self.charge(CALL);
         let (id, thread) = (self.current, self.thread());
         let rest =
@@ -260,25 +259,6 @@ impl Processes {
         self.now >= self.early_starts.until().unwrap_or(end)
             || !self.may_run(id)
             || self.scheduler.draws.below(PREEMPTS) == 0
-    }
-
-    /// The number of the current thread's next calls at which [`Processes::is_preempted`] is sure to be false, if it may queue calls.
-    fn calls_without_preemption(&mut self, end: u64) -> u64 {
-        let (now, thread) = (self.now, self.thread());
-        let is_undisturbed = thread.idle_calls < PATIENCE
-            && thread.delayed_until <= now
-            && thread.signals.is_empty()
-            && thread.spin.waits.is_none()
-            && thread.spin.computes.is_none()
-            && !thread.pace.must_rest();
-        if !(is_undisturbed && self.is_sealed() && self.process().signals.is_empty())
-            || self.is_to_be_delayed()
-            || self.may_fail_read()
-        {
-            return 0;
-        }
-        let mut draws = self.scheduler.draws.clone();
-        (1..=MOST_QUEUED).take_while(|calls| now + calls * CALL < end && draws.below(PREEMPTS) != 0).count() as u64
     }
 
     /// Whether the current thread is one of Kafka, of librdkafka or the network thread of a Java consumer. Those poll without
@@ -324,7 +304,7 @@ impl Processes {
     }
 
     /// Resumes the current thread until it enters its next system call. False if it must rest before.
-    fn run_to_call(&mut self, end: u64) -> Result<bool, Halt> {
+    fn run_to_call(&mut self) -> Result<bool, Halt> {
         let mut readings = CALL - 1 - self.fraction();
         if self.is_to_be_delayed() {
             readings = readings.min(self.scheduler.draws.below(4));
@@ -334,10 +314,7 @@ impl Processes {
         let (tracee, offsets) = (self.thread().tracee, (self.tree().wall_offset, self.tree().boot));
         self.page.set_clock(self.now + self.fraction(), offsets, readings as i64);
         self.page.set_thread(self.current);
-        let calls = self.calls_without_preemption(end);
-        self.page.open_queue(self.now, calls);
         let stop = self.run_or_repeat()?;
-        self.serve_queued_calls(end)?;
         match self.page.clock().0.saturating_sub(self.now) {
             fraction @ ..CALL => self.read = (self.now, fraction),
             taken => self.charge(whole(taken)),

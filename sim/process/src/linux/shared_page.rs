@@ -5,9 +5,9 @@
 
 use std::io;
 
-use super::calls::{Arguments, set, word};
+use super::calls::{Arguments, word};
 use super::tracee::{SharedMemory, Tracee};
-use super::x86_64::{CALL_AND_TRAP, CLOCK_FUNCTIONS, ELF_MACHINE, clock_code, queueing_code};
+use super::x86_64::{CALL_AND_TRAP, CLOCK_FUNCTIONS, ELF_MACHINE, clock_code};
 
 const PAGE: usize = 4_096;
 /// The address of the vDSO in every program. Linux puts nothing there unless a program asks for it.
@@ -18,14 +18,6 @@ pub(super) const CODE_START: u64 = START + CODE;
 /// The address of five words: the run's time, the offset of the wall clock, the readings left before a system call, the id of
 /// the thread that runs, and the offset of the monotonic clock.
 pub(super) const DATA: u64 = START + PAGE as u64;
-/// The offset after those of three more words: the calls that the thread may queue, those that it has queued, and the run's time after
-/// them. The calls follow. Each has its number, three arguments, and a copy of the event to which its fourth one points.
-pub(super) const QUEUE: usize = 40;
-pub(super) const QUEUED_CALLS: usize = QUEUE + 24;
-pub(super) const QUEUED_CALL: usize = 48;
-pub(super) const MOST_QUEUED: u64 = 4;
-/// The offset of the code that queues them.
-pub(super) const QUEUEING_CODE: u64 = 0x800;
 /// The places for the arguments of a call that we make for a program.
 const SLOTS: usize = 2;
 const SLOT: usize = 2 * PAGE;
@@ -66,23 +58,6 @@ impl SharedPage {
     pub(super) fn clock(&mut self) -> (u64, i64) {
         let words = self.0.bytes()[PAGE..].as_chunks::<8>().0;
         (u64::from_ne_bytes(words[0]), i64::from_ne_bytes(words[2]))
-    }
-
-    pub(super) fn open_queue(&mut self, now: u64, calls: u64) {
-        set(self.0.bytes(), PAGE + QUEUE, [calls, 0, now].map(u64::to_ne_bytes).as_flattened());
-    }
-
-    /// Returns the number of queued calls.
-    pub(super) fn close_queue(&mut self) -> usize {
-        let calls = word(self.0.bytes(), PAGE + QUEUE + 8).min(MOST_QUEUED);
-        self.open_queue(0, 0);
-        calls as usize
-    }
-
-    pub(super) fn queued_call(&mut self, index: usize) -> (i64, Arguments) {
-        let start = PAGE + QUEUED_CALLS + index * QUEUED_CALL;
-        let [number, first, second, third] = [0, 8, 16, 24].map(|offset| word(self.0.bytes(), start + offset));
-        (number as i64, [first, second, third, START + start as u64 + 32, 0, 0])
     }
 
     /// Puts bytes and a zero into a slot. Returns their address in programs.
@@ -201,6 +176,5 @@ fn vdso() -> Vec<u8> {
     // DT_VERSYM, DT_VERDEF and DT_VERDEFNUM.
     put(DYNAMIC + 0x60, &words(&[0x6fff_fff0, SYMBOL_VERSIONS, 0x6fff_fffc, VERSIONS, 0x6fff_fffd, 2]));
     put(CODE, clock_code());
-    put(QUEUEING_CODE, queueing_code());
     image
 }

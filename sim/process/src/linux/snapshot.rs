@@ -188,13 +188,6 @@ impl Processes {
         let restored = read(folder).and_then(|snapshot| {
             snapshot.mapped.iter().for_each(|file| self.files.note_read(file.as_os_str().as_bytes()));
             self.restore_memory(&snapshot.regions, folder)?;
-            // Its first thread waits in the C library.
-            let code = snapshot.threads.first().map_or(0, |first| first.context.registers().instruction());
-            if let Some(library) =
-                snapshot.regions.iter().find(|one| (one.start..one.start + one.length).contains(&code))
-            {
-                self.queue_calls_of(library)?;
-            }
             snapshot.descriptors.iter().try_for_each(|(fd, saved)| self.restore_descriptor(*fd, saved))?;
             for (signal, action) in snapshot.actions.structures() {
                 let address = self.page.put(0, &action);

@@ -51,12 +51,6 @@ pub(super) struct Context(
     u64,
 );
 
-impl Context {
-    pub(super) fn registers(&self) -> Registers {
-        Registers::from_words(self.0)
-    }
-}
-
 impl Tracee {
     /// Starts a command, which stops before its first instruction.
     pub(super) fn spawn(command: &mut Command) -> io::Result<Tracee> {

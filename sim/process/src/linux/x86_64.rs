@@ -1,8 +1,5 @@
 //! All that depends on the architecture: registers and machine code.
 
-mod queueing;
-
-pub(super) use self::queueing::{queueing_code, queueing_patches};
 use super::calls::Arguments;
 use super::shared_page::{CODE_START, DATA, READING};
 

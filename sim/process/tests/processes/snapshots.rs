@@ -2,7 +2,7 @@
 
 use tribunal_process::Processes;
 
-use crate::run::{Run, SECOND, WORKERS};
+use crate::run::{Run, SECOND};
 
 #[test]
 fn each_copy_has_the_saved_memory_threads_and_handlers_and_its_own_input() {
@@ -25,17 +25,4 @@ fn a_process_that_waits_for_another_is_not_saved() {
     let (folder, mut run) = (tempfile::tempdir().unwrap(), Run::for_snapshot("sleep 9; true"));
     run.advance(SECOND).unwrap();
     assert!(run.processes.save(run.tree, folder.path()).is_err());
-}
-
-#[test]
-fn the_calls_that_a_copy_queues_are_all_served_in_their_order() {
-    let (folder, mut original) =
-        (tempfile::tempdir().unwrap(), Run::for_snapshot(&format!("exec '{}' waits", WORKERS.display())));
-    original.advance(SECOND).unwrap();
-    original.processes.save(original.tree, folder.path()).unwrap();
-    let mut copy = Run::on_host("false");
-    copy.processes.restore(copy.tree, folder.path()).unwrap();
-    copy.processes.close_input(copy.tree);
-    copy.finish();
-    assert_eq!(copy.output.lines().count(), 24);
 }

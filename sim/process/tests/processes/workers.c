@@ -1,4 +1,4 @@
-// Three threads take turns at a lock, a file, a mapping and an epoll set. With an argument, it first waits for its input.
+// Three threads take turns at a lock, a file, a mapping and an epoll set.
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -40,9 +40,8 @@ static void *work(void *number) {
     return NULL;
 }
 
-int main(int argc, char **argv) {
+int main(void) {
     pthread_t others[2];
-    if (argc > 1) getchar();
     int mapped = open("index", O_RDWR | O_CREAT, 0600);
     ftruncate(mapped, 1 << 20);
     sum = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, mapped, 8192);

@@ -82,8 +82,6 @@ pub(super) struct Call {
     pub(super) returned: Option<i64>,
     /// Whether that call was this one, so that the registers need not be restored.
     is_unchanged: bool,
-    /// Whether its thread has gone on without waiting for the result.
-    pub(super) is_queued: bool,
     /// Whether it takes no simulated time.
     is_free: bool,
     has_waited: bool,
@@ -125,7 +123,6 @@ impl Call {
             registers,
             returned: None,
             is_unchanged: false,
-            is_queued: false,
             is_free: false,
             has_waited: false,
             began,
@@ -220,7 +217,7 @@ impl Processes {
         self.note_given((result, data));
         self.count_call(Done { number, result, waited: call.has_waited.then(|| now.0 - call.began), target, data });
         self.release_held(&call);
-        if !call.is_queued && (!call.is_unchanged || call.returned != Some(result)) {
+        if !call.is_unchanged || call.returned != Some(result) {
             tracee.set_registers(&registers).map_err(|_| self.lost())?;
         }
         if !self.described.contains(number as i32) {
