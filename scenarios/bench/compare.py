@@ -17,6 +17,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from measured import run_command
+
 ROOT = Path(__file__).resolve().parents[2]
 VIOLATED = 100
 QUIET = ["--no-report", "--message-format", "json"]
@@ -27,12 +31,9 @@ def timed(folder: Path, *command: str | Path, codes: tuple[int, ...] = (0,)) -> 
     """The CPU seconds of a command with its children, and its output."""
     env = {name: value for name, value in os.environ.items() if not name.startswith(("CARGO_PROFILE", "CARGO_TARGET_DIR"))}
     log = folder.with_suffix(".log")
-    with log.open("w") as output:
-        child = subprocess.Popen(command, cwd=folder, env=env, stdout=output, stderr=subprocess.STDOUT)
-        _, status, usage = os.wait4(child.pid, 0)
-    if (code := os.waitstatus_to_exitcode(status)) not in codes:
-        sys.exit(f"error: {' '.join(map(str, command[:6]))} exited with {code}; see {log}, then continue with --resume")
-    return usage.ru_utime + usage.ru_stime, log.read_text()
+    if (ran := run_command(command, folder, env, log)).code not in codes:
+        sys.exit(f"error: {' '.join(map(str, command[:6]))} exited with {ran.code}; see {log}, then continue with --resume")
+    return ran.cpu_s, ran.text
 
 
 @dataclass

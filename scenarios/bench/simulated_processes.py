@@ -13,12 +13,12 @@ import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
 from examples import ENVIRONMENT
+from measured import Ran, run_command
 
 HERE = Path(__file__).resolve().parent
 SERVICE = """name = "service"
@@ -39,23 +39,12 @@ WORK = {
 }
 
 
-@dataclass
-class Cost:
-    seconds: float
-    largest_mib: int
-    faults: str
-
-
-def measure(binary: Path, words: list[str], folder: Path) -> Cost:
+def measure(binary: Path, words: list[str], folder: Path) -> Ran:
     command = ["taskset", "-c", str(min(os.sched_getaffinity(0))), str(binary), *words, "--deterministic", "-j", "1"]
     log = folder.with_suffix(".log")
-    with log.open("w") as output:
-        child = subprocess.Popen(command, cwd=folder, env=ENVIRONMENT, stdout=output, stderr=output)
-        _, status, usage = os.wait4(child.pid, 0)
-    if status:
+    if (ran := run_command(command, folder, ENVIRONMENT, log)).code:
         sys.exit(f"error: {' '.join(command)} has failed; see {log}")
-    faults = re.findall(r"(\d+) of \d+ single faults injected", log.read_text())
-    return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss >> 10, "".join(faults))
+    return ran
 
 
 def prepare(folder: Path) -> None:
@@ -85,8 +74,8 @@ def main() -> None:
         commands = [words, words + ["--requests-only"] * (words[0] == "hunt")]
         with ThreadPoolExecutor() as pool:
             old, new = pool.map(measure, binaries, commands, folders)
-        faults = f"{old.faults}, {new.faults}" if old.faults else ""
-        print(f"| {name} | {old.seconds:.1f}, {new.seconds:.1f} | {old.seconds / new.seconds:.2f} | {old.largest_mib}, {new.largest_mib} | {faults} |",
+        faults = ", ".join(re.findall(r"(\d+) of \d+ single faults injected", old.text + new.text))
+        print(f"| {name} | {old.cpu_s:.1f}, {new.cpu_s:.1f} | {old.cpu_s / new.cpu_s:.2f} | {old.largest_mib}, {new.largest_mib} | {faults} |",
               flush=True)
 
 

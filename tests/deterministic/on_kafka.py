@@ -6,15 +6,14 @@ import itertools
 import json
 import os
 import re
-import resource
 import shutil
-import subprocess
 import sys
-import time
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from measured import Ran, memory_kib, run_command
 from run import busy_processes
 
 HERE = Path(__file__).resolve().parent
@@ -39,36 +38,11 @@ LEAST_FAULT_RATIO = 3
 MOST_MEMORY_MIB = 2048
 
 
-@dataclass
-class Ran:
-    code: int
-    text: str
-    wall_s: float
-    cpu_s: float
-    memory_mib: int
-
-
-def memory_mib(process: str) -> int:
-    """The resident memory of a process and its children."""
-    try:
-        children = [child for file in Path(f"/proc/{process}/task").glob("*/children") for child in file.read_text().split()]
-        return (int(Path(f"/proc/{process}/statm").read_text().split()[1]) >> 8) + sum(map(memory_mib, children))
-    except OSError:
-        return 0
-
-
-def tribunal(args: argparse.Namespace, folder: str, *words: str | Path, prefix: tuple[str, ...] = ()) -> Ran:
+def tribunal(args: argparse.Namespace, folder: str, *words: str | Path, prefix: tuple[str, ...] = (), watch=None) -> Ran:
     """Runs Tribunal in a folder below the working one."""
     work = args.work / folder
     work.mkdir(parents=True, exist_ok=True)
-    began, used, memory = time.monotonic(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), 0
-    with (work / "log").open("w") as log:
-        process = subprocess.Popen([*prefix, args.tribunal, *words], cwd=work, stdout=log, stderr=log)
-        while process.poll() is None:
-            memory = max(memory, memory_mib(str(process.pid)))
-            time.sleep(1)
-    cpu = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - used
-    ran = Ran(process.returncode, (work / "log").read_text(), time.monotonic() - began, cpu, memory)
+    ran = run_command([*prefix, args.tribunal, *words], work, log=work / "log", watch=watch)
     print(f"$ tribunal {' '.join(map(str, words))}\n{ran.text}", flush=True)
     return ran
 
@@ -198,15 +172,17 @@ def benchmark(args: argparse.Namespace) -> Iterator[str]:
     run = ["run", "leader-crash-keeps-acknowledged-records", "--no-report"]
     for flags in worlds:
         tribunal(args, "benchmark", "run", "latest-is-before-an-open-transaction", *flags)
-    real, simulated = (tribunal(args, "benchmark", *run, *flags) for flags in worlds)
+    real, kib = tribunal(args, "benchmark", *run, *worlds[0]), []
+    simulated = tribunal(args, "benchmark", *run, *worlds[1], watch=lambda pid: kib.append(sum(dict(memory_kib(pid, "VmRSS")).values())))
+    memory_mib = max(kib) >> 10
     rates = []
     for flags in worlds:
         ran = tribunal(args, "benchmark", "hunt", *flags, "--seeds", "0..4", "--no-shrink", "--no-report", "-j", "2")
         record = json.loads((args.work / "benchmark" / ran.text.split("record: ")[-1].split()[0]).read_text())
         rates.append(sum(one["faults"] for one in record["runs"].values()) * 3600 / ran.wall_s)
-    print(f"CPU seconds of a run: {real.cpu_s:.0f} in real time, {simulated.cpu_s:.0f} simulated, in {simulated.memory_mib} MiB")
+    print(f"CPU seconds of a run: {real.cpu_s:.0f} in real time, {simulated.cpu_s:.0f} simulated, in {memory_mib} MiB")
     print(f"faults per hour of a hunt: {rates[0]:.0f} in real time, {rates[1]:.0f} simulated")
-    if real.code or simulated.code or simulated.cpu_s > MOST_CPU_RATIO * real.cpu_s or simulated.memory_mib > MOST_MEMORY_MIB:
+    if real.code or simulated.code or simulated.cpu_s > MOST_CPU_RATIO * real.cpu_s or memory_mib > MOST_MEMORY_MIB:
         yield "a run fails, or needs too much processor time or memory"
     if not 0 < LEAST_FAULT_RATIO * rates[0] <= rates[1]:
         yield "a hunt gets through too few faults"

@@ -23,6 +23,7 @@ sys.path.insert(0, str(HERE.parent / "interop/runner"))
 
 from cluster import Failed, end_in_order  # noqa: E402
 from examples import ENVIRONMENT, EXAMPLES, VIOLATED, Workspace  # noqa: E402
+from measured import memory_kib, run_command  # noqa: E402
 
 # The example service of each program. The pytest suite tests its service.
 PROGRAMS = {
@@ -179,8 +180,8 @@ def elsewhere(workspace: Workspace, *arguments: str, fixed: bool = False) -> tup
     other = {f"LAPTOP_{number}": "x" for number in range(30)} | {"USER": "someone", "HOME": str(copy), "FIXED": str(int(fixed))}
     environment = ENVIRONMENT | other | {"PATH": f"/opt/tools/bin:{ENVIRONMENT['PATH']}:/opt/more/bin"}
     command = ["unshare", "--map-user=4711", "--map-group=4711", str(workspace.tribunal), *arguments, "--deterministic", "--no-report"]
-    done = subprocess.run(command, cwd=copy, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    return done.returncode, done.stdout[-2500:]
+    done = run_command(command, copy, environment)
+    return done.code, done.text[-2500:]
 
 
 def portable(workspace: Workspace, name: str) -> str:
@@ -227,27 +228,13 @@ def cover_single_faults(workspace: Workspace, label: str, *flags: str) -> tuple[
     return wall_s, injected
 
 
-def own_peaks_kib(pid: int, tribunal: Path) -> dict[int, int]:
-    """The peak resident memory of a process and its descendants, of those that run Tribunal's executable."""
-    peaks, process = {}, Path(f"/proc/{pid}")
-    # A process may end at any moment.
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        if (process / "exe").samefile(tribunal):
-            lines = (process / "status").read_text().splitlines()
-            peaks[pid] = sum(int(line.split()[1]) for line in lines if line.startswith("VmHWM:"))
-        for children in process.glob("task/*/children"):
-            for child in children.read_text().split():
-                peaks |= own_peaks_kib(int(child), tribunal)
-    return peaks
-
-
 def peak_memory_mib(workspace: Workspace, program: str) -> float:
     peak_kib = 0
     earlier: dict[int, int] = {}
     with workspace.start("memory", True, *run_arguments(write_scenario(workspace, program), 0, "memory")) as process:
         deadline = time.monotonic() + 600
         while process.poll() is None and time.monotonic() < deadline:
-            peaks = own_peaks_kib(process.pid, workspace.tribunal)
+            peaks = dict(memory_kib(process.pid, "VmHWM", workspace.tribunal))
             # Between fork and exec a child shows its parent's memory, so a process counts from its second sample.
             peak_kib, earlier = max(peak_kib, sum(kib for pid, kib in peaks.items() if pid in earlier)), peaks
             time.sleep(0.01)

@@ -2,11 +2,14 @@
 
 import os
 import shlex
-import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from measured import Ran, run_command
 
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parents[1]
@@ -99,15 +102,15 @@ fault = [
 """
 
 
-def tribunal(name: str, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+def tribunal(name: str, *arguments: str | Path) -> Ran:
     command = [TRIBUNAL, *arguments, "--no-report", "--out", name.replace(":", "-")]
-    return subprocess.run(command, cwd=FOLDER, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return run_command(command, FOLDER)
 
 
 def hunt(client: str, seeds: int, text: str, is_affected: bool) -> bool:
     done = tribunal(client, "hunt", "--client", client, "--deterministic", "--seeds", f"0..{seeds}", "--no-shrink")
-    is_right = f"{seeds} seeds" in done.stdout and done.returncode != 1 and (text in done.stdout) == is_affected
-    print(f"ok {client}" if is_right else f"WRONG {client}: `{text}` is expected: {is_affected}\n{done.stdout}", flush=True)
+    is_right = f"{seeds} seeds" in done.text and done.code != 1 and (text in done.text) == is_affected
+    print(f"ok {client}" if is_right else f"WRONG {client}: `{text}` is expected: {is_affected}\n{done.text}", flush=True)
     return is_right
 
 
@@ -120,8 +123,8 @@ def hunts() -> Iterator[tuple[str, int, str, bool]]:
 
 def check(name, arguments, code, *texts):
     done = tribunal(name, "run", *arguments, *(["--seed", "0"] if "--deterministic" in arguments else ["--repeats", "0"]))
-    is_right = done.returncode == code and all(text in done.stdout for text in texts)
-    print(f"ok {name}" if is_right else f"WRONG {name}: exit {done.returncode}, not {code} with {texts}\n{done.stdout}", flush=True)
+    is_right = done.code == code and all(text in done.text for text in texts)
+    print(f"ok {name}" if is_right else f"WRONG {name}: exit {done.code}, not {code} with {texts}\n{done.text}", flush=True)
     return is_right
 
 
@@ -148,7 +151,9 @@ def mistakes():
     os.environ["TRIBUNAL_CACHE"] = str(FOLDER / "cache")
     (FOLDER / "small.toml").write_text(SMALL)
     assert check("sound", ["small.toml", "--client", "librdkafka"], 0, "acknowledged 20 · lost 0")
-    assert system_calls("one-shell", "x" * 100_000) == system_calls("another-shell", "")
+    assert system_calls("one-shell", "x" * 100_000) == system_calls("another-shell", ""), run_command(
+        [TRIBUNAL, "diff", "one-shell/latest", "another-shell/latest"], FOLDER
+    ).text
     os.environ["PYTHONPATH"] = str(max(FOLDER.glob("cache/client-librdkafka-*"), key=os.path.getmtime))
     # The driver of a release stands for one that a user has written for its protocol.
     released = "driver:" + shlex.join(["python3", "-B", str(RELEASED_DRIVER)])

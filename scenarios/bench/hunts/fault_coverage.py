@@ -17,6 +17,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/interop/runner"))
 
 from examples import ENVIRONMENT
+from measured import run_command
 from places import REPO, TRIBUNAL
 
 HERE = Path(__file__).resolve().parent
@@ -72,8 +73,7 @@ def hunt(name: str, budget: str, folder: Path, environment: dict[str, str]) -> R
     fields = SERVICES[name]._asdict() | {"command": json.dumps(SERVICES[name].command)}
     (folder / f"{name}.toml").write_text(SCENARIO.format(name=name, guarantee=name.partition("-")[2], **fields))
     command = [TRIBUNAL.resolve(), "hunt", "--scenario", f"{name}.toml", "--budget", budget, "--out", f"{name}.json"]
-    with open(folder / f"{name}.log", "w") as log:
-        code = subprocess.run(command, cwd=folder, env=environment, stdout=log, stderr=log, check=False).returncode
+    code = run_command(command, folder, environment, folder / f"{name}.log").code
     record = json.loads((folder / f"{name}.json").read_text())
     kinds = record["coverage"]["kinds"].values()
     injected, missed, left_out = (sum(kind[key] for kind in kinds) for key in ("injected", "not_injected", "left_out"))

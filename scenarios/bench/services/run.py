@@ -8,13 +8,17 @@ import argparse
 import json
 import math
 import os
-import resource
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import tomllib
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/interop/runner"))
+
+from measured import cpu_seconds, run_command
 
 HERE = Path(__file__).resolve().parent
 BUGS = tomllib.loads((HERE / "bugs.toml").read_text())["bug"]
@@ -22,38 +26,25 @@ AIM = 0.9
 CPU_SECONDS = 60
 
 
-def cpu_seconds() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
-
-
-def cpu_seconds_of(pid: int) -> float:
-    """Those of a running hunt, with the trials that have ended."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
-
-
 def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
     """Returns whether a bug was found in time, or a correct service has passed."""
-    out, before = args.folder / "hunts" / (bug or service), cpu_seconds()
+    out = args.folder / "hunts" / (bug or service)
     out.mkdir(parents=True, exist_ok=True)
     command = [args.tribunal, "hunt", "--deterministic", "--scenario", f"{service}.toml", "-j", "1", "--out", out, "--regressions", out]
     command += ["--fail-fast", "--budget", "10m"] if bug else ["--budget", args.budget]
-    environment, failed_at = {**os.environ, "BUG": bug}, math.inf
-    with (
-        (out / "output").open("w") as output,
-        subprocess.Popen(command, cwd=args.folder, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process,
-    ):
-        is_searching = bool(bug)
-        for line in process.stdout or []:
-            print(line, end="", file=output, flush=True)
-            if is_searching and ((used := cpu_seconds_of(process.pid)) > CPU_SECONDS or line.startswith("a trial has failed")):
-                is_searching, failed_at = False, used
-                if args.quick or used > CPU_SECONDS:
-                    process.terminate()
-    seconds, record = cpu_seconds() - before, json.loads((out / "hunt.json").read_text())
+    log, failed_at = out / "output", math.inf
+
+    def watch(pid: int) -> None:
+        nonlocal failed_at
+        if failed_at == math.inf and ((used := cpu_seconds(pid)) > CPU_SECONDS or b"a trial has failed" in log.read_bytes()):
+            failed_at = used
+            if args.quick or used > CPU_SECONDS:
+                os.kill(pid, signal.SIGTERM)
+
+    ran = run_command(command, args.folder, {**os.environ, "BUG": bug}, log, watch if bug else None)
+    seconds, record = ran.cpu_s, json.loads((out / "hunt.json").read_text())
     causes = [finding["detail" if args.quick else "signature"] for finding in record["findings"]]
-    is_right = bool(causes) and failed_at <= CPU_SECONDS if bug else process.returncode == 0
+    is_right = bool(causes) and min(failed_at, seconds) <= CPU_SECONDS if bug else ran.code == 0
     result = "; ".join(causes) or record["problem"] or "nothing found"
     times = f"{min(failed_at, seconds):3.0f} of {seconds:3.0f} CPU s"
     print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {times}  {result}", flush=True)
