@@ -3,7 +3,7 @@
 
 readonly CARGO_SEMVER_CHECKS=0.51.0
 # SEMVER_RELEASES="A B" compares with others than the latest. The changelog says where two releases contradict each other.
-read -ra COMPARED_RELEASES <<<"${SEMVER_RELEASES:-29bac800}"
+read -ra COMPARED_RELEASES <<<"${SEMVER_RELEASES:-fef26c1a}"
 
 semver() {
     local home commit_id old crate status=0
@@ -12,7 +12,7 @@ semver() {
     cargo semver-checks --version 2>/dev/null | grep -q " $CARGO_SEMVER_CHECKS$" ||
         cargo install --quiet --locked --debug --config 'profile.dev.package."*".opt-level=0' \
             "cargo-semver-checks@$CARGO_SEMVER_CHECKS" || return 1
-    git ls-files -z | tar --null -c -T - | api_of "$home" checkout || return 1
+    released_paths || return 1
     for commit_id in "${COMPARED_RELEASES[@]}"; do
         if ! git cat-file -e "$commit_id^{commit}" 2>/dev/null; then
             echo "commit $commit_id is not in this clone: run git fetch --unshallow"
@@ -35,9 +35,19 @@ api_of() {
     local home=$1 name=$2
     rm -rf "${home:?}"/{sources,build/doc,"$name"}
     mkdir -p "$home/sources" && tar -x --touch -C "$home/sources" &&
-        RUSTC_BOOTSTRAP=1 \
-            RUSTDOCFLAGS="-Z unstable-options --output-format json --document-private-items --document-hidden-items --cap-lints allow" \
-            cargo doc --quiet --locked --no-deps --lib --workspace --exclude tribunal-tests --exclude tribunal-frames --exclude tribunal-barnabas \
-            --manifest-path "$home/sources/Cargo.toml" --target-dir "$home/build" &&
+        rustdoc_json --manifest-path "$home/sources/Cargo.toml" --target-dir "$home/build" &&
         mv "$home/build/doc" "$home/$name"
+}
+
+# Writes the rustdoc JSON of every library to the `doc` folder of the build. Its arguments go to Cargo.
+rustdoc_json() {
+    RUSTDOC=$PWD/.ci/rustdoc-json.sh cargo doc --quiet --locked --no-deps --lib --workspace \
+        --exclude tribunal-tests --exclude tribunal-frames --exclude tribunal-barnabas "$@"
+}
+
+# Every path of a release still exists. Unlike cargo-semver-checks, this sees hidden items and follows re-exports into other crates.
+released_paths() {
+    local home
+    home=$(realpath -m "${CARGO_TARGET_DIR:-target}/semver")
+    git ls-files -z | tar --null -c -T - | api_of "$home" checkout && python3 tests/compatibility/paths.py check "$home/checkout"
 }

@@ -157,7 +157,8 @@ raise SystemExit(None if offsets == [0] else "the order is written twice")
 def program_hunt():
     Path("shop.py").write_text(PRODUCER)
     tribunal("hunt --brokers 1 --create orders:1:1 --budget 3m --fail-fast --regressions found -- python3 shop.py")
-    shutil.copy("target/tribunal/hunt/hunt.json", STORED / "program-hunt.json")
+    record = Path("target/tribunal/hunt/hunt.json").read_text()
+    (STORED / "program-hunt.json").write_text(record.replace(f"{HERE.parents[1]}/", ""))
     shutil.copy(next(Path("found").iterdir()), STORED / "program-regression.toml")
 
 
@@ -222,6 +223,35 @@ def kafka_run() -> None:
     copy_run("on-kafka/latest", "kafka-run")
 
 
+def service_hunt() -> None:
+    """The record of a hunt with episodes, and one of its findings that has some."""
+    shutil.copytree(HERE / "relay", ".", dirs_exist_ok=True)
+    subprocess.run(["cc", "relay.c", "-o", "relay"], check=True)
+    tribunal("hunt --deterministic --scenario relay.toml --single-faults -j 1 --regressions episodes --no-report")
+    shutil.copy("target/tribunal/hunt/hunt.json", STORED / "service-hunt.json")
+    with_episodes = (file for file in sorted(Path("episodes").glob("*.toml")) if "episode =" in file.read_text())
+    shutil.copy(next(with_episodes), STORED / "episode-finding.toml")
+
+
+WITH_DATABASE = """
+name = "invoices"
+cluster = { brokers = 1 }
+topic = [{ name = "in" }, { name = "out" }]
+app = [{ name = "db", server = "postgres" }, { name = "relay", command = ["./relay"] }]
+workload = [{ kind = "producer", topic = "in", idempotent = false, rate = "4/s", for = "3s" }]
+delivery = [{ from = "in", to = "out", guarantee = "at-least-once" }]
+fault = [{ at = "1s", crash = { broker = "app:db", power = "lost" }, restart_after = "500ms" }]
+"""
+
+
+def postgres_run() -> None:
+    """The folder of a run in which PostgreSQL loses power and recovers."""
+    subprocess.run(["cc", HERE / "relay/relay.c", "-o", "relay"], check=True)
+    Path("invoices.toml").write_text(WITH_DATABASE)
+    tribunal("run invoices.toml --deterministic --seed 0 --no-report --out with-database")
+    copy_run("with-database/latest", "postgres-run")
+
+
 def routes():
     with serve(f"--console {ANY} --registry {ANY}") as served:
         asked = [(server, route) for server in reversed(ROUTES) for route in ROUTES[server]]
@@ -230,6 +260,7 @@ def routes():
 
 STORED.mkdir(parents=True, exist_ok=True)
 with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-    for part in [interface, runs, data, recording, program_hunt, branched_plan, drill, deterministic_hunt, kafka_run, driver, routes]:
+    simulated = [deterministic_hunt, service_hunt, postgres_run, kafka_run]
+    for part in [interface, runs, data, recording, program_hunt, branched_plan, drill, *simulated, driver, routes]:
         if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
             part()

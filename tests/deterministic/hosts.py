@@ -10,8 +10,12 @@ import itertools
 import json
 import os
 import shutil
-import subprocess
+import sys
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from measured import run_command
 
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parents[1]
@@ -31,9 +35,9 @@ def run(args, scenario, *flags, codes=(0,), seed=0, world=(DETERMINISTIC,)):
     """Runs the text of a scenario, and returns what Tribunal has printed."""
     (args.work / "s.toml").write_text(scenario)
     command = [args.tribunal, "run", "s.toml", *world, "--seed", str(seed), "--no-report", "--out", "runs", *flags]
-    done = subprocess.run(command, cwd=args.work, env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    assert done.returncode in codes, f"exit code {done.returncode} for {args.work}/s.toml {flags}\n{done.stdout[-3000:]}"
-    return done.stdout
+    done = run_command(command, args.work, ENVIRONMENT)
+    assert done.code in codes, f"exit code {done.code} for {args.work}/s.toml {flags}\n{done.text[-3000:]}"
+    return done.text
 
 
 def lines(args, name):
@@ -61,7 +65,7 @@ PRODUCER = 'topic = [{ name = "t", partitions = 1 }]\nworkload = [{ kind = "prod
 STORE = """app = [{ name = "store", command = ["python3", "store.py", "serve"], ready = ["true"] },
        { name = "user", command = ["python3", "store.py", "ask", "999"], ready = ["true"] }]"""
 # A library has no files of its own, so this driver stores each report before it passes it on.
-DRIVER = f"driver:python3 store.py report python3 {REPO}/scenarios/live/drivers/python/librdkafka_driver.py"
+DRIVER = f"driver:python3 store.py report python3 {REPO}/scenarios/clusters/drivers/python/librdkafka_driver.py"
 OURS = "The same with `--deterministic`"
 # The target, its peer, the scenario's tables, the flags, and the column in the table of features.
 HOSTS = {

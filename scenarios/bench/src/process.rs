@@ -19,7 +19,7 @@ fn failed(why: impl ToString) -> BenchError {
 /// A server. Dropping it ends it in order.
 #[derive(Debug)]
 pub(super) struct Process {
-    process: tribunal_live::Process,
+    process: tribunal_hosts::process::Process,
     /// The process whose memory counts.
     pid: u32,
     /// `host:port`, and a path if the registry's paths do not start at the root.
@@ -68,7 +68,7 @@ impl Process {
     fn start(command: &mut Command) -> Result<(Process, String), BenchError> {
         let started = Instant::now();
         let command = command.stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut process = tribunal_live::Process::spawn_in_foreground(command).map_err(failed)?;
+        let mut process = tribunal_hosts::process::Process::spawn_in_foreground(command).map_err(failed)?;
         let output = process.take_output().ok_or_else(|| failed("it has no output"))?;
         let mut line = String::new();
         let read = BufReader::new(output).read_line(&mut line);

@@ -4,9 +4,8 @@ use std::path::Path;
 
 use tribunal_language::internal::{Aspect, Diagnostics, Scenario, Source, Topic, Workload};
 use tribunal_reports::words::list;
-use tribunal_world::internal::Place;
 
-use crate::draft::{Draft, table};
+use crate::draft::{Draft, Place, table};
 use crate::risks::distinct;
 use crate::schedule::OBJECTIVES;
 use crate::{load, reduce};

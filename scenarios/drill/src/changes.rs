@@ -7,13 +7,15 @@ use std::collections::BTreeSet;
 
 use tribunal_contract::StableSort;
 use tribunal_language::internal::{Aspect, Cluster, Commit, Scenario, Topic};
-use tribunal_world::internal::{Place, Remedy};
+use tribunal_world::internal::Remedy;
 
 use crate::base::Base;
-use crate::causes::{self, Cause};
+use crate::causes::Cause;
+use crate::draft::Place;
 use crate::load::groups;
-use crate::settings::{self, BROKER_SESSION, OFFSETS_REPLICAS, Stated, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};
+use crate::settings::{BROKER_SESSION, OFFSETS_REPLICAS, Stated, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};
 use crate::variant::Variant;
+use crate::{causes, settings};
 
 /// Indexes of changes.
 pub(crate) type Set = BTreeSet<usize>;

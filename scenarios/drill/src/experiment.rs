@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use tribunal_contract::StableSort;
+use tribunal_hunt::internal::reduce_fully;
 use tribunal_world::internal::RunError;
 
 use crate::changes::Set;
@@ -39,24 +40,13 @@ const ROUNDS: &[Round] = &[
 ];
 const SLOW_ROUNDS: &[Round] = &[Round { seeds: [3, 3], least: 2, enough: 2 }];
 
-/// A subset for which `holds` is still true, and from which no single item can go. It drops halves, then quarters and so on, and
-/// keeps early items rather than late ones. `holds` must be true of `all`, and is not asked about the empty set.
+/// A subset for which `holds` is still true, and from which no single item can go. It keeps early items rather than late ones.
+/// `holds` must be true of `all`, and is not asked about the empty set.
 pub(crate) fn minimize(all: &Set, holds: impl Fn(&Set) -> Result<bool, RunError>) -> Result<Set, RunError> {
-    let (mut kept, mut size) = (all.clone(), all.len());
-    while kept.len() > 1 {
-        size = size.min(kept.len()).div_ceil(2);
-        let before = Vec::from_iter(kept.iter().copied());
-        for part in before.rchunks(size) {
-            let rest = Set::from_iter(kept.iter().copied().filter(|at| !part.contains(at)));
-            if !rest.is_empty() && holds(&rest)? {
-                kept = rest;
-            }
-        }
-        if size == 1 && kept.len() == before.len() {
-            break;
-        }
-    }
-    Ok(kept)
+    let set = |items: &[_]| Set::from_iter(items.iter().copied());
+    let kept =
+        reduce_fully(all.iter().copied().collect(), |rest| Ok::<_, RunError>(!rest.is_empty() && holds(&set(rest))?))?;
+    Ok(set(&kept))
 }
 
 /// The causes that were found so far, each with a harm that it does. They are tried first.

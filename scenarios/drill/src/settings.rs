@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use toml_edit::{InlineTable, Value};
-use tribunal_common::settings::{self, properties};
+use tribunal_common::settings;
+use tribunal_common::settings::properties;
 use tribunal_language::internal::{Commit, Scenario, Workload};
 use tribunal_language::settings::{Scope, Settings};
 use tribunal_language::{files, parse_size, parse_span};
-use tribunal_world::internal::Place;
 
 use crate::base::Base;
-use crate::draft::{Draft, inner};
+use crate::draft::{Draft, Place, inner};
 
 pub(crate) const MIN_INSYNC: &str = "min.insync.replicas";
 pub(crate) const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";

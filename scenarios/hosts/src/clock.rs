@@ -3,10 +3,11 @@
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::{Duration, Instant};
 
+use tokio::task::LocalSet;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_host::lock;
 use tribunal_world::hosted::Local;
@@ -169,4 +170,22 @@ impl Tasks {
             }
         }
     }
+}
+
+/// Runs a cluster's tasks on this thread until `main` ends.
+pub fn block_on<T>(main: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    LocalSet::new().block_on(&runtime.map_err(|error| format!("cannot start: {error}"))?, main)
+}
+
+/// The real time since the Unix epoch. It never goes back.
+pub fn wall_time() -> Duration {
+    static ORIGIN: LazyLock<(Instant, Duration)> =
+        LazyLock::new(|| (Instant::now(), Duration::from_nanos(tribunal_host::wall_clock().0)));
+    ORIGIN.1 + ORIGIN.0.elapsed()
+}
+
+/// A time of a file as one of the clock.
+pub fn duration(span: tribunal_contract::Span) -> Duration {
+    Duration::from_nanos(span.as_nanos())
 }

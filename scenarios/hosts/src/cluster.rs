@@ -4,7 +4,7 @@ use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::NodeId;
 use tribunal_language::internal::Plan;
 use tribunal_protocol::{Str, Uuid};
-use tribunal_world::real::{Attachment, News};
+use tribunal_world::external::{Attachment, News};
 
 /// What drivers and other programs need of their run.
 pub trait DrivenCluster: Attachment {

@@ -1,4 +1,4 @@
-//! Puts every simulated process on a host, and every host on the kernel's network.
+//! Starts processes. It puts every simulated one on a host, and every host on the kernel's network.
 //!
 //! A Kafka broker, the driver of a client library, an app and a database are all hosts, so a fault of a link, a disk or the power
 //! has one implementation for them. The API is for Tribunal's own crates.
@@ -6,6 +6,11 @@
 //! | for | open |
 //! |---|---|
 //! | the loop of a run, its clock and its tasks | `run_loop.rs`, `clock.rs` |
+//! | starting and ending a process, on either clock | `process.rs` |
+//! | passwords in scenarios and in output | `secrets.rs`, `relay.rs` |
+//! | the assertion or exception in a program's output | `excerpt.rs` |
+//! | downloads | `cache.rs`, `files.rs` |
+//! | Tribunal's own requests to a broker | `caller.rs` |
 //! | the description of a program | `program.rs` |
 //! | started programs, their output, and the hosts that they get | `programs.rs`, `supervisor.rs`, `cluster.rs` |
 //! | hosts, their names and their faults | `hosts.rs`, `addresses.rs` |
@@ -21,11 +26,15 @@
 #![doc(hidden)]
 
 mod addresses;
+pub mod cache;
+pub mod caller;
 pub mod clock;
 mod cluster;
 mod connection;
 mod decoder;
 pub mod differences;
+pub mod excerpt;
+pub mod files;
 mod host_machine;
 mod hosts;
 mod inspection;
@@ -34,12 +43,15 @@ mod log_steps;
 mod machine_brokers;
 mod places;
 mod preparation;
+pub mod process;
 mod program;
 mod programs;
 mod registry;
+mod relay;
 mod request_names;
 mod retries;
 mod run_loop;
+pub mod secrets;
 mod servers;
 mod sockets;
 pub mod stacks;

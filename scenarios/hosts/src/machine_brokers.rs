@@ -9,7 +9,7 @@ use tribunal_common::Obs;
 use tribunal_contract::{Machine, NodeId, Span, Time};
 use tribunal_protocol::{Message, Uuid};
 use tribunal_world::App;
-use tribunal_world::real::Nodes;
+use tribunal_world::external::Nodes;
 
 use crate::Supervisor;
 use crate::decoder::{Callers, Decoder, Ends};

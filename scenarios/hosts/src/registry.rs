@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tribunal_language::internal::{Live, Plan};
 use tribunal_language::live::Server;
-use tribunal_world::real::LoadedSchema;
+use tribunal_world::external::LoadedSchema;
 
 use crate::at;
 

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tribunal_contract::{NodeId, Span, StableSort, Time};
 use tribunal_process::Event;
 use tribunal_sim::streams::Streams;
-use tribunal_world::real::SharedLinks;
+use tribunal_world::external::SharedLinks;
 
 use crate::clock::{self, Tasks};
 use crate::supervisor::{LostFiles, Supervisor};

@@ -11,7 +11,7 @@ use tribunal_process::{Event, Resumable, Socket, Tree};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_reports::words::count;
 use tribunal_sim::Fault;
-use tribunal_world::real::{FOREIGN, Facts, HostChange, Nodes, ProcessControl, SharedLinks};
+use tribunal_world::external::{FOREIGN, Facts, HostChange, Nodes, ProcessControl, SharedLinks};
 
 use crate::programs::{KEPT_OUTPUT, Programs};
 use crate::{DrivenCluster, Hosts, Role, Stream, clock};
@@ -287,7 +287,7 @@ impl ProcessControl for Supervisor {
         if self.programs.inspector.result.get().is_some() {
             return Some("the run has been inspected".to_owned());
         }
-        if tribunal_hunt::internal::is_cancelled() {
+        if tribunal_world::internal::is_cancelled() {
             self.ending.borrow_mut().limit.get_or_insert_with(|| "the hunt has ended during this run".to_owned());
         }
         let ending = self.ending.borrow();

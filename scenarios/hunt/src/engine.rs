@@ -3,18 +3,8 @@
 //! A hunt proceeds in rounds. A round's trials are drawn from the results of earlier rounds, jobs run them at once, and their
 //! results are taken in order. So the number of jobs decides how far a budget reaches, and changes no result.
 
-use std::cell::RefCell;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Duration;
-
-/// The interval at which the condition for cancelling a run is checked.
-const POLL: Duration = Duration::from_millis(50);
-
-thread_local! {
-    static CANCELLED: RefCell<Vec<Arc<AtomicBool>>> = const { RefCell::new(Vec::new()) };
-}
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
 
 /// What the engine needs of a subject.
 pub trait Search: Sync {
@@ -102,30 +92,10 @@ fn run_round<S: Search>(
     results
 }
 
-/// Does work whose simulated programs end as soon as `must_end` holds. `None` if they had to.
-pub fn cancellable<T>(must_end: &(dyn Fn() -> bool + Sync), work: impl FnOnce() -> T) -> Option<T> {
-    let flag = &Arc::new(AtomicBool::new(false));
-    CANCELLED.with_borrow_mut(|all| all.push(flag.clone()));
-    let result = std::thread::scope(|scope| {
-        let (_working, ended) = mpsc::channel::<()>();
-        scope.spawn(move || {
-            while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-                flag.fetch_or(must_end(), Ordering::Relaxed);
-            }
-        });
-        work()
-    });
-    CANCELLED.with_borrow_mut(Vec::pop);
-    (!flag.load(Ordering::Relaxed)).then_some(result)
-}
-
-/// Whether the run on this thread must end.
-pub fn is_cancelled() -> bool {
-    CANCELLED.with_borrow(|all| all.iter().any(|flag| flag.load(Ordering::Relaxed)))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     /// The numbers that wait, and the results of each round. A multiple of 7 fails.
@@ -169,16 +139,5 @@ mod tests {
             search(&mut numbers, jobs, &mut ()).unwrap();
             assert_eq!(numbers.1, [5..8, 8..15, 15..17].map(Vec::from_iter));
         }
-    }
-
-    #[test]
-    fn endless_work_is_cancelled() {
-        assert_eq!(
-            cancellable(&|| true, || while !is_cancelled() {
-                std::thread::yield_now()
-            }),
-            None
-        );
-        assert_eq!(cancellable(&|| false, is_cancelled), Some(false));
     }
 }

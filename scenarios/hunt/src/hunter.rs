@@ -6,15 +6,16 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
 use tribunal_language::internal::{Scenario, Seeds};
-use tribunal_reports::HuntExcuses;
-use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_reports::program_hunt::Outcome;
+use tribunal_reports::{HuntExcuses, RunFolder};
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{EndsAt, How, HuntScope, RunError, SingleFault, Trial, World, judge, run_caught};
+use tribunal_world::internal::{
+    EndsAt, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
+};
 
 use super::budget::Generator;
-use super::engine::{Search, cancellable, search};
+use super::engine::{Search, search};
 use super::failure::{Failure, explained};
 use super::pool::{Draft, Pool};
 use super::{HuntOptions, HuntReporter, ROUND, space};

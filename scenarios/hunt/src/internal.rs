@@ -2,12 +2,13 @@
 //!
 //! This module is for Tribunal's own crates, and changes in any release.
 
-pub use crate::engine::{Search, cancellable, is_cancelled, search};
+pub use tribunal_world::internal::{cancellable, failed_check, first_words, is_cancelled};
+
+pub use crate::engine::{Search, search};
 pub use crate::failure::Failure;
 pub use crate::hunter::{Hunted, hunt};
-pub use crate::shrink::chunks::reduce;
+pub use crate::shrink::chunks::{Start, reduce, reduce_fully, remove_chunks};
 pub use crate::shrink::shrunk::{Shrunk, shrink, shrink_while};
 pub use crate::space::roles::roles;
 pub use crate::space::whole::{draw, written};
 pub use crate::sweep::request::SweepRequest;
-pub use crate::symptoms::{failed_check, first_words};

@@ -17,7 +17,7 @@
 //! | small scenarios, and faults that are timed by activities | `space/focus.rs`, `space/reactions.rs` |
 //! | the same for client libraries and real brokers | `space/themes.rs`, `space/libraries.rs`, `space/episodes.rs`, `space/limits.rs` |
 //! | when a failure became inevitable | `shrink/reruns.rs`, `shrink/explanation.rs` |
-//! | failures and their signatures | `failure.rs`, `symptoms.rs` |
+//! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
 //! | sweeps | `sweep/request.rs` |
@@ -37,19 +37,17 @@ mod pool;
 pub mod shrink;
 pub mod space;
 pub mod sweep;
-mod symptoms;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use compat::{Failure, Hunted, hunt};
+pub(crate) use failure::explained;
 use tribunal_common::Bug;
 use tribunal_language::Seeds;
 use tribunal_model::Property;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
-
-pub use compat::{Failure, Hunted, hunt};
-pub(crate) use failure::explained;
 
 /// The number of seeds of a round.
 pub const ROUND: usize = 32;

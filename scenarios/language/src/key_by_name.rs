@@ -25,7 +25,7 @@ macro_rules! settable {
     )*};
 }
 
-settable!(Cluster, Consumer, Group, Producer, Topic);
+settable!(Cluster, Consumer, Deployment, Group, Producer, Topic);
 
 /// Reads a value from its text in TOML.
 pub(crate) fn parse<T: Value>(text: &str) -> Result<T, String> {

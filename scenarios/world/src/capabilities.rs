@@ -176,7 +176,7 @@ impl Capabilities {
 
     /// Whether the world shows this kind of observation.
     pub fn observes(self, kind: ObsKind) -> bool {
-        self.has(Internals) || crate::real::is_observed(kind)
+        self.has(Internals) || crate::external::is_observed(kind)
     }
 
     /// Admits a plan to the world.
@@ -257,7 +257,7 @@ impl Capabilities {
                 ),
             ));
         }
-        if let Some(why) = crate::real::driver_refusal(plan, self) {
+        if let Some(why) = crate::external::driver_refusal(plan, self) {
             return Some((plan.path.clone(), why));
         }
         let Unsupported { what, line, key } = self.of_run().admit(plan).err()?.swap_remove(0);

@@ -11,9 +11,9 @@ use tribunal_protocol::{Message, RequestBody, Uuid};
 
 use crate::build::ADMIN;
 use crate::capabilities::Capabilities;
+use crate::external::{Attachment, Order, RealCluster};
 use crate::faults::SimKernel;
 use crate::node::{Node, NodeInput};
-use crate::real::{Attachment, Order, RealCluster};
 
 /// What phases and faults ask of the brokers.
 pub(crate) trait Cluster {

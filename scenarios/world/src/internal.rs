@@ -8,14 +8,16 @@ pub use crate::build::{
 };
 pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
+// `Reporter` is left out, because the semver check takes a trait with a hidden path for a sealed one.
+pub use crate::findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
 pub use crate::findings::remedy::{Change, Place, Remedy, Setup, Shorten};
-pub use crate::run::execute::{Refined, World, answer_caught, execute, run_caught};
+pub use crate::run::cancel::{cancellable, is_cancelled};
+pub use crate::run::execute::{Refined, World, answer_caught, execute, probe_caught, run_caught};
 pub use crate::run::hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use crate::run::outcome::Trial;
 pub use crate::run::request::{RunRequest, Subject};
+pub use crate::run::symptoms::{failed_check, first_words};
 pub use crate::run::tally::{counts, judge};
-// `Reporter` is left out, because the semver check takes a trait with a hidden path for a sealed one.
-pub use crate::findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
 pub use crate::run::{
     AckLatency, EndsAt, Fate, How, Kept, Mark, MarkClass, Marks, RunError, RunOptions, RunOutcome, ScenarioOutcome,
     Signature, Struck, Summary, Tally, Verdict, Violation, findings_text, guard_memory, seeds, show_progress,

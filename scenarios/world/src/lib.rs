@@ -29,7 +29,7 @@
 //! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
-//! | runs on real brokers, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
+//! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `phases/real.rs` |
 //! | runs whose clients are a user's program | `phases/served.rs`, `checks/reported.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat/mod.rs` |
 //! | request faults | `requests/mod.rs` |
@@ -46,6 +46,8 @@ pub mod capabilities;
 mod checks;
 mod cluster;
 mod compat;
+#[doc(hidden)]
+pub mod external;
 mod faults;
 mod findings;
 mod fuzz;
@@ -54,8 +56,6 @@ pub mod hosted;
 pub mod internal;
 mod node;
 mod phases;
-#[doc(hidden)]
-pub mod real;
 mod recording;
 mod replay;
 #[doc(hidden)]
@@ -68,17 +68,14 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
+#[doc(hidden)]
+pub use compat::real;
 pub use compat::{StandIn, broker_config, creatable_topic, producers};
 #[doc(hidden)]
 pub use compat::{apply_settings, broker_settings, conditions, consumer_sessions};
 pub use faults::cuts::shaped;
 pub use faults::triggers::{Fired, Scene, Triggers};
-use tribunal_language::internal::Plan;
-use tribunal_reports::{Answer, ReportError};
-
-use crate::internal::{How, Trial, World};
-
-pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 /// The released names of [`ObservationLog`] and [`RunDetails`].
 pub use recording::observation_log::{ObservationLog as Footage, RunDetails as Filmed};
@@ -86,6 +83,10 @@ pub use recording::observation_log::{ObservationLog, RunDetails, tell};
 pub use replay::counterexample::Script;
 pub use replay::script::{Followed, follow, follow_into};
 pub use stand_in::{Duty, Part};
+use tribunal_language::internal::Plan;
+use tribunal_reports::{Answer, ReportError};
+
+use crate::internal::{How, Trial, World};
 
 /// Runs plans on the kernel.
 #[derive(Clone, Copy, Debug, Default)]

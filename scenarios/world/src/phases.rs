@@ -43,9 +43,9 @@ use crate::capabilities::Capabilities;
 use crate::checks::examination::examine;
 use crate::checks::images;
 use crate::checks::service::{self, LOOK, World};
+use crate::external::{Attachment, Processes, Program};
 use crate::hosted::{Hub, Lent};
 use crate::internal::{Trial, Violation};
-use crate::real::{Attachment, Processes, Program};
 use crate::run::Monitor;
 use crate::stand_in::TopicIds;
 

@@ -1,5 +1,6 @@
 //! Everything that ARCHITECTURE.md, the design notes and the crates' front pages name exists.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -106,6 +107,67 @@ fn broker_and_simulator_do_not_know_each_other() {
                 assert!(!dependencies(&folder).iter().any(|name| name == judge), "{folder} uses tribunal{judge}");
             }
         }
+    }
+}
+
+#[test]
+fn only_searches_and_commands_use_a_hunt() {
+    let above = ["bench", "cli", "drill", "hunt/program", "live"].map(|name| format!("scenarios/{name}"));
+    let tree = tree();
+    for folder in
+        tree.iter().filter_map(|path| path.strip_suffix("/Cargo.toml")).filter(|path| !path.starts_with("tests"))
+    {
+        for name in dependencies(folder) {
+            assert_ne!(name, "-live", "{folder} uses the released forms");
+            assert!(!name.ends_with("-hunt") || above.iter().any(|own| own == folder), "{folder} uses tribunal{name}");
+        }
+    }
+}
+
+/// The first name of each path that follows `prefix`, also within braces.
+fn first_names<'t>(text: &'t str, prefix: &str) -> Vec<&'t str> {
+    let name =
+        |path: &'t str| path.trim_start().split(|one: char| !one.is_alphanumeric() && one != '_').next().unwrap();
+    let paths = text.split(prefix).skip(1).flat_map(|rest| match rest.strip_prefix('{') {
+        Some(group) => group.split(';').next().unwrap().split(',').collect(),
+        None => vec![rest],
+    });
+    paths.map(name).collect()
+}
+
+/// The pairs of top-level modules of which the first names the second, directly or by an import of `lib.rs`.
+fn module_imports(tree: &[String], source: &str) -> BTreeSet<(String, String)> {
+    let files = Vec::from_iter(tree.iter().filter_map(|path| path.strip_prefix(source)?.strip_suffix(".rs")));
+    let modules = BTreeSet::from_iter(files.iter().map(|file| file.split('/').next().unwrap()));
+    let front = read(&root().join(source).join("lib.rs"));
+    let mut imports = BTreeSet::new();
+    for file in files.iter().filter(|file| **file != "lib") {
+        let text = read(&root().join(format!("{source}{file}.rs")));
+        let code = Vec::from_iter(text.lines().filter(|line| !line.trim_start().starts_with("//"))).join("\n");
+        let (own, depth) = (file.split('/').next().unwrap(), file.trim_end_matches("/mod").split('/').count());
+        let names = [first_names(&code, "crate::"), first_names(&code, &"super::".repeat(depth))].concat();
+        for module in modules.iter().filter(|module| **module != own) {
+            let through_front = first_names(&front, &format!("::{module}::"));
+            if names.iter().any(|name| name == module || !name.is_empty() && through_front.contains(name)) {
+                imports.insert((own.to_owned(), module.to_string()));
+            }
+        }
+    }
+    imports
+}
+
+#[test]
+fn top_level_modules_do_not_import_each_other() {
+    let tree = tree();
+    for name in ["clusters", "hunt/program", "import", "service"] {
+        let mut imports = module_imports(&tree, &format!("scenarios/{name}/src/"));
+        assert!(imports.len() >= 10, "{name} has only {imports:?}");
+        // An import is part of no cycle if nothing leads to it, or nothing follows it.
+        for _ in 0..imports.len() {
+            let (importing, imported): (BTreeSet<_>, BTreeSet<_>) = imports.iter().cloned().unzip();
+            imports.retain(|(from, to)| imported.contains(from) && importing.contains(to));
+        }
+        assert!(imports.is_empty(), "these imports of scenarios/{name} form a cycle: {imports:?}");
     }
 }
 

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
+use tribunal_clusters::deterministic::DeterministicWorld;
+use tribunal_clusters::processes::Brokers;
+use tribunal_clusters::releases::Version;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{Client, Library};
 use tribunal_language::{Seeds, parse_seeds};
-use tribunal_live::real::Brokers;
-use tribunal_live::{DeterministicWorld, Version};
 use tribunal_reports::words::count;
 use tribunal_world::internal::{How, RunRequest, Subject, answer_caught, judge};
 
@@ -118,7 +119,7 @@ impl Search<'_> {
             .map(|name| Brokers::named(name, &[""; 0])?.ok_or(format!("{name:.80?} is no world: choose kafka:VERSION")))
             .transpose()?;
         let (world, request, mut others) = (
-            DeterministicWorld::new(brokers, None)?,
+            DeterministicWorld::new(brokers, Default::default())?,
             ClientArgs { client }.applied_to(self.request.clone()),
             BTreeSet::new(),
         );

@@ -6,12 +6,13 @@ mod machine;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use tribunal_clusters::processes::Brokers;
 use tribunal_common::settings::{NO_FLUSH_SCHEDULER, Support, broker};
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_language::nearest::nearest;
-use tribunal_live::real::Brokers;
-use tribunal_server::settings::properties::{self, Property};
-use tribunal_server::settings::{self, WrongSetting};
+use tribunal_server::settings;
+use tribunal_server::settings::properties::Property;
+use tribunal_server::settings::{WrongSetting, properties};
 
 use super::output::{note, one_line};
 use super::security::SecurityArgs;

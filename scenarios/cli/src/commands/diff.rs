@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use tribunal_live::DeterministicWorld;
+use tribunal_clusters::deterministic::DeterministicWorld;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 use tribunal_world::internal::{How, RunError, World, run_caught};

@@ -17,7 +17,7 @@ use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
 use super::hunt_args::MachineArgs;
 use super::select::{self, Wrong};
 use super::worlds::{Chosen, WorldArgs};
-use super::{Exit, ci, import, json, note, one_line, print, progress, say_error};
+use super::{Exit, ci, json, note, one_line, print, progress, say_error};
 
 /// The outcomes of all runs are in memory.
 const MAX_SEEDS: u64 = 1_000;
@@ -55,7 +55,7 @@ pub(crate) struct DrillArgs {
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     #[command(flatten)]
-    versions: import::Versions,
+    versions: tribunal_import::Versions,
     #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
@@ -84,7 +84,7 @@ fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill
         }
         Some(path) => (select::files(std::slice::from_ref(path))?.remove(0), Origin::Written, String::new()),
         None => {
-            let imported = import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
+            let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
             let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
             (Source::new("the imported scenario", text), Origin::Imported, remarks)
         }
@@ -123,7 +123,7 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
     }
     bar.enable_steady_tick(std::time::Duration::from_millis(500));
     let mut report = drill.run(&options)?;
-    report.advice = drill.release().map(|release| import::drill_advice(release, chosen.name()));
+    report.advice = drill.release().map(|release| tribunal_import::drill_advice(release, chosen.name()));
     report.imported = remarks.lines().map(str::to_owned).collect();
     report.write()?;
     bar.finish_and_clear();

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Args;
-use tribunal_language::Source;
-use tribunal_language::files::{self, LoadError};
+use tribunal_clusters::processes::Brokers;
+use tribunal_hosts::process::Reaper;
+use tribunal_language::files::LoadError;
 use tribunal_language::internal::Seeds;
-use tribunal_live::Reaper;
-use tribunal_live::hunt::{Accepted, ClusterFlags, MoreOptions, Options, Problem, Template};
-use tribunal_live::real::Brokers;
+use tribunal_language::{Source, files};
+use tribunal_program_hunt::{Accepted, ClusterFlags, MoreOptions, Options, Problem, Template};
 use tribunal_reports::program_hunt::{Finding, Outcome, ProgramHunt};
 use tribunal_server::admin::NewTopic;
 
@@ -183,7 +183,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
             }
         }
     };
-    let (mut record, problem) = tribunal_live::hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
+    let (mut record, problem) = tribunal_program_hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
     // The next start of a task does what this one could not.
     record.problem.take_if(|_| task.is_some() && INTERRUPTED.load(Ordering::Relaxed));
     bar.finish_and_clear();

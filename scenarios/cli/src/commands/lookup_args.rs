@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use tribunal_import::Versions;
 
 use super::args::OutputArgs;
-use super::import::Versions;
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {

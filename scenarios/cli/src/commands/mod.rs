@@ -22,7 +22,6 @@ mod hunt_args;
 mod hunt_program;
 mod hunt_task;
 mod hunt_text;
-mod import;
 mod init;
 mod json;
 mod list;
@@ -62,14 +61,17 @@ use std::io::{ErrorKind, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
+use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches};
-use serde::Serialize;
-
-use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
+pub use compat::{main, main_with_madsim};
+pub use exit::{EXIT_CODES, Exit};
+pub use json::JsonReporter;
 use lookup_args::NewArgs;
 use output::{note, one_line, print, print_line};
 use select::Selection;
+use serde::Serialize;
+pub use terminal::TerminalReporter;
 use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
@@ -77,11 +79,6 @@ use tribunal_language::template;
 use tribunal_world::internal::{RunOptions, RunRequest, World, execute};
 use tribunal_world::run::Reporter;
 use worlds::{Chosen, Worlds};
-
-pub use compat::{main, main_with_madsim};
-pub use exit::{EXIT_CODES, Exit};
-pub use json::JsonReporter;
-pub use terminal::TerminalReporter;
 
 fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_host::raise_file_limit();
@@ -144,7 +141,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Validate(args) => validate(&args),
     };
     match exit {
-        Exit::Failed if tribunal_live::library_has_refused() => Exit::BadFile.into(),
+        Exit::Failed if tribunal_clusters::drivers::library_has_refused() => Exit::BadFile.into(),
         exit => exit.into(),
     }
 }
@@ -226,7 +223,7 @@ fn validate(args: &ValidateArgs) -> Exit {
     for source in files {
         let name = source.name().to_owned();
         let checked = match args.live {
-            true => tribunal_live::LiveScenario::read(source, None).map(|script| script.to_string()),
+            true => tribunal_service::scenario::LiveScenario::read(source, None).map(|script| script.to_string()),
             false => Selection::of(source).map(|selection| selection.to_string()),
         };
         match (checked, args.output.message_format) {
@@ -267,7 +264,7 @@ fn new(args: &NewArgs) -> Exit {
     let imported = if from.is_empty() {
         Ok((text, String::new()))
     } else {
-        import::scenario(&name, &from, args.cluster.as_deref(), args.versions)
+        tribunal_import::scenario(&name, &from, args.cluster.as_deref(), args.versions)
     };
     let Ok((text, remarks)) = imported.map_err(|why| say_error(why, human)) else { return Exit::BadFile };
     match write_new(&path, &text) {

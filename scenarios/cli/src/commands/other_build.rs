@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 use tribunal_common::Bug;
-use tribunal_live::Variations;
 use tribunal_reports::{ReportError, RunFolder};
+use tribunal_service::regression::Variations;
 use tribunal_world::internal::{How, RunRequest, World, judge, run_caught};
 
 use super::args::{MessageFormat, OutputArgs, ReplayArgs};
-use super::output::{self, print_line};
-use super::{Exit, json};
+use super::output::print_line;
+use super::{Exit, json, output};
 use crate::BUILD;
 
 /// A run of another build, compared with the same plan in this build.

@@ -9,10 +9,13 @@ use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_contract::{Span, Time};
 use tribunal_language::command::CommandLine;
-use tribunal_live::{FAULTS, LiveScenario, Origin, ReplayChecks, Reports};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
+use tribunal_service::broker_reports::Reports;
+use tribunal_service::run::recording::FAULTS;
+use tribunal_service::scenario::LiveScenario;
+use tribunal_service::transcript::{Origin, ReplayChecks};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::{line_of, note, print_line};

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
+use tribunal_clusters::processes::Brokers;
 use tribunal_language::internal::Expect;
 use tribunal_language::{faults, reference};
-use tribunal_live::real::Brokers;
 use tribunal_model::{Property, PropertyKind};
 use tribunal_world::capabilities::{Capabilities, Feature};
 

@@ -169,7 +169,7 @@ async fn check_policy(broker: SocketAddr) -> Result<(), String> {
 
 /// Does what a simulated run asks of its registry, and tells it that the registry is ready.
 async fn join_run(registry: &Running, folder: &std::path::Path) -> Result<(), String> {
-    let orders = tribunal_live::RegistryOrders::read(folder)?;
+    let orders = tribunal_hosts::RegistryOrders::read(folder)?;
     for (subject, id, body) in &orders.schemas {
         let response = registry.register(subject, body).await.unwrap_or_default();
         if !serde_json::from_str::<serde_json::Value>(&response).is_ok_and(|json| json["id"] == *id) {
@@ -177,6 +177,6 @@ async fn join_run(registry: &Running, folder: &std::path::Path) -> Result<(), St
         }
     }
     orders.outages.iter().for_each(|(nth, lasts)| registry.outages().plan(*nth, *lasts));
-    registry.outages().count_in(folder.join(tribunal_live::RegistryOrders::COUNT));
+    registry.outages().count_in(folder.join(tribunal_hosts::RegistryOrders::COUNT));
     std::fs::write(folder.join("ready"), "").map_err(|error| format!("{}: {error}", folder.display()))
 }

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_contract::Span;
-use tribunal_live::DeterministicWorld;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent};
-use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, run_caught};
+use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, probe_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
 use super::output::print_line;
@@ -72,19 +72,20 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
             return Exit::Failed;
         }
     };
-    if let Some(world) = chosen.deterministic() {
-        world.compare_next_run(&args.what);
-        if output.message_format == MessageFormat::Human {
-            world.echo_next_run();
-        }
-    }
+    let showing = chosen.deterministic().map(|own| {
+        own.with(|options| {
+            options.shown.replayed = Replayed::read(&args.what);
+            options.shown.has_output = output.message_format == MessageFormat::Human;
+            options.shown.logs = of_processes.map(|_| args.logs.clone()).unwrap_or_default();
+        })
+    });
+    let world = showing.as_ref().map(|own| own as &dyn World).or(world);
     let exit = match (world, args.until.is_some() || !args.logs.is_empty()) {
         // Such a run takes too long to make it twice without need.
         (_, true) if let Some(own) = of_processes.filter(|_| !matches!(args.until, Some(Until::Event(_)))) => {
             if let Some(Until::After(span)) = args.until {
                 (request.recorded, options.until) = (None, Some(span.max(Span(1))));
             }
-            own.show_in_next_run(args.logs.clone());
             inspect(args, &request, &options, own).unwrap_or_else(|| all(&[request], &options, world, output))
         }
         (Some(world), true) => match in_part(args, request, options, (world, chosen.deterministic())) {
@@ -131,7 +132,7 @@ fn in_part(
     let folder = RunFolder::create(&path)?;
     let plan = request.subject.plan();
     let how = How { bugs: &options.bugs, folder: Some(&folder), ..How::default() };
-    DeterministicWorld::quietly(|| run_caught(world, &plan, &how))?;
+    probe_caught(world, &plan, &how)?;
     let trace = read(&path)?;
     let zero = folder.read_run()?.zero_ns;
     let until = match args.until {
@@ -153,7 +154,6 @@ fn in_part(
         }
     };
     let of_processes = deterministic.filter(|own| own.brokers().is_some());
-    of_processes.iter().for_each(|own| own.show_in_next_run(args.logs.clone()));
     for event in
         trace.events.iter().filter(|event| of_processes.is_none() && event.at.0 <= until && is_of(event, &args.logs))
     {

@@ -11,13 +11,14 @@ use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::format::debug_fn;
+use tribunal_clusters::processes::Brokers;
+use tribunal_hosts::process::Reaper;
 use tribunal_language::Source;
 use tribunal_language::settings::Overrides;
-use tribunal_live::real::Brokers;
-use tribunal_live::{LiveScenario, Reaper};
 use tribunal_protocol::{Str, Uuid};
-use tribunal_server::settings::{self, WrongSetting};
-use tribunal_server::{ClusterConfig, Member};
+use tribunal_server::settings::WrongSetting;
+use tribunal_server::{ClusterConfig, Member, settings};
+use tribunal_service::scenario::LiveScenario;
 
 use super::args::{MessageFormat, OutputArgs, distinct};
 use super::output::{note, one_line};
@@ -109,8 +110,12 @@ fn scenario(args: &ServeArgs, brokers: Option<&Brokers>, overrides: &Overrides) 
     let of_flags =
         Source::new("the cluster flags", format!("name = \"serve\"\n[cluster]\nbrokers = {}\n{racks}", args.brokers));
     match (&args.scenario, brokers) {
-        (Some(path), _) => LiveScenario::load(path, brokers, overrides).map(Some).map_err(Wrong::File),
-        (None, Some(_)) => LiveScenario::read(of_flags, brokers).map(Some).map_err(|wrong| Wrong::File(wrong.into())),
+        (Some(path), _) => {
+            LiveScenario::load(path, brokers.map(Brokers::capabilities), overrides).map(Some).map_err(Wrong::File)
+        }
+        (None, Some(_)) => LiveScenario::read(of_flags, brokers.map(Brokers::capabilities))
+            .map(Some)
+            .map_err(|wrong| Wrong::File(wrong.into())),
         (None, None) => Ok(None),
     }
 }

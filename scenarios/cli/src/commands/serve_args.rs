@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
 use clap::Args;
+use tribunal_clusters::processes::ChildConfig;
 use tribunal_common::Bug;
 use tribunal_language::{parse_bug, parse_size};
-use tribunal_live::real::ChildConfig;
 use tribunal_server::admin::NewTopic;
 
 use super::hunt_args::MachineArgs;

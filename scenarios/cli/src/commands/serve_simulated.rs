@@ -4,10 +4,11 @@ use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use tribunal_language::files::{self, LoadError};
+use tribunal_clusters::deterministic::DeterministicWorld;
+use tribunal_language::files;
+use tribunal_language::files::LoadError;
 use tribunal_language::internal::{Plan, Scenario, Source};
-use tribunal_live::hunt::{ClusterFlags, Simulated, Template};
-use tribunal_live::{DeterministicWorld, WithRegressions};
+use tribunal_program_hunt::{ClusterFlags, Simulated, Template};
 use tribunal_server::admin::NewTopic;
 use tribunal_world::internal::{RunOptions, RunRequest, Subject};
 
@@ -23,7 +24,8 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     if let Some(path) = &args.observed {
-        world.start_from(args.images.clone(), args.early_starts);
+        let world =
+            world.with(|options| (options.images, options.has_early_starts) = (args.images.clone(), args.early_starts));
         let written = std::fs::write(path, super::line(&world.trial(&plan, &bugs, args.sequence.as_deref())));
         return written
             .map_or_else(|error| fail(Exit::Failed, format!("{}: {error}", path.display())), |()| Exit::AllHeld);
@@ -41,8 +43,8 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
     // No file has the command and the flags, so a replay needs the run's folder.
     let request = RunRequest { subject: Subject::Plan(Arc::new(plan), String::new()), recorded: None, required: true };
     let mut cases = Vec::new();
-    world.echo_next_run();
-    let exit = match collect(&[request], &options, Some(&WithRegressions(world)), HUMAN, &mut cases) {
+    let world = world.with(|options| options.shown.has_output = true);
+    let exit = match collect(&[request], &options, Some(&world), HUMAN, &mut cases) {
         Exit::Violation if world.has_only_program_failed() => Exit::CommandFailed,
         exit => exit,
     };

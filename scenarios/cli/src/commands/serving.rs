@@ -1,15 +1,26 @@
 //! The cluster of `tribunal serve` from its start to its end.
 
+use std::future::pending;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use tribunal_live::hunt::{Ending, Observed};
-use tribunal_live::real::{Access, Brokers};
-use tribunal_live::{Conclusion, Console, Environment, Fixture, LiveRun, LiveScenario, Output, Program, Reports};
+use tribunal_clusters::processes::{Access, Brokers};
+use tribunal_clusters::serve::{in_children, in_process};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::ListGroupsRequest;
 use tribunal_server::admin::{call, create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
+use tribunal_service::broker_reports::Reports;
+use tribunal_service::commands::Environment;
+use tribunal_service::conclusion::Conclusion;
+use tribunal_service::console::Console;
+use tribunal_service::ending::Ending;
+use tribunal_service::fixture::Fixture;
+use tribunal_service::program::{Invocation, run_program};
+use tribunal_service::real_time::LiveRun;
+use tribunal_service::run::context::Output;
+use tribunal_service::run::observed::Observed;
+use tribunal_service::scenario::LiveScenario;
 
 use super::args::{DEFAULT_OUT, distinct};
 use super::output::{line_of, note};
@@ -123,7 +134,7 @@ async fn serve(
         }
         Start::Children(brokers, settings, script) => {
             let access = Access::new(settings, args.listen.port(), security.acceptor.clone());
-            LiveRun::in_children(brokers, access, &script, &bugs, output(args)).map(|run| (Served::Run(run), None))
+            in_children(brokers, access, &script, &bugs, output(args)).map(|run| (Served::Run(run), None))
         }
     };
     let (served, reports) = match launched {
@@ -141,7 +152,7 @@ async fn serve(
             return stop(served, args, signals, (fail(Exit::Failed, why), Ending::Aborted), results).await;
         }
         (Served::Plain(cluster), Ok(ready), Some((reports, script))) => {
-            match LiveRun::in_process(cluster, reports, script, &bugs, output(args)) {
+            match in_process(cluster, reports, script, &bugs, output(args)) {
                 Ok(run) => (Served::Run(run), ready),
                 Err(why) => return fail(Exit::Failed, why),
             }
@@ -171,27 +182,15 @@ async fn serve(
         return fail(Exit::Failed, why);
     }
     let (began, is_trial) = (Instant::now(), args.observed.is_some());
-    let timeout = script.as_ref().and_then(|script| script.live().serve.timeout);
-    let timeout = timeout.map(|timeout| Duration::from_nanos(timeout.as_nanos()));
-    let hang = served.run().zip(timeout).map(|(run, timeout)| (run.hang(timeout), timeout));
-    let hung = async {
-        let Some((hang, timeout)) = hang else { return std::future::pending().await };
-        hang.await;
-        Ending::after_timeout(timeout)
-    };
-    let ending = match Program::start(
-        &args.command,
-        served.run().zip(script.as_ref().map(LiveScenario::live)),
-        &environment,
-        is_trial,
-    ) {
-        Err(why) => Ok(Ending::NotStarted(why)),
-        Ok(mut program) => tokio::select! {
-            pass_on = signals.next() => if is_trial { Ok(Ending::Aborted) } else { program.interrupt(pass_on).await },
-            why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
-            why = served.failed() => Err(why),
-            ending = served.finished(&mut program, hung) => ending,
-        },
+    let run = served.run().map(|run| &run.handle).zip(script.as_ref().map(LiveScenario::live));
+    let invocation = Invocation::new(&args.command, run, &environment, is_trial);
+    // A signal ends a trial at once, and lets any other command end by itself.
+    let (of_trial, of_command) = if is_trial { (Some(&mut *signals), None) } else { (None, Some(&mut *signals)) };
+    let ending = tokio::select! {
+        _ = next_signal(of_trial) => Ok(Ending::Aborted),
+        why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
+        why = served.failed() => Err(why),
+        ending = run_program(invocation, pending(), next_signal(of_command), |_| ()) => ending,
     };
     let exit = match &ending {
         Ok(ending) => exit_of(ending, results),
@@ -208,6 +207,13 @@ async fn serve(
         return exit;
     }
     stop(served, args, signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
+}
+
+async fn next_signal(signals: Option<&mut Signals>) -> bool {
+    match signals {
+        Some(signals) => signals.next().await,
+        None => pending().await,
+    }
 }
 
 fn dedicated(script: Option<&LiveScenario>) -> usize {
@@ -350,15 +356,6 @@ impl Served {
         if let Served::Run(run) = self { Some(run) } else { None }
     }
 
-    /// Waits until the program has ended, and after a success also for the scenario's workloads.
-    async fn finished(&self, program: &mut Program, hung: impl Future<Output = Ending>) -> Result<Ending, String> {
-        let ending = program.run_to_end(hung).await?;
-        if let Some(run) = self.run().filter(|_| ending == Ending::Passed) {
-            run.workloads_ended().await;
-        }
-        Ok(ending)
-    }
-
     /// Waits until the cluster cannot go on, and returns the reason.
     async fn failed(&self) -> String {
         match self {
@@ -472,6 +469,6 @@ impl Registry {
 async fn failed(registry: Option<&Registry>) -> String {
     match registry {
         Some(registry) => registry.failed().await,
-        None => std::future::pending().await,
+        None => pending().await,
     }
 }

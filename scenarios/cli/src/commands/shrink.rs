@@ -5,14 +5,15 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
+use tribunal_clusters::deterministic::{DeterministicWorld, ImageFolder};
 use tribunal_common::Bug;
 use tribunal_hunt::internal::{Shrunk, shrink_while};
 use tribunal_hunt::shrink::Size;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
-use tribunal_live::{DeterministicWorld, ImageFolder, Variations};
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
+use tribunal_service::regression::Variations;
 use tribunal_world::internal::{How, RunError, World, answer_caught, findings_text};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
@@ -118,9 +119,11 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         return Exit::Failed;
     }
     catch_interrupts();
-    let _images = chosen
+    let images = chosen.deterministic().and_then(|_| ImageFolder::new());
+    let from_images = chosen
         .deterministic()
-        .and_then(|world| ImageFolder::new().inspect(|folder| world.start_from(Some(folder.path().into()), false)));
+        .map(|own| own.with(|options| options.images = images.as_ref().map(|folder| folder.path().into())));
+    let world = from_images.as_ref().map_or(world, |own| own as &dyn World);
     let mut shrunk = with_progress(&plan, &bugs, args.max_runs, world);
     if let (Ok(None), Some(all)) =
         (&shrunk, Variations::of_saved(&plan).filter(|all| world.starts_programs() && all.count() > 1))

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use tribunal_live::{DeterministicWorld, Variations};
 use tribunal_reports::ReportError;
+use tribunal_service::regression::Variations;
 use tribunal_world::internal::{How, RunOptions, RunRequest, Subject, World};
 
 use super::output::note;
@@ -18,7 +18,7 @@ pub(super) fn vary(
     how: &How<'_>,
 ) -> Result<bool, ReportError> {
     let (path, count) = (request.subject.path().to_owned(), all.count());
-    match DeterministicWorld::quietly(|| all.first_failing(from, world, how))? {
+    match all.first_failing(from, world, how)? {
         Some((0, _)) => {}
         Some((number, plan)) => {
             note(format!(

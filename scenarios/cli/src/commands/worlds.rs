@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::Args;
+use tribunal_clusters::deterministic::{DeterministicWorld, Options};
+use tribunal_clusters::processes::{Brokers, RealWorld};
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_language::files;
 use tribunal_language::internal::{Client, Plan, Scenario, ScenarioFault, Source};
-use tribunal_live::real::{Brokers, RealWorld};
-use tribunal_live::{DeterministicWorld, WithRegressions};
 use tribunal_reports::ReportError;
 use tribunal_reports::words::{describe_brokers, describe_world};
 use tribunal_world::capabilities::Capabilities;
@@ -86,7 +86,7 @@ pub(super) struct Worlds<'w> {
 pub(super) enum Chosen<'w> {
     Simulator(&'static str, Option<&'w dyn World>),
     Real(Box<RealWorld>),
-    Deterministic(Box<WithRegressions<DeterministicWorld>>),
+    Deterministic(Box<DeterministicWorld>),
 }
 
 impl<'w> Worlds<'w> {
@@ -152,7 +152,7 @@ impl<'w> Worlds<'w> {
             (_, Some(stored)) if stored.ends_with(" test") => {
                 return Err(format!("this is a run of {stored:.40}: run that again with its seed"));
             }
-            (_, Some(stored)) if stored == tribunal_live::Conclusion::WORLD => {
+            (_, Some(stored)) if stored == tribunal_service::conclusion::Conclusion::WORLD => {
                 return Err(
                     "this is a run of `tribunal serve`: run that again, with --record DIR for a replay".to_owned()
                 );
@@ -258,11 +258,11 @@ fn deterministic<'w>(
     let of_client = library.iter().flat_map(|client| ["--client".to_owned(), client.to_string()]);
     let args = WorldArgs { deterministic: true, ..args.clone() };
     CommandLine::set_world("tribunal", args.flags().into_iter().chain(of_client).collect());
-    let world = DeterministicWorld::new(brokers, library)?;
-    if matches!(command, Command::Replay(_) | Command::Run(_) | Command::Serve(_)) {
-        world.explain_with_replays();
-    }
-    Ok(Chosen::Deterministic(Box::new(WithRegressions(world))))
+    let mut options = Options::default();
+    (options.client, options.requires_saved_faults) = (library, true);
+    options.add_single_faults = Some(tribunal_program_hunt::add_single_faults);
+    options.explains = matches!(command, Command::Replay(_) | Command::Run(_) | Command::Serve(_));
+    Ok(Chosen::Deterministic(Box::new(DeterministicWorld::new(brokers, options)?)))
 }
 
 /// A file as this process's world reads it.
@@ -336,7 +336,7 @@ impl Chosen<'_> {
     }
 
     pub(super) fn deterministic(&self) -> Option<&DeterministicWorld> {
-        if let Chosen::Deterministic(world) = self { Some(&world.0) } else { None }
+        if let Chosen::Deterministic(world) = self { Some(world) } else { None }
     }
 
     pub(super) fn brokers(&self) -> Option<&Brokers> {
@@ -347,7 +347,7 @@ impl Chosen<'_> {
         match self {
             Chosen::Simulator(name, _) => name,
             Chosen::Real(world) => world.brokers().name(),
-            Chosen::Deterministic(world) => world.0.brokers().map_or(DeterministicWorld::NAME, Brokers::name),
+            Chosen::Deterministic(world) => world.brokers().map_or(DeterministicWorld::NAME, Brokers::name),
         }
     }
 
@@ -421,7 +421,7 @@ impl Chosen<'_> {
             Chosen::Simulator(SIM, _) => Capabilities::SIMULATOR,
             Chosen::Simulator(..) => Capabilities::HOSTED,
             Chosen::Real(world) => world.brokers().capabilities(),
-            Chosen::Deterministic(world) => world.0.capabilities(),
+            Chosen::Deterministic(world) => world.capabilities(),
         };
         // Random faults need nothing that the simulator lacks, so it need not draw their plans.
         let is_unsupported =

@@ -12,6 +12,8 @@ mod program_846490e0;
 mod program_9e9b0839;
 #[path = "../../../../tests/compatibility/c53790ad/program.rs"]
 mod program_c53790ad;
+#[path = "../../../../tests/compatibility/fef26c1a/program.rs"]
+mod program_fef26c1a;
 mod recordings;
 
 use std::collections::BTreeSet;
@@ -35,7 +37,7 @@ use super::serve_scenario::{Served, ask, brokers, said};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
 /// The first one had no groups, transactions, recordings or HTTP routes.
-const RELEASES: [&str; 5] = ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800"];
+const RELEASES: [&str; 6] = ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800", "fef26c1a"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compatibility").join(release).join(name)
@@ -218,7 +220,7 @@ fn a_plan_keeps_its_branches() {
 
 #[test]
 fn drill_rows_run_with_their_faults_and_remedies() {
-    for (release, count) in [("9e9b0839", 22), ("29bac800", 18)] {
+    for (release, count) in [("9e9b0839", 22), ("29bac800", 18), ("fef26c1a", 34)] {
         let folder = stored(release, "drill");
         let rows = Vec::from_iter(fs::read_dir(folder.join("drill")).unwrap().map(|row| row.unwrap().path()));
         assert_eq!(rows.len(), count);

@@ -37,11 +37,29 @@ pub fn remove_chunks<T: Clone, E>(
 ///
 /// # Errors
 /// Those of `test`.
-pub fn reduce<T: Clone, E>(mut items: Vec<T>, mut test: impl FnMut(&[T]) -> Result<bool, E>) -> Result<Vec<T>, E> {
+pub fn reduce<T: Clone, E>(items: Vec<T>, test: impl FnMut(&[T]) -> Result<bool, E>) -> Result<Vec<T>, E> {
+    in_passes(items, false, test)
+}
+
+/// The same, and repeats the last pass until no single element can go.
+///
+/// # Errors
+/// Those of `test`.
+pub fn reduce_fully<T: Clone, E>(items: Vec<T>, test: impl FnMut(&[T]) -> Result<bool, E>) -> Result<Vec<T>, E> {
+    in_passes(items, true, test)
+}
+
+fn in_passes<T: Clone, E>(
+    mut items: Vec<T>,
+    repeats_last: bool,
+    mut test: impl FnMut(&[T]) -> Result<bool, E>,
+) -> Result<Vec<T>, E> {
     let mut size = items.len().div_ceil(2);
     while size > 0 {
+        let before = items.len();
         items = remove_chunks(&items, size, Start::Back, &mut test)?;
-        size = if size == 1 { 0 } else { size.min(items.len()).div_ceil(2) };
+        let is_done = size == 1 && (!repeats_last || items.len() == before);
+        size = if is_done { 0 } else { size.min(items.len()).div_ceil(2) };
     }
     Ok(items)
 }
@@ -55,5 +73,12 @@ mod tests {
         let left = |start| remove_chunks(&[1, 2, 3, 4, 5], 2, start, |rest| Ok::<_, ()>(!rest.is_empty()));
         assert_eq!(left(Start::Front), Ok(vec![5]));
         assert_eq!(left(Start::Back), Ok(vec![1, 2]));
+    }
+
+    #[test]
+    fn a_full_reduction_removes_what_only_a_removed_element_needed() {
+        let test = |rest: &[u32]| Ok::<_, ()>(rest.contains(&2) && (rest.contains(&3) || !rest.contains(&1)));
+        assert_eq!(reduce(vec![1, 2, 3], test), Ok(vec![2, 3]));
+        assert_eq!(reduce_fully(vec![1, 2, 3], test), Ok(vec![2]));
     }
 }

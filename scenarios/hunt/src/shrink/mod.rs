@@ -39,13 +39,13 @@ use tribunal_contract::{SortedSet, Span};
 use tribunal_language::internal::{Plan, Source, Workload};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{EndsAt, How, RunError, Signature, Trial, Violation, World, judge, run_caught};
+use tribunal_world::internal::{
+    EndsAt, How, RunError, Signature, Trial, Violation, World, cancellable, failed_check, judge, run_caught,
+};
 
 pub use crate::compat::{Shrunk, shrink};
-use crate::engine::cancellable;
 use crate::explained;
 use crate::space::groups::drop_orphans;
-use crate::symptoms::failed_check;
 
 /// The default limit on the number of runs of a shrinking.
 pub const MAX_RUNS: u64 = 12_000;

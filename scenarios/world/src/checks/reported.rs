@@ -17,7 +17,7 @@ use tribunal_sim::Judge;
 
 use super::observer::Observer;
 use super::promises::promises;
-use crate::real::{News, Serving};
+use crate::external::{News, Serving};
 use crate::run::How;
 use crate::{Report, Scene};
 

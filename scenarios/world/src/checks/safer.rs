@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tribunal_common::SaferPath;
 use tribunal_contract::{Span, Time};
 
-use crate::real::RealCluster;
+use crate::external::RealCluster;
 
 /// Kafka's default of `log.flush.start.offset.checkpoint.interval.ms`.
 const LOG_START_WRITTEN_WITHIN: Span = Span::from_secs(60);

@@ -1,6 +1,7 @@
 //! The released API, on the released forms of plans. It converts and calls [`crate::internal`].
 
 mod plans;
+pub mod real;
 mod run;
 mod trial;
 mod world;

@@ -8,13 +8,13 @@ use tribunal_sim::{Fault as KernelFault, stable_hash};
 
 use crate::apps::AdminInput;
 use crate::build::{ADMIN, latency};
+use crate::external::HostChange;
 use crate::faults::atlas::Damage;
 use crate::faults::clients::turns;
 use crate::faults::served::change_host;
 use crate::faults::topic_actions::alter_topic;
 use crate::faults::{Faults, SimKernel, Task};
 use crate::node::NodeInput;
-use crate::real::HostChange;
 
 /// A process that dies in the middle of a step dies within this many effects.
 const MID_STEP_EFFECTS: u32 = 200;
@@ -232,7 +232,12 @@ impl Faults {
             Action::RollingRestart(rolling) => {
                 let of = rolling.of.as_ref().unwrap_or(&Target::All);
                 if of.is_broker() {
-                    kernel.observer().outside.real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
+                    kernel
+                        .observer()
+                        .outside
+                        .real
+                        .iter()
+                        .for_each(|real| real.perform(crate::external::Order::Upgrade));
                 }
                 for (node, at) in meant(self, of).into_iter().zip(turns(rolling, now)) {
                     let (stop, down, truncation) = (rolling.stop, rolling.down, rolling.truncation);

@@ -16,10 +16,10 @@ use tribunal_sim::Mode;
 
 use crate::apps::{AdminInput, Resource};
 use crate::build::ADMIN;
+use crate::external::{self, Order};
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel, Task};
 use crate::node::{Node, NodeInput, Packet};
-use crate::real::{self, Order};
 
 const MIN_INSYNC: &str = "min.insync.replicas";
 const POLL: Span = Span::from_millis(100);
@@ -145,7 +145,7 @@ impl Faults {
                 let disturbed = nodes.unwrap_or_default();
                 self.log.done_to(&disturbed);
                 let ids =
-                    disturbed.iter().copied().map(real::client_id).chain(quota.client_id.as_deref().map(Str::from));
+                    disturbed.iter().copied().map(external::client_id).chain(quota.client_id.as_deref().map(Str::from));
                 let values =
                     Values::from_iter(quota.limits().map(|(name, limit)| (name.to_owned(), limit.to_string())));
                 Operation {

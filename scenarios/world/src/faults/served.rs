@@ -3,10 +3,10 @@
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::internal::{Action, After, Plan, Power, Stop, Target, Workload};
 
+use crate::external::{HostChange, Signal, aimed_at_app};
 use crate::faults::clients::turns;
 use crate::faults::fault_log::{Happened, outlasts_healing};
 use crate::faults::{Faults, SimKernel, Task};
-use crate::real::{HostChange, Signal, aimed_at_app};
 
 /// Returns whether the node has a host of simulated processes.
 pub(super) fn change_host(kernel: &SimKernel, node: NodeId, change: HostChange) -> bool {

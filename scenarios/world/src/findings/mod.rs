@@ -63,7 +63,7 @@ pub(crate) struct Facts<'r> {
     pub(crate) members: &'r [(String, Vec<NodeId>)],
     /// Whether the brokers report their logs and decisions, which real ones do not.
     pub(crate) has_truth: bool,
-    pub(crate) libraries: &'r crate::real::LibraryEvidence,
+    pub(crate) libraries: &'r crate::external::LibraryEvidence,
     pub(crate) measures: &'r Measures,
     pub(crate) errors: &'r LibraryMessages,
 }

@@ -107,7 +107,7 @@ pub(crate) fn add(
 /// The valid plans with one setting changed, the mildest changes first.
 fn candidates(plan: &Plan, finding: &Finding) -> Vec<(String, Plan)> {
     let decided = Setting::NAMES.iter().filter(|(_, name)| finding.settings.iter().any(|own| own == name));
-    let setup = Setup { cluster: &plan.cluster, topics: &plan.topics, workloads: &plan.workloads };
+    let setup = Setup { cluster: &plan.cluster, topics: &plan.topics, workloads: &plan.workloads, concerns: &|_| true };
     let as_key = |change: &Change| {
         let whose = match change.key {
             // Only one kind of table has these keys.

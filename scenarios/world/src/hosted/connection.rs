@@ -15,7 +15,7 @@ use tribunal_protocol::{
 };
 
 use super::Socket;
-use crate::real::quotas;
+use crate::external::quotas;
 
 /// Our nodes put their connection's id into the client id, so that the trace knows it by one name at both ends.
 const PREFIX: &str = "tribunal-node-";

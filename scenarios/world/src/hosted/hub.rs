@@ -13,8 +13,8 @@ use tribunal_sim::{Fault, Ran};
 
 use super::{CONTROL_HOST, Local, Simulator};
 use crate::build::{self, ADMIN};
+use crate::external::{Nodes, Order, Program, RealCluster};
 use crate::faults::SimKernel;
-use crate::real::{Nodes, Order, Program, RealCluster};
 
 /// The kernel of a run. While the phases of a hosted run wait, the hosts have it.
 pub(crate) struct Lent(Option<Box<SimKernel>>);
@@ -192,7 +192,7 @@ impl Hub {
     /// Passes what real brokers have reported on to the checks.
     pub(crate) fn take_news(&self, kernel: &mut SimKernel) {
         let Some(real) = &self.real else { return };
-        crate::real::take_news(&**real, kernel);
+        crate::external::take_news(&**real, kernel);
         if kernel.observer().triggers.has_fired() {
             self.wake_phases();
         }

@@ -135,7 +135,7 @@ impl<'p> Run<'p> {
         Some(answer)
     }
 
-    pub(super) fn library_messages(&self) -> crate::real::LibraryMessages {
+    pub(super) fn library_messages(&self) -> crate::external::LibraryMessages {
         self.attachment().map(|attached| attached.facts().borrow().library_messages.clone()).unwrap_or_default()
     }
 

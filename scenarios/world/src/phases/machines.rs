@@ -14,8 +14,8 @@ use crate::apps::outbox::OutboxApp;
 use crate::apps::{AdminApp, ClientOptions, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::capabilities::Feature;
+use crate::external::{Attachment, Processes, RealCluster, Representative};
 use crate::faults::Upgrades;
-use crate::real::{Attachment, Processes, RealCluster, Representative};
 use crate::stand_in::TopicIds;
 use crate::{App, Duty, Extras, Node, Part};
 
@@ -23,7 +23,7 @@ use crate::{App, Duty, Extras, Node, Part};
 /// clients, the prober, the auditor, the applications of a test, and those with an outbox.
 pub(super) struct Machines {
     pub(super) plan: Plan,
-    pub(super) schemas: Vec<crate::real::LoadedSchema>,
+    pub(super) schemas: Vec<crate::external::LoadedSchema>,
     pub(super) bugs: Vec<Bug>,
     pub(super) clients: Vec<Client>,
     pub(super) extras: Extras,

@@ -8,8 +8,8 @@ use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
 use crate::capabilities::Feature;
+use crate::external;
 use crate::internal::{Violation, counts};
-use crate::real;
 
 /// The other properties whose checks read a broker's memory or disk.
 const NEED_STATE: [Property; 4] =
@@ -102,7 +102,9 @@ impl Run<'_> {
             || tribunal_oracles::SPECIFICATIONS.contains(&property)
             || NEED_STATE.contains(&property);
         match self.serving() {
-            _ if !can.has(Feature::Internals) && !real::is_checked(property) => Some("needs the brokers' internals"),
+            _ if !can.has(Feature::Internals) && !external::is_checked(property) => {
+                Some("needs the brokers' internals")
+            }
             _ if can.has(Feature::Internals) && !can.has(Feature::BrokerState) && needs_state => {
                 Some("needs Tribunal's brokers in simulated time")
             }

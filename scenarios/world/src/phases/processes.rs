@@ -8,7 +8,7 @@ use tribunal_sim::Ran;
 use super::Run;
 use crate::checks::images::newest;
 use crate::checks::observer::Observer;
-use crate::real::{Nodes, ProcessControl, Processes, take_news};
+use crate::external::{Nodes, ProcessControl, Processes, take_news};
 
 impl Observer {
     pub(crate) fn process_control(&self) -> Option<Rc<dyn ProcessControl>> {

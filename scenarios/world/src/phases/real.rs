@@ -13,8 +13,8 @@ use tribunal_sim::{Mode, Ran};
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::reported::ACKS_ALL;
+use crate::external::{self, Order, RealCluster};
 use crate::internal::counts;
-use crate::real::{self, Order, RealCluster};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
@@ -165,7 +165,7 @@ impl Run<'_> {
         let Some(attached) = self.attachment() else { return Vec::new() };
         let notes = attached.facts().borrow().notes.clone().into_iter();
         notes
-            .chain(real::notes(self.plan, self.can()).filter(|_| self.real().is_some()))
+            .chain(external::notes(self.plan, self.can()).filter(|_| self.real().is_some()))
             .chain(self.notes_on_bounds())
             .chain(self.served.notes.clone())
             .collect()

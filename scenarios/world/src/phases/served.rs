@@ -14,7 +14,7 @@ use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::observer::Observer;
-use crate::real::{FOREIGN, Serving};
+use crate::external::{FOREIGN, Serving};
 
 /// A wait that lets the nodes take the steps that are due.
 pub(super) const MOMENT: Span = Span::from_millis(1);

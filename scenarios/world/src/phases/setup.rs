@@ -1,7 +1,5 @@
 //! Builds the kernel, the checks and the machines of a run.
 
-use super::parts::{Output, TestApps};
-use super::{ClientNodes, Run, SimulatedProcesses};
 use std::cell::RefCell;
 use std::rc::Rc;
 
@@ -11,16 +9,18 @@ use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Transactions};
 use tribunal_sim::{Fault, Kernel};
 
 use super::machines::Machines;
+use super::parts::{Output, TestApps};
+use super::{ClientNodes, Run, SimulatedProcesses};
 use crate::app::Extras;
 use crate::build::{self, ADMIN};
 use crate::capabilities::Feature;
 use crate::checks::bounds::Counts;
 use crate::checks::observer::Observer;
 use crate::checks::reported::ACKS_ONE;
+use crate::external::Attachment;
 use crate::faults::Faults;
 use crate::hosted::{Hub, Lent};
 use crate::internal::How;
-use crate::real::Attachment;
 use crate::run::Monitor;
 use crate::stand_in::TopicIds;
 
@@ -101,7 +101,7 @@ impl<'p> Run<'p> {
         let (made, topics): (Rc<RefCell<Vec<_>>>, TopicIds) = Default::default();
         let machines = Machines {
             // The only world that has schemas has refused wrong ones.
-            schemas: crate::real::LoadedSchema::of_plan(plan).unwrap_or_default(),
+            schemas: crate::external::LoadedSchema::of_plan(plan).unwrap_or_default(),
             plan: plan.clone(),
             bugs: how.bugs.to_vec(),
             clients,

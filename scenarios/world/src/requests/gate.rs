@@ -11,8 +11,8 @@ use tribunal_sim::{Fault, Mode};
 
 use super::{Armed, Hit, Wait};
 use crate::Packet;
+use crate::external::Processes;
 use crate::faults::SimKernel;
-use crate::real::Processes;
 
 #[derive(Default)]
 pub(crate) struct Gate {
@@ -63,7 +63,7 @@ impl Gate {
                 let topic_name = &|topic| names.of_topic(TopicIdPartition { topic, partition: 0 }).map(Str::from);
                 let caller = processes.and_then(|processes| processes.caller(conn));
                 // Faults know the client of a workload by its name, whichever library it uses.
-                let of_program = caller.as_ref().filter(|id| **id != crate::real::client_id(conn.initiator));
+                let of_program = caller.as_ref().filter(|id| **id != crate::external::client_id(conn.initiator));
                 let client_id = &of_program.map_or_else(|| names.of_node(conn.initiator), Str::to_string);
                 let request =
                     Request { client_id, api: body.api_key(), version: *version, body: Some(body), topic_name };

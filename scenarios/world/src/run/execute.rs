@@ -35,6 +35,11 @@ pub trait World: Sync {
         Ok((self.run(plan, how)?, how.folder.map(RunFolder::read_answer).transpose()?.unwrap_or_default()))
     }
 
+    /// Like [`World::run`], for a run that only prepares or chooses another. Its programs print nothing and leave no files.
+    fn probe(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        self.run(plan, how)
+    }
+
     /// The limits of the scenarios that a hunt draws. `None` for the whole space.
     ///
     /// # Errors
@@ -192,6 +197,11 @@ pub fn run_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial
 /// The same, with the run's answer.
 pub fn answer_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
     caught(|| world.answer(plan, how)).unwrap_or_else(|said| Ok((panicked(said), Answer::default())))
+}
+
+/// Like [`run_caught`], with [`World::probe`].
+pub fn probe_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+    caught(|| world.probe(plan, how)).unwrap_or_else(|said| Ok(panicked(said)))
 }
 
 fn panicked(said: String) -> Trial {

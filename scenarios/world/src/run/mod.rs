@@ -3,6 +3,7 @@
 //! [`execute()`] executes requests on as many threads as there are jobs. A [`World`] runs one plan; it knows neither
 //! other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
 
+pub(crate) mod cancel;
 pub(crate) mod execute;
 mod folders;
 mod hints;
@@ -13,18 +14,12 @@ pub(crate) mod outcome;
 mod panics;
 pub(crate) mod request;
 mod seeds;
+pub(crate) mod symptoms;
 pub(crate) mod tally;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use tribunal_common::Bug;
-use tribunal_contract::Span;
-use tribunal_language::text;
-use tribunal_model::Property;
-use tribunal_reports::{Answer, Finding, RunFolder};
-
-pub use crate::compat::{Refined, RunRequest, Subject, Trial, World, counts, execute, judge, run_caught};
 pub use execute::RunError;
 pub use marks::{Mark, MarkClass, Marks};
 pub(crate) use monitor::Monitor;
@@ -33,6 +28,13 @@ pub use monitor::{guard_memory, memory_of_machine, show_progress};
 pub use outcome::{AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Verdict, Violation};
 pub use seeds::seeds;
 pub use tally::Tally;
+use tribunal_common::Bug;
+use tribunal_contract::Span;
+use tribunal_language::text;
+use tribunal_model::Property;
+use tribunal_reports::{Answer, Finding, RunFolder};
+
+pub use crate::compat::{Refined, RunRequest, Subject, Trial, World, counts, execute, judge, run_caught};
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]

@@ -17,9 +17,9 @@ use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, Verdict, 
 use self::rows::{Agreement, Row, Run};
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, SeedArgs, parse_count};
 use super::output::print_line;
-use super::select::{self, Wrong};
+use super::select::Wrong;
 use super::worlds::{Chosen, WorldArgs, runs_in_real_time};
-use super::{Exit, complain, json, say_error};
+use super::{Exit, complain, json, say_error, select};
 
 const SIM: &str = "sim";
 /// Every run gets a folder.
@@ -84,7 +84,7 @@ struct Summary {
 }
 
 pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chosen<'_>) -> Exit {
-    let is_simulator = [SIM, tribunal_live::DeterministicWorld::NAME].contains(&chosen.name());
+    let is_simulator = [SIM, tribunal_clusters::deterministic::DeterministicWorld::NAME].contains(&chosen.name());
     let Some((sim, other)) = sim.zip(chosen.world()).filter(|_| !is_simulator) else {
         say_error(
             "name the world to compare with Tribunal's brokers in simulated time, such as --world kafka:4.1.1",

@@ -44,3 +44,27 @@ fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
         assert!(out(&exits(&folder, hunt, &[0])).contains("The relay may lose records."));
     }
 }
+
+#[test]
+fn a_service_hunt_and_a_run_with_postgresql_open() {
+    for release in &RELEASES[5..] {
+        let folder = stored(release, "service-folders");
+        for (what, shows) in [("service-hunt.json", "partition"), ("postgres-run", "automatic recovery in progress")] {
+            let page = out(&exits(&folder, &format!("report {what}"), &[0]));
+            assert!(read(folder.join(page.trim())).contains(shows), "{what}");
+        }
+        exits(&folder, "export postgres-run --as jsonl", &[0]);
+        exits(&folder, "merge service-hunt.json", &[100]);
+    }
+}
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[test]
+fn a_finding_with_episodes_fails_again() {
+    for release in &RELEASES[5..] {
+        let folder = stored(release, "episodes");
+        crate::deterministic::compile(&folder, "relay", &read(super::fixture("relay", "relay.c")));
+        let ran = exits(&folder, "run episode-finding.toml --deterministic --no-report", &[100]);
+        assert!(out(&ran).contains("at-least-once"), "{ran:?}");
+    }
+}

@@ -10,7 +10,7 @@ use tribunal_protocol::messages::incremental_alter_configs_request::{
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 
 use super::{ALTER_CONFIGS_VERSION, AdminApp};
-use crate::real::quotas::CLIENT;
+use crate::external::quotas::CLIENT;
 
 /// Resource types.
 const TOPIC: i8 = 2;

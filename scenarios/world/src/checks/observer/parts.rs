@@ -14,9 +14,9 @@ use crate::checks::client_errors::ClientErrors;
 use crate::checks::coverage::Coverage;
 use crate::checks::reported::Reported;
 use crate::checks::safer::SaferNotes;
+use crate::external::{Attachment, Processes, RealCluster};
 use crate::findings::Events;
 use crate::internal::EndsAt;
-use crate::real::{Attachment, Processes, RealCluster};
 use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::records::Series;
 
@@ -53,7 +53,7 @@ pub(crate) struct Outside {
     /// `None` unless the clients are a user's program.
     pub(crate) reported: Option<Box<Reported>>,
     /// The checks of real brokers that need no internals.
-    pub(crate) external: Option<Rc<RefCell<crate::real::ExternalChecks>>>,
+    pub(crate) external: Option<Rc<RefCell<crate::external::ExternalChecks>>>,
     /// The brokers, if they are real.
     pub(crate) real: Option<Rc<dyn RealCluster>>,
     pub(crate) processes: Option<Rc<dyn Processes>>,

@@ -1,5 +1,7 @@
 //! What a remedy changes in a scenario.
 
+mod compat;
+
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::internal::{Acks, Aspect, Cluster, From, Group, Plan, Producer, Protocol, Topic, Workload};
@@ -14,6 +16,10 @@ const MIN_INSYNC: &str = "min.insync.replicas";
 pub enum Place {
     /// `[cluster]`.
     Cluster,
+    /// Its `settings`.
+    BrokerSettings,
+    /// Its `deployment`.
+    Deployment,
     /// The topic at this index.
     Topic(usize),
     /// The workload at this index.
@@ -31,6 +37,8 @@ pub struct Change {
     pub value: String,
     /// The change in Kafka's terms, without its places.
     pub text: String,
+    /// The broker setting from which these tables inherit the key, unless they have their own.
+    pub inherits: Option<&'static str>,
 }
 
 /// How far a remedy shortens a timeout.
@@ -43,7 +51,7 @@ pub enum Shorten {
 }
 
 /// The tables that a remedy looks at.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Setup<'s> {
     /// The cluster.
     pub cluster: &'s Cluster,
@@ -51,14 +59,22 @@ pub struct Setup<'s> {
     pub topics: &'s [Topic],
     /// The workloads.
     pub workloads: &'s [Workload],
+    /// Whether a topic and its producers may be changed.
+    pub concerns: &'s dyn Fn(&str) -> bool,
+}
+
+impl std::fmt::Debug for Setup<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Setup").field("cluster", self.cluster).finish_non_exhaustive()
+    }
 }
 
 fn change(places: Vec<Place>, key: &'static str, value: impl ToString, text: impl Into<String>) -> Change {
-    Change { places, key, value: value.to_string(), text: text.into() }
+    Change { places, key, value: value.to_string(), text: text.into(), inherits: None }
 }
 
-fn setting(places: Vec<Place>, key: &'static str, name: &'static str, value: &str) -> Change {
-    change(places, key, value, format!("{name}={value}"))
+fn inherited(places: Vec<Place>, key: &'static str, name: &'static str, value: &str) -> Change {
+    Change { inherits: Some(name), ..change(places, key, value, format!("{name}={value}")) }
 }
 
 fn cluster_if(applies: bool) -> Vec<Place> {
@@ -66,7 +82,7 @@ fn cluster_if(applies: bool) -> Vec<Place> {
 }
 
 impl Setup<'_> {
-    /// Empty if the remedy is in place, changes a program or the topology, or does not apply to this kind of cluster.
+    /// Empty if the remedy is in place, is a change of a program, or does not apply to this kind of cluster.
     pub fn changes(&self, remedy: Remedy, shorten: Shorten) -> Vec<Change> {
         let cluster = self.cluster;
         let mut all = match remedy {
@@ -82,18 +98,24 @@ impl Setup<'_> {
             )],
             Remedy::CleanElections => {
                 let unclean = self.topics(|topic| topic.unclean_election);
-                vec![setting(unclean, "unclean_election", "unclean.leader.election.enable", "false")]
+                vec![inherited(unclean, "unclean_election", "unclean.leader.election.enable", "false")]
             }
             Remedy::RaiseMinInsync => {
                 let low = self.topics(|topic| topic.min_insync < 2 && topic.replication > 2);
-                vec![setting(low, "min_insync", MIN_INSYNC, "2")]
+                // On the brokers it would take the spare replica from a topic with fewer replicas.
+                let suits_all =
+                    self.topics.iter().all(|topic| topic.replication > 2) && cluster.offsets_replicas()[0] > 2;
+                vec![Change {
+                    inherits: suits_all.then_some(MIN_INSYNC),
+                    ..inherited(low, "min_insync", MIN_INSYNC, "2")
+                }]
             }
             Remedy::LowerMinInsync => {
-                vec![setting(self.topics(|topic| topic.min_insync > 2), "min_insync", MIN_INSYNC, "2")]
+                vec![inherited(self.topics(|topic| topic.min_insync > 2), "min_insync", MIN_INSYNC, "2")]
             }
             Remedy::OffsetsMinInsync => {
                 let [replicas, least] = cluster.offsets_replicas();
-                vec![setting(cluster_if(replicas > 2 && least != 2), "offsets_min_insync", MIN_INSYNC, "2")]
+                vec![inherited(cluster_if(replicas > 2 && least != 2), "offsets_min_insync", MIN_INSYNC, "2")]
             }
             Remedy::ThreeReplicas => {
                 vec![change(self.topics(|topic| topic.replication < 3), "replication", 3, "replication factor 3")]
@@ -102,6 +124,7 @@ impl Setup<'_> {
                 let unflushed = self.topics(|topic| topic.flush.unwrap_or(cluster.flush) != FlushPolicy::EveryWrite);
                 vec![change(unflushed, "flush", "\"every-write\"", "flush.messages=1")]
             }
+            _ if let Some(changes) = self.released_changes(remedy) => changes,
             _ => self.timeouts(remedy, shorten),
         };
         all.retain(|change| !change.places.is_empty());
@@ -114,12 +137,15 @@ impl Setup<'_> {
 
     fn topics(&self, applies: impl Fn(&Topic) -> bool) -> Vec<Place> {
         let all = self.topics.iter().enumerate().filter(|_| self.may_change(Aspect::Topics));
-        all.filter(|(_, topic)| applies(topic)).map(|(at, _)| Place::Topic(at)).collect()
+        all.filter(|(_, topic)| (self.concerns)(&topic.name) && applies(topic))
+            .map(|(at, _)| Place::Topic(at))
+            .collect()
     }
 
     fn producers(&self, applies: impl Fn(&Producer) -> bool) -> Vec<Place> {
         let all = self.workloads.iter().enumerate().filter(|_| self.may_change(Aspect::Producers));
-        let fits = |one: &Workload| matches!(one, Workload::Producer(own) if applies(own));
+        let fits =
+            |one: &Workload| matches!(one, Workload::Producer(own) if (self.concerns)(&own.topic) && applies(own));
         all.filter(|(_, one)| fits(one)).map(|(at, _)| Place::Workload(at)).collect()
     }
 
@@ -201,7 +227,7 @@ impl Setup<'_> {
                     Workload::Group(_) => "groups",
                     Workload::Consumer(_) | Workload::Registry(_) => "consumers",
                 },
-                Place::Cluster => return None,
+                Place::Cluster | Place::BrokerSettings | Place::Deployment => return None,
             };
             names.extend((!names.contains(&name)).then_some(name));
         }
@@ -215,6 +241,11 @@ impl Change {
         let (key, value) = (self.key, &self.value);
         self.places.iter().try_for_each(|place| match *place {
             Place::Cluster => plan.cluster.set_key(key, value),
+            Place::BrokerSettings => {
+                plan.cluster.settings.set(key, value);
+                Ok(())
+            }
+            Place::Deployment => plan.cluster.deployment.get_or_insert_default().set_key(key, value),
             Place::Topic(at) => plan.topics[at].set_key(key, value),
             Place::Workload(at) => match &mut plan.workloads[at] {
                 Workload::Consumer(own) => own.set_key(key, value),

@@ -14,11 +14,11 @@ use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
+use crate::external::WireClients;
 use crate::faults::Task;
 use crate::faults::fault_log::outlasts_healing;
 use crate::node::{Node, NodeInput};
 use crate::phases::Run;
-use crate::real::WireClients;
 
 /// A run between two of its events. Faults are known by their index in [`Control::plan`].
 pub struct Control<'r, 'p>(pub(super) &'r mut Run<'p>);
@@ -156,7 +156,7 @@ impl Control<'_, '_> {
     }
 
     /// Notes that such a client has got an error after which the program must replace it.
-    pub fn record_failure(&mut self, at: Time, client: NodeId, error: crate::real::SeenError) {
+    pub fn record_failure(&mut self, at: Time, client: NodeId, error: crate::external::SeenError) {
         self.0.kernel.observer_mut().note_client_error(at, client, error);
         self.record_call(client, AppCall::Open, at..at);
     }

@@ -1,0 +1,645 @@
+//! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
+
+mod checkpoints;
+mod explanation;
+mod images;
+mod known_bugs;
+mod options;
+
+use std::cell::RefCell;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use tribunal_common::Bug;
+use tribunal_contract::{NodeId, SortedMap};
+use tribunal_host::lock;
+use tribunal_hosts::clock::{SimulatedClock, block_on};
+use tribunal_hosts::differences::Record;
+use tribunal_hosts::process::scratch;
+use tribunal_hosts::{
+    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, differences,
+    local_address_of,
+};
+use tribunal_language::internal::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
+use tribunal_model::ProgramProperty;
+use tribunal_process::{Processes, Resumable, Settings};
+use tribunal_reports::{Answer, ReportError, RunFolder};
+use tribunal_service::cluster::ServedCluster;
+use tribunal_service::ending::Ending;
+use tribunal_service::fixture::Fixture;
+use tribunal_service::regression::checked;
+use tribunal_service::run::observed::Observed;
+use tribunal_service::run::sequence::Steps;
+use tribunal_service::run::servers;
+use tribunal_service::scenario::LiveScenario;
+use tribunal_service::simulated_time::Conductor;
+use tribunal_service::verdict::Verdict;
+use tribunal_sim::{Seed, stable_hash};
+use tribunal_world::capabilities::Capabilities;
+use tribunal_world::external;
+use tribunal_world::hosted::WORLD_FILE;
+use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
+
+pub use self::images::ImageFolder;
+pub use self::options::{Options, Replayed, Shown};
+use crate::drivers;
+use crate::on_kernel::Simulation;
+use crate::processes::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, local_ports};
+
+/// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
+const STREAMS_STATE: &str = "kafka-streams";
+
+const PASSES_TODAY: &str =
+    "it passes at today's date, but the simulated clock starts at an earlier one: set date = \"now\" in [serve]";
+
+/// The entry of the working folder that this process writes its runs to.
+static OUTPUT: OnceLock<PathBuf> = OnceLock::new();
+
+thread_local! {
+    /// The last run of this thread: a hash of what was asked, its trace hash, and its record.
+    static LAST: RefCell<Option<(u64, u64, Record)>> = const { RefCell::new(None) };
+}
+
+/// The world of `--deterministic`: programs, client libraries and perhaps the brokers are simulated processes.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct DeterministicWorld {
+    /// `None` for our brokers as machines of the kernel.
+    brokers: Option<Brokers>,
+    options: Options,
+    shared: Arc<Shared>,
+}
+
+/// What the runs of a world share, whatever their options.
+#[derive(Default)]
+struct Shared {
+    installed: OnceLock<Result<(), String>>,
+    /// Whether the last run's only failure was that of the program itself.
+    has_only_program_failed: AtomicBool,
+    /// Runs with a `setup` share what that sets up, so they take turns.
+    set_up: Mutex<()>,
+    /// The first failures of each signature that a hunt has found on brokers that are processes.
+    found: KeptRuns,
+    signatures: Mutex<SortedMap<Signature, usize>>,
+}
+
+#[derive(Default)]
+struct Ran {
+    /// The image that has ended it. Nothing else of it counts then.
+    unfit_image: Option<u64>,
+    trial: Trial,
+    answer: Answer,
+    observed: Option<Observed>,
+    /// Whether a thread has polled, printed or computed without end, which takes seconds of real time in each run.
+    has_looped: bool,
+    /// Whether no server outside the run has had a part in it.
+    repeats: bool,
+    events: HostEvents,
+}
+
+impl DeterministicWorld {
+    /// What a run's folder names as its world. A second line has the value of `--world`, if there was one.
+    pub const NAME: &str = "deterministic";
+
+    /// # Errors
+    /// If this machine cannot simulate processes.
+    pub fn new(brokers: Option<Brokers>, options: Options) -> Result<DeterministicWorld, String> {
+        Processes::check_platform().map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let brokers = brokers.map(Brokers::simulated).transpose()?;
+        Ok(DeterministicWorld { brokers, options, shared: Arc::default() })
+    }
+
+    /// The same world with other options.
+    pub fn with(&self, change: impl FnOnce(&mut Options)) -> DeterministicWorld {
+        let mut options = self.options.clone();
+        change(&mut options);
+        DeterministicWorld { brokers: self.brokers.clone(), options, shared: self.shared.clone() }
+    }
+
+    fn for_probes(&self) -> DeterministicWorld {
+        self.with(|options| (options.is_probe, options.shown) = (true, Shown::default()))
+    }
+
+    fn for_run(&self, how: &How<'_>) -> DeterministicWorld {
+        self.with(|options| {
+            if how.folder.is_none() {
+                options.shown = Shown::default()
+            }
+        })
+    }
+
+    /// Its brokers, if they are processes.
+    pub fn brokers(&self) -> Option<&Brokers> {
+        self.brokers.as_ref()
+    }
+
+    /// What it can do.
+    pub fn capabilities(&self) -> Capabilities {
+        self.brokers().map_or(Capabilities::DETERMINISTIC, Brokers::capabilities)
+    }
+
+    /// The text by which a run's folder names this world.
+    pub fn stored_name(&self) -> String {
+        Vec::from_iter([DeterministicWorld::NAME].into_iter().chain(self.brokers().map(Brokers::name))).join("\n")
+    }
+
+    /// Downloads its brokers and prepares their JVM, unless the cache has them.
+    ///
+    /// # Errors
+    /// What is missing, and what to do.
+    pub fn install(&self) -> Result<(), String> {
+        self.shared.installed.get_or_init(|| self.brokers().map_or(Ok(()), Brokers::install)).clone()
+    }
+
+    /// Names the parent of this process's run folders, so that programs do not see it appear.
+    pub fn write_to(out: &Path) {
+        OUTPUT.get_or_init(|| out.strip_prefix(".").unwrap_or(out).to_owned());
+    }
+
+    /// Sentences on the first system call at which the runs of two folders differ, and on changed files and variables.
+    pub fn differences(first: &Path, second: &Path) -> Vec<String> {
+        let records = Record::read(first).zip(Record::read(second));
+        let differing = records.filter(|(first, second)| first.calls.first_difference(&second.calls).is_some());
+        differing.map(|(first, second)| first.differences(&second)).unwrap_or_default()
+    }
+
+    /// Whether a run on this machine has written the folder, so that the user has already chosen to run its commands.
+    pub fn has_written(folder: &Path) -> bool {
+        differences::is_original(folder)
+    }
+
+    /// Whether the last run has failed only because its program has.
+    pub fn has_only_program_failed(&self) -> bool {
+        self.shared.has_only_program_failed.load(Ordering::Relaxed)
+    }
+
+    /// Installs the drivers of a plan. Returns what one of them, or this world, does not support.
+    ///
+    /// # Errors
+    /// If a driver cannot be installed, a server is missing, or a schema is wrong.
+    pub fn refusal(&self, plan: &Plan) -> Result<Option<String>, String> {
+        if !has_program(plan) && !plan.live.deliveries.is_empty() {
+            return Ok(Some("a [[delivery]] needs a program: add an [[app]], or `command` in [serve]".to_owned()));
+        }
+        let is_of_broker = |action: &Action| matches!(action, Action::Process { what, .. } if what.needs_process() && !what.of.is_client() && what.of.app().is_none());
+        if self.brokers.is_none() && plan.faults.iter().any(|fault| is_of_broker(&fault.action)) {
+            return Ok(Some(
+                "except for `packet_loss`, a `process` fault of a broker needs its process: add --world kafka:4.1.1"
+                    .to_owned(),
+            ));
+        }
+        let has_processes = self.brokers.is_some()
+            || has_program(plan)
+            || plan.workloads.iter().any(|workload| workload.driver().is_some());
+        if !has_processes
+            && plan
+                .faults
+                .iter()
+                .any(|fault| matches!(&fault.action, Action::Process { what, .. } if what.needs_process()))
+        {
+            return Ok(Some(
+                "a `process` fault needs a program or a client library: add one, or give --client".to_owned(),
+            ));
+        }
+        let is_of_clients_disk = |action: &Action| {
+            is_of_disk(action) && action.targets().iter().any(|target| target.is_client() && target.app().is_none())
+        };
+        if plan.faults.iter().any(|fault| is_of_clients_disk(&fault.action))
+            && plan.workloads.iter().all(|one| one.driver().is_none())
+        {
+            return Ok(Some(
+                "only a client with a library has a disk: give --client, or aim the fault at a broker or an app"
+                    .to_owned(),
+            ));
+        }
+        servers::installed(&plan.live)?;
+        external::LoadedSchema::of_plan(plan)?;
+        drivers::refusal(plan, self.capabilities())
+    }
+
+    /// Runs a hunt's trial, with all output on standard output. `sequence` is a file with faults to inject one after the other.
+    pub fn trial(&self, plan: &Plan, bugs: &[Bug], sequence: Option<&Path>) -> Observed {
+        let how = How { bugs, ..How::default() };
+        let ran = sequence
+            .map(Steps::read)
+            .transpose()
+            .and_then(|steps| self.once(plan, &how, false, Echo::OneStream, steps));
+        let Ran { mut trial, observed, .. } = match ran {
+            Ok(ran) => ran,
+            Err(why) => return Observed::unusable(why),
+        };
+        if let Some(why) = trial.limit {
+            return Observed::unusable(why);
+        }
+        // A sequence adds faults that the plan lacks.
+        trial.struck.retain(|struck| struck.fault < plan.faults.len());
+        let verdict = Verdict::of(&RunOutcome::of(plan, trial, bugs), &plan.expect, true);
+        let mut observed = observed.unwrap_or_default();
+        observed.violations = verdict.violations;
+        observed.notes = verdict.unstruck;
+        observed
+    }
+
+    /// Runs a plan at its date. If its program fails without faults, a note says whether the default date is the cause.
+    fn once(
+        &self,
+        plan: &Plan,
+        how: &How<'_>,
+        wants_answer: bool,
+        echo: Echo,
+        steps: Option<Steps>,
+    ) -> Result<Ran, String> {
+        let at = |date| {
+            let mut plan = plan.clone();
+            plan.live.serve.date = date;
+            plan
+        };
+        let (of_input, is_plain) =
+            (date_of_input(plan), steps.is_none() && plan.faults.is_empty() && plan.live.outages.is_empty());
+        let dated = at(plan.live.serve.date.or(of_input));
+        let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
+        let (mut ran, inspector) = loop {
+            let inspector = Rc::default();
+            let ran =
+                self.run_as_it_is(&dated, (how, wants_answer), echo, steps.clone(), &inspector, unfit.as_deref())?;
+            let Some(image) = ran.unfit_image else { break (ran, inspector) };
+            unfit.get_or_insert_default().push(image);
+            if echo == Echo::OneStream {
+                images::discard_output_of_trial();
+            }
+        };
+        self.explain(&dated, how, &mut ran, &inspector).map_err(|error| error.to_string())?;
+        ran.trial
+            .notes
+            .extend(of_input.map(|date| format!("the clock started at {date}, the time of the newest input record")));
+        if let Some(names) = plan.live.serve.variables.as_ref().filter(|_| !ran.trial.violations.is_empty()) {
+            ran.trial.notes.push(format!("programs inherited only the `variables` of [serve]: {names:?}"));
+        }
+        let fails = |ran: &Ran| {
+            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
+        };
+        let again = |plan: &Plan| self.again(plan, how.bugs, None, &Rc::default());
+        let has_hung =
+            ran.observed.as_ref().is_some_and(|observed| matches!(observed.ending, Ending::Hung(_))) && ran.has_looped;
+        let is_read = (how.folder.is_some() || echo == Echo::OneStream) && how.until.is_none();
+        if is_plain && is_read && plan.live.serve.date.is_none() && fails(&ran) && !has_hung
+&& again(&at(Some(StartDate::now()))).is_ok_and(|today| today.trial.violations.is_empty())
+// A program that keeps state, or whose race depends on the time, would pass at any other date too.
+&& again(&at(Some(StartDate::from_millis(start_millis(&dated) + 1_001)))).is_ok_and(|then| fails(&then))
+        {
+            ran.trial.violations.iter_mut().take(1).for_each(|first| first.detail += &format!("; {PASSES_TODAY}"));
+            if let Some(Ending::Failed(why) | Ending::Hung(why)) =
+                ran.observed.as_mut().map(|observed| &mut observed.ending)
+            {
+                *why += &format!("; {PASSES_TODAY}");
+            }
+            ran.trial.notes.push(PASSES_TODAY.to_owned());
+        }
+        Ok(ran)
+    }
+
+    /// It uses images only with a list of those that have not fitted.
+    fn run_as_it_is(
+        &self,
+        plan: &Plan,
+        (how, wants_answer): (&How<'_>, bool),
+        echo: Echo,
+        steps: Option<Steps>,
+        inspector: &Rc<Inspector>,
+        unfit_images: Option<&[u64]>,
+    ) -> Result<Ran, String> {
+        let unsupported =
+            self.capabilities().refusal(self.brokers().map_or(DeterministicWorld::NAME, Brokers::name), plan);
+        self.refusal(plan)?.or(unsupported.map(|(_, why)| why)).map_or(Ok(()), Err)?;
+        self.install()?;
+        let _turn = plan.live.serve.setup.as_ref().map(|_| lock(&self.shared.set_up));
+        let mut fixture = Fixture::new(plan.live.clone())?;
+        let own = fixture.folder().is_none().then(scratch).transpose()?;
+        let temporary = fixture.folder().or(own.as_ref().map(|(folder, _)| folder.path())).map(Path::to_owned);
+        let ran = block_on(fixture.set_up()).and_then(|()| {
+            let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
+            settings.is_unlisted = is_our_output;
+            if let Some(unfit) = unfit_images {
+                (settings.images, settings.unfit_images) = (self.options.images.clone(), unfit.to_vec());
+                settings.has_early_starts = self.options.has_early_starts;
+            }
+            let serve = &plan.live.serve;
+            (settings.variables, settings.programs) =
+                (serve.variables.clone(), serve.programs.clone().unwrap_or_default());
+            settings.is_portable = serve.portable == Some(true);
+            settings.private_names.push(STREAMS_STATE.to_owned());
+            settings.remote.extend(
+                (plan.live.serve.attach == Some(true)).then_some(tribunal_service::console::attach_on_host::ADDRESS),
+            );
+            if self.brokers.is_some() {
+                settings.spin_limit = SPIN_LIMIT;
+            }
+            servers::prepare(plan, &settings.temporary)?;
+            self.simulate(
+                LiveScenario::of_plan(plan, self.capabilities())?,
+                settings,
+                (how, wants_answer),
+                echo,
+                steps,
+                inspector,
+            )
+        });
+        let torn_down = block_on(fixture.tear_down());
+        ran.and_then(|ran| torn_down.map(|()| ran))
+    }
+
+    /// A run that has the addresses of its brokers, and no process yet.
+    fn hosts(&self, plan: &Plan, how: &How<'_>, mut settings: Settings) -> Result<(Resumable, Hosts), String> {
+        let brokers =
+            (1..=if self.brokers.is_some() { plan.cluster.nodes() } else { plan.cluster.brokers }).map(NodeId);
+        let ports = |node| {
+            if self.brokers().is_some_and(Brokers::is_adapter) {
+                local_ports(node).to_vec()
+            } else {
+                vec![local_address_of(node).port()]
+            }
+        };
+        settings
+            .remote
+            .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
+        settings.brokers.extend(brokers.clone().flat_map(|node| [address_of(node), local_address_of(node)]));
+        let processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let mut processes = Resumable::new(processes, checkpoints::earlier_runs(self.brokers(), plan, how));
+        let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
+        let keep_alive = tribunal_world::external::kernel_config(plan).net.keepalive.max;
+        let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
+        brokers.for_each(|node| hosts.add_broker(node, *address_of(node).ip(), &ports(node), &mut processes));
+        Ok((processes, hosts))
+    }
+
+    fn simulate(
+        &self,
+        scenario: LiveScenario,
+        settings: Settings,
+        (how, wants_answer): (&How<'_>, bool),
+        echo: Echo,
+        steps: Option<Steps>,
+        inspector: &Rc<Inspector>,
+    ) -> Result<Ran, String> {
+        let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
+        let (processes, hosts) = self.hosts(&plan, how, settings)?;
+        let installed = Programs::install(processes, hosts, temporary, echo, inspector.clone());
+        let (clock, programs) = (SimulatedClock::install(), &installed.0);
+        let supervisor = Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone());
+        let mut observed = None;
+        let conductor = |cluster: Rc<dyn ServedCluster>| {
+            let start = || {
+                Conductor::start(&supervisor, scenario.clone(), cluster, clock.tasks(), steps, echo == Echo::Streams)
+            };
+            has_program(&plan).then(start).inspect(|conductor| observed = Some(conductor.observed.clone()))
+        };
+        let run_loop = RunLoop::new(supervisor.clone(), clock.tasks());
+        let phases: Pin<Box<dyn Future<Output = _>>> = match &self.brokers {
+            Some(brokers) => {
+                let access = has_program(&plan).then(|| Access::simulated(&scenario));
+                let cluster = Cluster::in_run_loop(Some(run_loop.clone()), brokers, &plan, how.bugs, access)?;
+                let program = conductor(cluster.clone()).map(Conductor::beside_processes);
+                Box::pin(cluster.answer_on_hosts(program, (how, wants_answer)))
+            }
+            None => {
+                let cluster = Simulation::new(run_loop.clone(), scenario.clone())?;
+                let program = conductor(cluster.clone()).map(|conductor| {
+                    cluster.handle.get_or_init(|| conductor.context.handle.clone());
+                    Rc::new(conductor) as Rc<dyn external::Program>
+                });
+                let phases =
+                    external::run_phases(external::Attached::OnKernel(cluster), program, &plan, how, wants_answer);
+                Box::pin(async { phases.await.map_err(|error| error.to_string()) })
+            }
+        };
+        let ended = run_loop.block_on(phases);
+        let unfit_image = programs.direct().unfit_image();
+        if unfit_image.is_some() {
+            return Ok(Ran { unfit_image, ..Ran::default() });
+        }
+        let (mut trial, mut answer) = ended?;
+        checkpoints::keep(programs, how, &trial);
+        if self.brokers.is_none() {
+            crate::processes::set_library_signatures(&plan, &mut trial);
+        }
+        let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
+        explanation::print_log(&lines, &self.options.shown.logs, how.until);
+        answer.versions = known_bugs::versions(&plan, programs);
+        answer.versions.extend(
+            self.brokers().and_then(Brokers::java_version).map(|version| ("Java of the brokers".to_owned(), version)),
+        );
+        outcome.error.map_or(Ok(()), Err)?;
+        trial.limit = trial.limit.or(outcome.untested);
+        // A hunt sees the requests of its trials itself.
+        let (is_trial, is_whole) = (echo == Echo::OneStream, how.ends_at == EndsAt::None && how.until.is_none());
+        if !outcome.has_connected && !is_trial && is_whole {
+            tribunal_service::unconnected::mark(&plan, &[], &mut trial);
+        }
+        // Without a fault before it, nothing tells an endless computation from a long one.
+        if let Some((at, what)) = programs.direct().long_computation()
+            && !trial.violations.is_empty()
+            && trial.struck.iter().all(|struck| supervisor.zero.get() + struck.at > at)
+        {
+            let failure = Vec::from_iter(trial.violations.drain(..).map(|one| one.detail)).join("; ");
+            answer.findings.clear();
+            trial.limit =
+                Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
+        }
+        trial.notes.extend(programs.direct().keep_compiled_files());
+        if !is_trial && !self.options.is_probe {
+            trial.notes.extend(programs.direct().keep_files_in_tmp());
+        }
+        let record = {
+            let processes = &mut *programs.direct();
+            // The brokers' own folders are gone after the run.
+            let own = inspector.of_brokers.borrow();
+            let is_input = |file: &PathBuf| {
+                !own.iter().any(|(_, path)| path.parent().is_some_and(|folder| file.starts_with(folder)))
+            };
+            Record::new(
+                processes.take_log(),
+                how.folder.map(|_| processes.files_read().into_iter().filter(is_input).collect()),
+            )
+        };
+        if let Some(folder) = how.folder {
+            let written = folder.write_text(WORLD_FILE, &self.stored_name()).and_then(|()| record.write(folder));
+            written.and_then(|()| folder.write_output(&lines)).map_err(|error| error.to_string())?;
+        }
+        if is_whole && !self.options.is_probe {
+            self.compare(stable_hash(&(plan.to_toml(), format!("{:?}", how.bugs))), record, &mut trial);
+        }
+        let mut observed = observed.and_then(|observed| observed.take());
+        if let Some(observed) = observed.as_mut().filter(|_| is_trial) {
+            let processes = programs.direct();
+            (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
+            observed.has_started_early = processes.has_started_early();
+            observed.programs = processes.programs_from_path();
+            observed.shared_file = processes.shared_file().map(|file| file.display().to_string());
+            // JSON has no other paths.
+            observed.files.retain(|path| path.to_str().is_some());
+        }
+        let processes = &mut *programs.direct();
+        let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
+        Ok(Ran {
+            unfit_image,
+            trial,
+            answer,
+            observed,
+            has_looped: processes.has_looped(),
+            repeats: !processes.has_used_outside(),
+            events,
+        })
+    }
+
+    /// Adds to the notes of a run where it leaves an earlier run of the same plan.
+    fn compare(&self, asked: u64, record: Record, trial: &mut Trial) {
+        let last = LAST.take().filter(|(earlier, ..)| *earlier == asked);
+        let last = last.map(|(_, trace_hash, record)| Arc::new(Replayed { trace_hash, record, violation: None }));
+        if let Some(earlier) =
+            self.options.shown.replayed.clone().or(last).filter(|run| run.trace_hash != trial.trace_hash)
+        {
+            trial.notes.extend(earlier.violation.as_ref().map(|name| match trial.violations.first() {
+                _ if trial.violations.iter().any(|one| one.name() == name) => {
+                    format!("another trace with the same violation: {name}")
+                }
+                Some(other) => format!("another trace, which violates {} and no longer {name}", other.name()),
+                None => {
+                    format!("no violation any more: {name} holds in this trace, but may still fail with another seed")
+                }
+            }));
+            trial.notes.extend(earlier.record.differences(&record));
+        }
+        LAST.set(Some((asked, trial.trace_hash, record)));
+    }
+
+    /// Like [`World::run`], but even a run without a folder shows what the options ask for.
+    pub fn run_shown(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        // Only a hunt asks for coverage. It would run a failure twice more: for its folder, and to begin shrinking.
+        if how.coverage && self.starts_brokers() {
+            let run = |own: &RunFolder| {
+                Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere, None)?.trial)
+            };
+            let recorded = self.shared.found.record((plan, how), run, |first| {
+                *lock(&self.shared.signatures).entry(first.signature.clone()).and_modify(|runs| *runs += 1).or_default()
+                    < HuntScope::KEPT_FAILURES
+            });
+            return recorded.map_err(error_of(plan));
+        }
+        match how.explain.then(|| self.shared.found.get(plan, how)).flatten() {
+            Some(kept) => kept.map_err(error_of(plan)),
+            None => self.answered(plan, how, false).map(|(trial, _)| trial),
+        }
+    }
+
+    /// The same for [`World::answer`].
+    pub fn answer_shown(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
+        match how.folder.and_then(|folder| Some((self.shared.found.get(plan, how)?, folder))) {
+            Some((kept, folder)) => {
+                let trial = kept.map_err(error_of(plan))?;
+                differences::mark_as_original(folder)?;
+                Ok((trial, folder.read_answer()?))
+            }
+            None => self.answered(plan, how, true),
+        }
+    }
+
+    fn checked(&self, plan: &Plan, trial: Trial) -> Trial {
+        if self.options.requires_saved_faults { checked(plan, trial) } else { trial }
+    }
+
+    fn answered(&self, plan: &Plan, how: &How<'_>, wants_answer: bool) -> Result<(Trial, Answer), ReportError> {
+        let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
+        let ran = self.once(plan, how, wants_answer, echo, None);
+        let ran = ran.map_err(error_of(plan))?;
+        let is_own =
+            matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
+        self.shared.has_only_program_failed.store(is_own, Ordering::Relaxed);
+        Ok((ran.trial, ran.answer))
+    }
+}
+
+/// Whether an entry of the working folder has only what Tribunal writes. Python lists that folder, so a new entry would move the
+/// addresses of its objects, and OpenSSL mixes an address into its random numbers.
+fn is_our_output(entry: &Path) -> bool {
+    let has_only = |name: &str| {
+        std::fs::read_dir(entry).is_ok_and(|mut all| all.all(|one| one.is_ok_and(|one| one.file_name() == name)))
+    };
+    match entry.to_str() {
+        Some("." | "..") => false,
+        Some("target") => has_only("tribunal"),
+        Some("scenarios") => has_only("regressions"),
+        _ => OUTPUT.get().is_some_and(|out| out == entry) || entry.join("latest").join(WORLD_FILE).exists(),
+    }
+}
+
+fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
+    |why| ReportError::Corrupt { path: plan.path.clone().into(), why }
+}
+
+fn needs_disk_of_program(action: &Action) -> bool {
+    action.targets().iter().any(|target| target.app().is_some() || target.is_client())
+        && match action {
+            Action::Crash { what, .. } => what.power == Power::Lost,
+            Action::Service { what: ServiceAction::Place(fault), .. } => fault.event == PlaceEvent::PowerLoss,
+            Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
+            _ => is_of_disk(action),
+        }
+}
+
+fn is_of_disk(action: &Action) -> bool {
+    matches!(action, Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. })
+}
+
+fn start_millis(plan: &Plan) -> i64 {
+    (external::kernel_config(plan).epoch.0 / 1_000_000) as i64
+}
+
+/// The time of the newest input record, if the plan has no date and that time is after the default one.
+fn date_of_input(plan: &Plan) -> Option<StartDate> {
+    let producers =
+        plan.workloads.iter().filter_map(|one| if let Workload::Producer(own) = one { Some(own) } else { None });
+    let newest = producers.flat_map(|producer| producer.records.iter().map(|record| record.timestamp_ms)).max()?;
+    (has_program(plan) && plan.live.serve.date.is_none() && newest > start_millis(plan))
+        .then(|| StartDate::from_millis(newest))
+}
+
+fn has_program(plan: &Plan) -> bool {
+    plan.live.serve.command.is_some() || !plan.live.apps.is_empty()
+}
+
+impl World for DeterministicWorld {
+    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        self.for_run(how).run_shown(plan, how).map(|trial| self.checked(plan, trial))
+    }
+
+    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
+        self.for_run(how).answer_shown(plan, how).map(|(trial, answer)| (self.checked(plan, trial), answer))
+    }
+
+    fn probe(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        self.for_probes().run(plan, how)
+    }
+
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        let is_upgrade = self.brokers().is_some_and(Brokers::is_upgrade);
+        let mut scope =
+            HuntScope { is_upgrade, ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())? };
+        // On Kafka the runs without faults alone would take minutes.
+        if let Some(add) = self.options.add_single_faults.filter(|_| self.brokers.is_none()) {
+            add(&mut scope, self)?;
+        }
+        Ok(Some(scope))
+    }
+
+    fn starts_brokers(&self) -> bool {
+        self.brokers.is_some()
+    }
+
+    fn starts_programs(&self) -> bool {
+        true
+    }
+}

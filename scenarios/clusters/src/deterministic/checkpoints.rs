@@ -1,0 +1,45 @@
+//! Which runs continue from the checkpoints of earlier ones.
+
+use std::cell::{Cell, RefCell};
+
+use tribunal_hosts::Programs;
+use tribunal_language::internal::{Plan, Workload};
+use tribunal_process::{EarlierRuns, NO_IMAGES};
+use tribunal_world::internal::{EndsAt, How, Trial};
+
+use super::{DeterministicWorld, has_program};
+use crate::processes::Brokers;
+
+thread_local! {
+    /// Only the thread that has made a checkpoint can control its processes.
+    static EARLIER: RefCell<EarlierRuns> = RefCell::default();
+    static SKIPPED_PERCENT: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Those that a run may follow. A run that looks for one property is a variation of a plan that has violated it. Any other run
+/// frees the checkpoints.
+pub(super) fn earlier_runs(brokers: Option<&Brokers>, plan: &Plan, how: &How<'_>) -> Option<EarlierRuns> {
+    let is_in_jvm = |workload: &Workload| workload.driver().is_none() || workload.share_group().is_some();
+    let has_only_jvms = brokers.is_some_and(|brokers| !brokers.are_ours() && !brokers.is_adapter())
+        && !has_program(plan)
+        && plan.workloads.iter().all(is_in_jvm);
+    let is_variation = matches!(how.ends_at, EndsAt::Property(_)) && how.folder.is_none();
+    Some(EARLIER.take()).filter(|_| has_only_jvms && is_variation && std::env::var_os(NO_IMAGES).is_none())
+}
+
+/// Adds a run that has ended to the earlier ones.
+pub(super) fn keep(programs: &Programs, how: &How<'_>, trial: &Trial) {
+    let has_failed = trial.violations.iter().any(|one| how.ends_at == EndsAt::Property(one.property));
+    let all = programs.processes.borrow_mut().finish(has_failed);
+    if let EndsAt::Property(_) = how.ends_at {
+        SKIPPED_PERCENT.set(all.skipped_percent());
+    }
+    EARLIER.set(all);
+}
+
+impl DeterministicWorld {
+    /// The share of the brokers' work that checkpoints have replaced in this thread's last series of variations, in percent.
+    pub fn skipped_percent() -> u64 {
+        SKIPPED_PERCENT.get()
+    }
+}

@@ -1,0 +1,206 @@
+//! Asks a run that repeats for what explains its findings: what a healthy run logs too, and where its programs stood.
+
+use std::io::Write;
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::rc::Rc;
+
+use tribunal_common::Bug;
+use tribunal_contract::{NodeId, SortedSet, Span};
+use tribunal_hosts::{Echo, Inspector, Mark, Moment, Role, Stacks, stacks};
+use tribunal_language::internal::Plan;
+use tribunal_language::text::one_line;
+use tribunal_model::PropertyKind;
+use tribunal_reports::{Finding, OutputLine, ReportError};
+use tribunal_world::internal::{How, Trial};
+
+use super::{DeterministicWorld, Ran, date_of_input, known_bugs};
+
+/// The file of a run's folder with all stacks that were taken.
+const STACKS: &str = "stacks.txt";
+/// The seconds after a finding's last step in which an event still belongs to it.
+const AFTERMATH: f64 = 1.0;
+/// The seconds after which a call of a client library counts as hanging.
+const HANGS_AFTER: f64 = 15.0;
+
+fn span(seconds: f64) -> Span {
+    Span(((seconds * 1e9) as u64).max(1))
+}
+
+/// From a finding's first step to its first violation.
+fn period(finding: &Finding, trial: &Trial) -> RangeInclusive<f64> {
+    let violation =
+        trial.violations.iter().find(|one| finding.properties.first().is_some_and(|name| name == one.name()));
+    let ends = finding.steps.last().map(|step| step.time_s).into_iter().chain(violation.map(|one| one.at as f64 / 1e9));
+    finding.steps.first().map_or(0.0, |step| step.time_s)..=ends.fold(0.0, f64::max) + AFTERMATH
+}
+
+/// Prints the lines of some brokers up to the run's early end.
+pub(super) fn print_log(lines: &[OutputLine], brokers: &[u32], until: Option<Span>) {
+    let names = Vec::from_iter(brokers.iter().map(|id| Role::Broker(NodeId(*id)).to_string()));
+    for line in lines
+        .iter()
+        .filter(|line| names.contains(&line.process) && until.is_none_or(|end| line.time_s <= end.as_secs_f64()))
+    {
+        // A closed pipe of ours must not change the verdict.
+        _ = writeln!(
+            std::io::stdout(),
+            "{:>9.3} s  {}  {}",
+            line.time_s,
+            line.process,
+            one_line(line.text.replace('\t', "    "))
+        );
+    }
+}
+
+impl DeterministicWorld {
+    /// Runs a plan up to a time. Copies the files of its hosts into a folder, and returns the stacks of its programs, as asked.
+    ///
+    /// # Errors
+    /// If the run fails or ends before that time, or the folder cannot be written.
+    pub fn inspect(
+        &self,
+        plan: &Plan,
+        bugs: &[Bug],
+        until: Span,
+        wants_stacks: bool,
+        files: Option<&Path>,
+    ) -> Result<String, String> {
+        let mut plan = plan.clone();
+        plan.live.serve.date = plan.live.serve.date.or(date_of_input(&plan));
+        let wants_stacks = wants_stacks.then_some((|_| true) as fn(&Role) -> bool);
+        let inspector = Inspector {
+            moment: Some(Moment::EarlyEnd),
+            wants_stacks,
+            files: files.map(Path::to_owned),
+            ..Inspector::default()
+        };
+        self.inspected(&plan, bugs, Some(until), inspector).map(|all| stacks::full_text(&all))
+    }
+
+    fn inspected(
+        &self,
+        plan: &Plan,
+        bugs: &[Bug],
+        until: Option<Span>,
+        inspector: Inspector,
+    ) -> Result<Stacks, String> {
+        let inspector = Rc::new(inspector);
+        let ran = self.again(plan, bugs, until, &inspector);
+        inspector
+            .result
+            .get()
+            .cloned()
+            .unwrap_or_else(|| ran.and(Err("the run ends before that time: choose an earlier one".to_owned())))
+    }
+
+    /// Makes a run that prints and stores nothing.
+    pub(super) fn again(
+        &self,
+        plan: &Plan,
+        bugs: &[Bug],
+        until: Option<Span>,
+        inspector: &Rc<Inspector>,
+    ) -> Result<Ran, String> {
+        self.for_probes().run_as_it_is(
+            plan,
+            (&How { bugs, until, ..How::default() }, false),
+            Echo::Nowhere,
+            None,
+            inspector,
+            None,
+        )
+    }
+
+    /// Completes the answer of a run, and stores it.
+    pub(super) fn explain(
+        &self,
+        plan: &Plan,
+        how: &How<'_>,
+        ran: &mut Ran,
+        inspector: &Inspector,
+    ) -> Result<(), ReportError> {
+        let folder = how
+            .folder
+            .filter(|_| self.options.explains && !self.options.is_probe && ran.repeats && how.until.is_none());
+        let periods = Vec::from_iter(
+            ran.answer.findings.iter().chain(&ran.answer.outage).map(|finding| period(finding, &ran.trial)),
+        );
+        if let Some(end) = periods.iter().map(|period| *period.end()).reduce(f64::max) {
+            // A run that has passed is not worth a second one.
+            let usual =
+                self.usual_complaints(plan, how.bugs, ran, folder.filter(|_| ran.answer.outage.is_none()).map(|_| end));
+            let mut told = SortedSet::new();
+            for (finding, period) in ran.answer.findings.iter_mut().chain(&mut ran.answer.outage).zip(&periods) {
+                ran.events.add_steps(finding, period, &usual, &mut told);
+            }
+        }
+        if let Some(folder) = folder.filter(|_| !ran.answer.findings.is_empty())
+            && let text = self.add_stacks(plan, how.bugs, ran, inspector)
+            && !text.is_empty()
+        {
+            folder.write_text(STACKS, &text)?;
+        }
+        known_bugs::name(&mut ran.answer);
+        how.folder.map_or(Ok(()), |folder| folder.write_answer(&ran.answer))
+    }
+
+    /// What the hosts have complained of before the first fault, and in a run without faults up to a time.
+    fn usual_complaints(&self, plan: &Plan, bugs: &[Bug], ran: &Ran, until: Option<f64>) -> SortedSet<u64> {
+        let first_fault = ran.trial.struck.iter().map(|struck| struck.at.as_secs_f64()).reduce(f64::min);
+        let mut usual = ran.events.complaints(&(f64::MIN..=first_fault.unwrap_or(0.0).next_down()));
+        if let Some((from, to)) = first_fault.zip(until)
+            && !ran.events.complaints(&(from..=to)).is_subset(&usual)
+        {
+            let mut healthy = plan.clone();
+            (healthy.faults, healthy.live.outages) = Default::default();
+            let healthy = self.again(&healthy, bugs, Some(span(to)), &Rc::default());
+            // A program that fails without faults too has no healthy run.
+            let healthy = healthy.into_iter().filter(|run| run.trial.violations.is_empty());
+            usual.extend(healthy.flat_map(|run| run.events.complaints(&(f64::MIN..=f64::MAX))));
+        }
+        usual
+    }
+
+    /// Gives the first finding the stacks at the last fault at a place, and at a stall. Returns all of them as text.
+    fn add_stacks(&self, plan: &Plan, bugs: &[Bug], ran: &mut Ran, inspector: &Inspector) -> String {
+        let marks = inspector.marks.borrow();
+        let marked =
+            [(Mark::Fault, "at the fault"), (Mark::Stall, "at the end")].into_iter().filter_map(|(wanted, when)| {
+                let index = marks.iter().rposition(|(_, mark)| *mark == wanted)?;
+                Some((Moment::Marked(index), None, format!("{when} ({:.3} s)", ran.events.seconds(marks[index].0))))
+            });
+        let has_stalled = ran
+            .trial
+            .violations
+            .iter()
+            .any(|one| matches!(one.property.kind(), PropertyKind::Liveness | PropertyKind::Service));
+        let blocked = ran
+            .answer
+            .figures
+            .as_ref()
+            .and_then(|figures| figures.blocked_call.as_ref())
+            .filter(|call| has_stalled && call.length_s > HANGS_AFTER);
+        let blocked = blocked
+            .map(|call| call.start_s + HANGS_AFTER)
+            .map(|at| (Moment::EarlyEnd, Some(span(at)), format!("at {at:.3} s")));
+        let mut text = String::new();
+        for (moment, until, when) in marked.chain(blocked) {
+            let inspector = Inspector {
+                moment: Some(moment),
+                wants_stacks: Some(|role| matches!(role, Role::Driver(..))),
+                ..Inspector::default()
+            };
+            match self.inspected(plan, bugs, until, inspector) {
+                Ok(all) => {
+                    ran.answer.findings[0].stacks.extend(stacks::summary(&all, &when));
+                    text += &format!("# Stacks {when}\n\n{}", stacks::full_text(&all));
+                }
+                Err(_) => ran.trial.notes.push(format!(
+                    "there are no stacks {when}, because a replay did not get there; try --check-determinism"
+                )),
+            }
+        }
+        text
+    }
+}

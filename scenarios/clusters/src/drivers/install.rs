@@ -1,0 +1,315 @@
+//! Installs a library and its driver into the cache.
+//!
+//! Version managers such as pyenv, asdf and mise choose a toolchain by the current folder. So every tool is started in the
+//! folder in which the driver will run, and is told by a flag where to install.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Mutex;
+
+use tribunal_contract::SortedMap;
+use tribunal_host::lock;
+use tribunal_hosts::cache::Maven;
+use tribunal_hosts::excerpt::quoted;
+use tribunal_hosts::{at, cache};
+use tribunal_language::internal::{Client, Library};
+
+use super::pipe::Pipe;
+use super::protocol::Hello;
+
+/// A driver that is known to start.
+#[derive(Clone, Debug)]
+pub(crate) struct Installed {
+    pub(super) command: Vec<String>,
+    pub(crate) hello: Hello,
+    is_built_in: bool,
+}
+
+/// The beginnings of the names of variables that configure the runtime of a built-in driver.
+const RUNTIME_VARIABLES: [&str; 7] =
+    ["GODEBUG", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "LD_", "NODE_OPTIONS", "PYTHON", "TMPDIR"];
+
+impl Installed {
+    /// The command in a simulated run. Each variable moves addresses, from which libraries seed their random numbers. So a
+    /// built-in driver gets only those of its runtime, and its runs repeat in another shell.
+    pub(super) fn simulated_command(&self) -> Command {
+        let mut command = Command::new(&self.command[0]);
+        command.args(&self.command[1..]);
+        if self.is_built_in {
+            for (name, _) in std::env::vars_os() {
+                if !RUNTIME_VARIABLES.iter().any(|start| name.as_encoded_bytes().starts_with(start.as_bytes())) {
+                    command.env_remove(name);
+                }
+            }
+            // The path of the cache need not be ASCII.
+            command.env("LC_ALL", "C.UTF-8");
+        }
+        command
+    }
+}
+
+/// Installs a driver if the cache lacks it, and asks it once what it supports.
+pub(crate) fn installed(client: &Client) -> Result<Installed, String> {
+    static KNOWN: Mutex<SortedMap<Client, Result<Installed, String>>> = Mutex::new(SortedMap::new());
+    let first_use = || {
+        let command = match client {
+            Client::Library(library, version) => {
+                install(*library, version, None).map_err(|why| format!("{client} {why}"))?
+            }
+            Client::Local(library, path) => fs::canonicalize(path)
+                .map_err(|error| format!("cannot be read ({error}): give a path from the working folder"))
+                .and_then(|path| install(*library, library.default_version(), Some(&path)))
+                .map_err(|why| format!("{client} {why}"))?,
+            Client::Command(command) => shlex::split(command).expect("the parser has checked it"),
+            Client::Own => unreachable!("it has no driver"),
+        };
+        let scratch = tribunal_hosts::process::scratch()?;
+        let hello = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
+        let mut hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
+        if let Client::Local(library, path) = client {
+            // The version that it reports may be that of the release whose place it takes.
+            hello.library = format!("{} from {path}", library.name());
+        }
+        Ok(Installed { hello, command, is_built_in: !matches!(client, Client::Command(_)) })
+    };
+    lock(&KNOWN).entry(client.clone()).or_insert_with(first_use).clone()
+}
+
+macro_rules! sources {
+    ($folder:literal: $($name:literal),*) => { &[$(($name, include_str!(concat!("../../drivers/", $folder, "/", $name)))),*] };
+}
+
+/// Prints the version and the path of the interpreter, or fails if it is too old for the drivers.
+const PYTHON_PROBE: &str =
+    "import sys; print(sys.version); sys.exit(1) if sys.version_info < (3, 10) else print(sys.executable)";
+
+/// The files of a driver, its main file first.
+fn sources(library: Library) -> &'static [(&'static str, &'static str)] {
+    match library {
+        Library::Aiokafka => sources!("python": "aiokafka_driver.py", "protocol.py", "constraints.txt"),
+        Library::FranzGo => sources!("go": "franz-go/main.go", "protocol/protocol.go", "go.sum"),
+        Library::Java => sources!("java": "Driver.java", "ShareDriver.java"),
+        Library::Kafkajs => sources!("kafkajs": "driver.js"),
+        Library::Librdkafka => sources!("python": "librdkafka_driver.py", "protocol.py", "constraints.txt"),
+        Library::Sarama => sources!("go": "sarama/main.go", "sarama/reader.go", "protocol/protocol.go", "go.sum"),
+    }
+}
+
+/// A hash of the files of the user's build, without those that an installation writes there.
+fn fingerprint(path: &Path) -> u64 {
+    let is_source = |name: &str| {
+        !name.starts_with('.')
+            && !name.ends_with(".egg-info")
+            && !["__pycache__", "build", "node_modules", "target"].contains(&name)
+    };
+    let children = fs::read_dir(path).into_iter().flatten().flatten().filter(|one| {
+        one.file_name().to_str().is_some_and(is_source) && !(one.path().is_symlink() && one.path().is_dir())
+    });
+    let children = SortedMap::from_iter(children.map(|one| (one.file_name(), fingerprint(&one.path()))));
+    tribunal_sim::stable_hash(&(path.is_file().then(|| fs::read(path).ok()), children))
+}
+
+/// Returns the command of the driver. A `local` build takes the place of the library in that version.
+fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<String>, String> {
+    let (toolchain, sources, name) = (Toolchain::find(library)?, sources(library), library.name());
+    // Wheels, class files and binaries depend on their runtime and machine, and machines may share a cache.
+    let key = tribunal_sim::stable_hash(&(sources, &toolchain.version, std::env::consts::OS, std::env::consts::ARCH));
+    let entry = |build: &str| cache::folder().map(|root| root.join(format!("client-{name}-{build}-{key:016x}")));
+    let folder = match local {
+        Some(path) => {
+            cache::version_of(&entry(&format!("{:016x}", tribunal_sim::stable_hash(&path)))?, fingerprint(path))
+        }
+        None => entry(version)?,
+    };
+    if !cache::is_intact(&folder) {
+        let again = if folder.exists() { " again, because its files have changed," } else { "" };
+        let build = if local.is_some() { "from your build" } else { version };
+        eprintln!("installing {name} {build}{again} into {}", tribunal_language::text::one_line(folder.display()));
+        cache::publish(&folder, |scratch, part| {
+            for (path, text) in sources.iter().map(|(name, text)| (part.join(name), text)) {
+                fs::create_dir_all(path.parent().unwrap_or(part))
+                    .and_then(|()| fs::write(&path, text))
+                    .map_err(at(&path))?;
+            }
+            toolchain.add_library(version, local, scratch, part)
+        })?;
+    }
+    let folder = folder.display();
+    let arguments = match library {
+        Library::Aiokafka | Library::Kafkajs | Library::Librdkafka => vec![format!("{folder}/{}", sources[0].0)],
+        Library::FranzGo | Library::Sarama => return Ok(vec![format!("{folder}/driver")]),
+        Library::Java => {
+            ["-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", &format!("{folder}:{folder}/*"), "Driver"]
+                .map(String::from)
+                .into()
+        }
+    };
+    Ok([toolchain.program].into_iter().chain(arguments).collect())
+}
+
+/// The tools of a library's language.
+struct Toolchain {
+    library: Library,
+    /// The interpreter, or Go's compiler.
+    program: String,
+    /// What the interpreter says of its version. Empty for Go, whose binaries need no toolchain once they are built.
+    version: String,
+}
+
+impl Toolchain {
+    fn find(library: Library) -> Result<Toolchain, String> {
+        let (program, probe) = match library {
+            Library::Aiokafka | Library::Librdkafka => ("python3".to_owned(), &["-c", PYTHON_PROBE][..]),
+            Library::FranzGo | Library::Sarama => {
+                return Ok(Toolchain { library, program: "go".to_owned(), version: String::new() });
+            }
+            Library::Java => (jdk("java"), &["-XshowSettings:properties", "--version"][..]),
+            Library::Kafkajs => ("node".to_owned(), &["--print", "`${process.version}\\n${process.execPath}`"][..]),
+        };
+        let output = Command::new(&program).args(probe).output().map_err(|error| missing(library, &program, &error))?;
+        let said = String::from_utf8_lossy(&output.stdout);
+        if !output.status.success() {
+            let said = quoted(&(said + String::from_utf8_lossy(&output.stderr)));
+            return Err(format!("needs {}, but {program} is too old or fails: install it{said}", needs(library)));
+        }
+        // A version manager's script in place of the interpreter would need the user's environment.
+        let settings = String::from_utf8_lossy(&output.stderr);
+        let java_home = settings.lines().find_map(|line| line.trim_start().strip_prefix("java.home = "));
+        let (version, program) = match (said.trim_end().rsplit_once('\n'), java_home) {
+            (_, Some(home)) => (&*said, format!("{home}/bin/java")),
+            (Some((version, interpreter)), _) if library != Library::Java => (version, interpreter.to_owned()),
+            _ => (&*said, program),
+        };
+        Ok(Toolchain { library, program, version: version.to_owned() })
+    }
+
+    /// Adds the library to a folder with the driver's sources. pip, npm and Go verify checksums by default.
+    fn add_library(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+        let name = package(self.library);
+        let requirement = |extras: &str, sign: &str| {
+            local.map_or(format!("{name}{extras}{sign}{version}"), |path| format!("{}{extras}", path.display()))
+        };
+        match self.library {
+            Library::Aiokafka => self.pip(&requirement("[lz4,snappy,zstd]", "=="), scratch, folder),
+            Library::FranzGo | Library::Sarama => self.go(version, local, scratch, folder),
+            Library::Java => {
+                let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.13.2"]];
+                let maven = Maven::new(&artifacts, scratch)?;
+                self.run(maven.command(folder), scratch)?;
+                maven.verify().map_err(|why| format!("cannot be installed: {why}"))?;
+                local.iter().try_for_each(|build| replace_jar(&folder.join(format!("{name}-{version}.jar")), build))?;
+                // The compiler on PATH may be newer than the `java` there.
+                let compile = |files: &[&str]| {
+                    let mut javac = Command::new(jdk("javac"));
+                    javac
+                        .args(["--release", "17", "-cp"])
+                        .arg(folder.join("*"))
+                        .args(files.iter().map(|file| folder.join(file)));
+                    self.run(javac, scratch)
+                };
+                // The second file needs the share consumer of Kafka 4.1 or later.
+                compile(&["Driver.java", "ShareDriver.java"]).or_else(|_| compile(&["Driver.java"]))
+            }
+            Library::Kafkajs => {
+                let mut npm = Command::new("npm");
+                npm.args(["install", "--ignore-scripts", "--no-audit", "--save-exact", "--prefix"]).arg(folder);
+                npm.args(local.map(|_| "--install-links")).arg(requirement("", "@"));
+                self.run(npm, scratch)
+            }
+            Library::Librdkafka => self.pip(&requirement("", "=="), scratch, folder),
+        }
+    }
+
+    /// The interpreter has a full path, so it can run in `scratch`, where no module of the user's hides one of pip's.
+    fn pip(&self, requirement: &str, scratch: &Path, folder: &Path) -> Result<(), String> {
+        let module = |python: &Path, words: &str| {
+            let mut command = Command::new(python);
+            command.arg("-m").args(words.split(' ')).current_dir(scratch);
+            command
+        };
+        let mut python = PathBuf::from(&self.program);
+        // A virtual environment from uv has no pip. One from `venv` has, and uses the same interpreter.
+        if self.run(module(&python, "pip --version"), scratch).is_err() {
+            self.run(module(&python, "venv with-pip"), scratch)?;
+            python = scratch.join("with-pip/bin/python");
+        }
+        let mut pip = module(&python, "pip --disable-pip-version-check --no-input install --no-user");
+        pip.arg("--target").arg(folder).arg("--constraint").arg(folder.join("constraints.txt")).arg(requirement);
+        pip.env("PIP_REQUIRE_VIRTUALENV", "false");
+        self.run(pip, scratch)
+    }
+
+    /// A module's version decides those of its dependencies.
+    fn go(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+        let (module, driver) = (package(self.library), format!("./{}", self.library.name()));
+        let steps = [
+            ("mod init", Some("driver".to_owned())),
+            ("mod edit -replace", local.map(|path| format!("{module}={}", path.display()))),
+            ("get", Some(format!("{module}@v{version}"))),
+            ("build -mod=mod -buildvcs=false -o driver", Some(driver)),
+        ];
+        steps.into_iter().filter_map(|(words, last)| Some((words, last?))).try_for_each(|(words, last)| {
+            let mut go = Command::new(&self.program);
+            go.arg("-C").arg(folder).args(words.split(' ')).arg(last).env("GOWORK", "off");
+            go.env_remove("GOOS").env_remove("GOARCH");
+            self.run(go, scratch)
+        })
+    }
+
+    fn run(&self, step: Command, scratch: &Path) -> Result<(), String> {
+        let (library, program) = (self.library, step.get_program().display().to_string());
+        let ran = cache::run(step, scratch).map_err(|error| missing(library, &program, &error))?;
+        ran.map_err(|why| format!("cannot be installed: check the version, the network and {}{why}", needs(library)))
+    }
+}
+
+/// Puts a jar, the one in a folder such as `clients/build/libs`, or a folder's classes in the place of the released jar.
+fn replace_jar(released: &Path, build: &Path) -> Result<(), String> {
+    // The driver's folder is first on its class path.
+    if build.join("org").is_dir() {
+        return tribunal_hosts::files::copy_tree(build, &released.with_file_name("")).map_err(at(build));
+    }
+    let is_main = |name: &str| {
+        name.starts_with("kafka-clients")
+            && name.ends_with(".jar")
+            && !["-javadoc", "-sources", "-test"].iter().any(|kind| name.contains(kind))
+    };
+    let within =
+        fs::read_dir(build).into_iter().flatten().flatten().filter(|one| one.file_name().to_str().is_some_and(is_main));
+    match &Vec::from_iter(within.map(|one| one.path()).chain(build.is_file().then(|| build.to_owned())))[..] {
+        [jar] => fs::copy(jar, released).map(drop).map_err(at(jar)),
+        _ => Err("has neither classes nor exactly one kafka-clients jar: give the path of the jar".to_owned()),
+    }
+}
+
+/// The name of a library in the registry of its language.
+pub(crate) fn package(library: Library) -> &'static str {
+    match library {
+        Library::Aiokafka => "aiokafka",
+        Library::FranzGo => "github.com/twmb/franz-go",
+        Library::Java => "kafka-clients",
+        Library::Kafkajs => "kafkajs",
+        Library::Librdkafka => "confluent-kafka",
+        Library::Sarama => "github.com/IBM/sarama",
+    }
+}
+
+fn needs(library: Library) -> &'static str {
+    match library {
+        Library::Aiokafka => "Python 3.11 or later",
+        Library::FranzGo | Library::Sarama => "Go",
+        Library::Java => "JDK 17 or later and Maven",
+        Library::Kafkajs => "Node.js 18 or later with npm",
+        Library::Librdkafka => "Python 3.10 or later",
+    }
+}
+
+fn missing(library: Library, program: &str, error: &std::io::Error) -> String {
+    format!("needs {}, but {program} cannot be run ({error}): install it", needs(library))
+}
+
+fn jdk(tool: &str) -> String {
+    let home = std::env::var_os("JAVA_HOME").and_then(|home| std::path::absolute(home).ok());
+    home.map_or(tool.to_owned(), |home| home.join("bin").join(tool).display().to_string())
+}

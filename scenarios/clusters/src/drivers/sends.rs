@@ -1,0 +1,111 @@
+//! The sends of a driven client.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use tribunal_client::{Acks, Partitioner, ProducerConfig, ProducerRecord, partition_for_key};
+use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
+use tribunal_contract::Effects;
+use tribunal_model::AppEvent;
+use tribunal_model::libraries::{LIBRARY_ERROR, LibraryError};
+use tribunal_protocol::Bytes;
+use tribunal_world::external::{ClientCall, Content};
+
+use super::Driver;
+use super::protocol::{Latin1, Outcome, Response};
+
+#[derive(Debug, Default)]
+pub(super) struct Sends {
+    /// The sends without an outcome, by the ids of their requests.
+    pub(super) pending: BTreeMap<u64, Pending>,
+    /// Whether a send has failed since this was last cleared.
+    pub(super) has_failed: bool,
+    /// The error of a send after which the producer cannot go on.
+    pub(super) fatal: Option<LibraryError>,
+    records: u64,
+    bytes: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct Pending {
+    number: u64,
+    partition: TopicIdPartition,
+    value: Option<Bytes>,
+    acks: Acks,
+}
+
+impl Sends {
+    /// Returns the fields of request `id`. The partition is chosen here, so that a wait is known to belong to it.
+    pub(super) fn begin(
+        &mut self,
+        id: u64,
+        record: ProducerRecord,
+        config: &ProducerConfig,
+        driver: &Driver,
+        fx: &mut DynFx<'_>,
+    ) -> Result<Value, String> {
+        let ProducerRecord { topic, partition, timestamp, key, value, headers } = record;
+        let partitions =
+            driver.cluster().plan().topics.iter().find(|own| own.name == *topic).map_or(1, |own| own.partitions);
+        let turn = match (config.partitioner, &key) {
+            (Partitioner::KeyHash, Some(key)) => partition_for_key(key, partitions as i32) as u64,
+            (Partitioner::RoundRobin, _) => self.records,
+            _ => self.bytes / u64::from(config.batch_size.max(1)),
+        };
+        let partition = driver.partition(&topic, partition.unwrap_or((turn % u64::from(partitions)) as i32))?;
+        // To several libraries a timestamp of 0 means none.
+        let content = Content::new(&key, &value, Some(&headers), timestamp.filter(|millis| *millis > 0));
+        driver.called(ClientCall::Sent { id, partition: Some(partition.partition), content });
+        let text = |bytes: &Option<Bytes>| bytes.as_deref().map(Latin1::text);
+        let headers = Vec::from_iter(
+            headers.iter().map(|one| json!({ "key": String::from_utf8_lossy(&one.key), "value": text(&one.value) })),
+        );
+        let mut fields = json!({ "topic": &*topic, "partition": partition.partition, "key": text(&key), "value": text(&value), "headers": headers });
+        timestamp.into_iter().for_each(|millis| fields["timestamp"] = millis.into());
+        self.bytes += value.as_ref().map_or(1, Bytes::len) as u64;
+        self.pending.insert(id, Pending { number: self.records, partition, value: value.clone(), acks: config.acks });
+        fx.observe(Obs::Client(ClientObs::Send { id: self.records, partition, key, value }));
+        driver.tell(AppEvent::Passed(Some(self.records)));
+        self.records += 1;
+        Ok(fields)
+    }
+
+    /// Takes a delivery report. Returns whether the response is one.
+    pub(super) fn report(&mut self, response: &Response, driver: &Driver, fx: &mut DynFx<'_>) -> bool {
+        let Some(Pending { number: id, mut partition, value, acks }) = self.pending.remove(&response.id) else {
+            return false;
+        };
+        let outcome = match response.outcome {
+            Outcome::Ok if acks == Acks::None => ClientObs::Acknowledged { id, partition, offset: -1 },
+            Outcome::Ok => {
+                partition.partition = response.partition.filter(|own| *own >= 0).unwrap_or(partition.partition);
+                driver.wire.borrow_mut().see_delivery(partition, value);
+                ClientObs::Acknowledged {
+                    id,
+                    partition,
+                    offset: response.offset.unwrap_or(-1).clamp(-1, u32::MAX.into()),
+                }
+            }
+            outcome => {
+                self.has_failed = true;
+                if response.fatal {
+                    self.fatal.get_or_insert(response.library_error());
+                }
+                driver.note_message("send", response);
+                let error = response.code.unwrap_or(LIBRARY_ERROR);
+                ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
+            }
+        };
+        let place = if let ClientObs::Acknowledged { offset, .. } = outcome { Some((partition, offset)) } else { None };
+        driver.called(ClientCall::Delivered { id: response.id, place, timestamp: None });
+        fx.observe(Obs::Client(outcome));
+        true
+    }
+
+    /// Begins again for another producer. The outcomes of pending sends stay unknown.
+    pub(super) fn abandon(&mut self, fx: &mut DynFx<'_>) {
+        for Pending { number: id, .. } in std::mem::take(self).pending.into_values() {
+            fx.observe(Obs::Client(ClientObs::Failed { id, error: LIBRARY_ERROR, definite: false }));
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! An adapter file: how to start any broker that speaks Kafka's protocol.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use serde::{Deserialize, Deserializer};
+use tribunal_hosts::at;
+use tribunal_language::{files, parse_span};
+
+use super::cluster::{Cluster, READY_WITHIN};
+use super::kafka::CLUSTER_ID;
+use super::node::{Listener, Node};
+use super::settings;
+
+const VARIABLES: [&str; 13] = [
+    "ID",
+    "PORT",
+    "ADVERTISED_PORT",
+    "PEER_PORT",
+    "ADVERTISED_PEER_PORT",
+    "CONTROLLER_PORT",
+    "ADVERTISED_CONTROLLER_PORT",
+    "VOTERS",
+    "CLUSTER_ID",
+    "DATA",
+    "CONFIG",
+    "SETTINGS",
+    "HERE",
+];
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Adapter {
+    start: Vec<String>,
+    #[serde(default)]
+    config: String,
+    #[serde(default = "any_number")]
+    pub(super) max_brokers: u32,
+    #[serde(default)]
+    pub(super) kafka_log_format: bool,
+    /// Text that the broker prints when it is ready.
+    pub(super) ready_log: Option<String>,
+    #[serde(default = "ready_within", deserialize_with = "time")]
+    pub(super) ready_within: Duration,
+    #[serde(skip)]
+    here: PathBuf,
+}
+
+fn any_number() -> u32 {
+    u32::MAX
+}
+
+fn ready_within() -> Duration {
+    READY_WITHIN
+}
+
+fn time<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+    parse_span(&String::deserialize(from)?).map(tribunal_hosts::clock::duration).map_err(serde::de::Error::custom)
+}
+
+impl Adapter {
+    pub(super) fn load(path: &Path) -> Result<Adapter, String> {
+        let source = files::load(path).map_err(|error| format!("{}: {}", error.path, error.why))?;
+        let wrong = |why: String| format!("{}: {}", path.display(), why.trim_end());
+        let mut adapter: Adapter = toml::from_str(source.text()).map_err(|error| wrong(error.to_string()))?;
+        if adapter.start.is_empty() {
+            return Err(wrong("`start` is empty: give the broker's program and its arguments".into()));
+        }
+        for text in adapter.start.iter().chain([&adapter.config]) {
+            filled(text, &Default::default()).map_err(wrong)?;
+        }
+        adapter.here = std::path::absolute(path).map_err(at(path))?.with_file_name("");
+        Ok(adapter)
+    }
+
+    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Command, String> {
+        let [[client, advertised], [peer, advertised_peer], [controller, advertised_controller]] = Listener::ALL
+            .map(|listener| [node.own(listener), node.proxy(listener)].map(|address| address.port().to_string()));
+        let [data, config, here] = [node.data(), node.write_config("")?, self.here.clone()]
+            .map(|path| node.visible(&path).display().to_string());
+        let values = [
+            node.id.0.to_string(),
+            client,
+            advertised,
+            peer,
+            advertised_peer,
+            controller,
+            advertised_controller,
+            cluster.voters(),
+            CLUSTER_ID.to_owned(),
+            data,
+            config,
+            settings::properties(cluster, node, Vec::new()),
+            here,
+        ];
+        cluster.changed_disk(node, std::fs::create_dir_all(node.data()))?;
+        node.write_config(&filled(&self.config, &values)?)?;
+        let words = self.start.iter().map(|word| filled(word, &values)).collect::<Result<Vec<_>, _>>()?;
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]);
+        // A simulated broker inherits nothing by itself.
+        command.envs(tribunal_process::inherited_variables());
+        Ok(command)
+    }
+}
+
+/// Replaces each `${NAME}`.
+fn filled(template: &str, values: &[String; VARIABLES.len()]) -> Result<String, String> {
+    let mut parts = template.split("${");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('}').ok_or("a `${` lacks its `}`")?;
+        let unknown = || format!("there is no variable ${{{name}}}; there are {}", VARIABLES.join(", "));
+        text.extend([&values[VARIABLES.iter().position(|known| *known == name).ok_or_else(unknown)?], rest]);
+    }
+    Ok(text)
+}

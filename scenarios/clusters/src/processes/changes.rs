@@ -1,0 +1,261 @@
+//! Changes voters, feature levels and the settings of share groups as Kafka's tools do: one at a time, each until it is confirmed.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use tribunal_contract::{NodeId, SortedMap};
+use tribunal_hosts::caller::Caller;
+use tribunal_hosts::clock;
+use tribunal_language::internal::{Features, VoterChange};
+use tribunal_model::Property;
+use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use tribunal_protocol::messages::update_features_request::FeatureUpdate;
+use tribunal_protocol::messages::{
+    AddRaftVoterRequest, ApiVersionsRequest, IncrementalAlterConfigsRequest, RaftVoterResponse, RemoveRaftVoterRequest,
+    RequestHeader, UpdateFeaturesRequest, UpdateFeaturesResponse, add_raft_voter_request,
+};
+use tribunal_protocol::{EncodeError, ErrorCode, Reader, ResponseBody, Str, Uuid};
+use tribunal_reports::words::duration;
+use tribunal_server::faults::INTERNAL_CLIENT;
+use tribunal_sim::stable_hash;
+
+use super::cluster::Cluster;
+use super::node::{Listener, Node};
+use crate::drivers::DrivenCluster;
+
+const UPDATE_FEATURES: i16 = 57;
+const ADD_RAFT_VOTER: i16 = 80;
+const REMOVE_RAFT_VOTER: i16 = 81;
+pub(super) const GROUP_RESOURCE: i8 = 32;
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+const BACKOFF: Duration = Duration::from_millis(250);
+/// The refusals after which a change is given up. A controller refuses feature levels until every node has registered.
+const MOST_REFUSALS: u32 = 40;
+
+#[derive(Clone)]
+pub(super) enum Change {
+    AddVoter(NodeId),
+    Features(Features),
+    GroupSettings(String, Vec<(&'static str, String)>),
+    /// A voter is a controller with one disk.
+    RemoveVoter(NodeId, Uuid),
+}
+
+#[derive(Default)]
+pub(super) struct Changes {
+    waiting: VecDeque<(Change, Instant)>,
+    /// What became of the last attempt.
+    last_error: String,
+    /// How often each controller's disk has been replaced.
+    pub(super) disks: SortedMap<NodeId, u32>,
+    /// Whether each controller votes, by its last confirmed change.
+    confirmed: SortedMap<NodeId, bool>,
+}
+
+/// An error code and its message.
+type Said = (i16, Option<Str>);
+
+impl Cluster {
+    fn describe(&self, change: &Change) -> String {
+        let name = |node: &NodeId| self.plan.cluster.target_of(node.0);
+        match change {
+            Change::AddVoter(node) => format!("the addition of {} to the voters", name(node)),
+            Change::Features(features) => format!("the upgrade to {features}"),
+            Change::GroupSettings(group, _) => format!("the settings of share group {group}"),
+            Change::RemoveVoter(node, _) => format!("the removal of {} from the voters", name(node)),
+        }
+    }
+
+    /// The id of a node's present disk. Those of a dynamic quorum are part of the formatted storage, which all seeds share.
+    pub(super) fn directory_id(&self, node: NodeId) -> Uuid {
+        let disk = self.changes.borrow().disks.get(&node).copied();
+        let high =
+            if self.plan.cluster.has_dynamic_quorum() { stable_hash(&disk) } else { stable_hash(&self.plan.seed) };
+        Uuid(u128::from(high >> 1) << 64 | u128::from(node.0))
+    }
+
+    pub(super) fn change_voter(&self, node: &Node, change: VoterChange) -> Result<(), String> {
+        if change != VoterChange::Add {
+            self.order_change(Change::RemoveVoter(node.id, self.directory_id(node.id)));
+        }
+        if change == VoterChange::Replace && node.data().exists() {
+            *self.changes.borrow_mut().disks.entry(node.id).or_default() += 1;
+            self.changed_disk(node, std::fs::remove_dir_all(node.data()))?;
+        }
+        if change != VoterChange::Remove {
+            self.order_change(Change::AddVoter(node.id));
+        }
+        Ok(())
+    }
+
+    pub(super) fn order_change(&self, change: Change) {
+        self.changes.borrow_mut().waiting.push_back((change, clock::now()));
+        self.facts.borrow_mut().pending_changes += 1;
+        if let Some(this) = self.this.upgrade().filter(|_| self.facts.borrow().pending_changes == 1) {
+            clock::spawn(this.make_changes());
+        }
+    }
+
+    async fn make_changes(self: Rc<Self>) {
+        let next = || self.changes.borrow().waiting.front().cloned();
+        while let Some((change, ordered)) = next() {
+            match (self.make_change(&change).await, &change) {
+                (Err(why), Change::GroupSettings(..)) => self.fail(why),
+                (Err(why), _) => self.facts.borrow_mut().refused_changes.push(why),
+                (Ok(true), Change::AddVoter(_) | Change::Features(_) | Change::RemoveVoter(..)) => {
+                    let took = duration(clock::since(ordered).as_secs_f64());
+                    self.facts.borrow_mut().notes.push(format!("{} took {took}", self.describe(&change)));
+                }
+                (Ok(_), _) => {}
+            }
+            self.changes.borrow_mut().waiting.pop_front();
+            self.facts.borrow_mut().pending_changes -= 1;
+        }
+    }
+
+    /// Returns whether it may have changed anything.
+    async fn make_change(&self, change: &Change) -> Result<bool, String> {
+        use ErrorCode::{DuplicateVoter, VoterNotFound};
+        let (mut refusals, mut is_first) = (0, true);
+        loop {
+            let said = clock::timeout(TIMEOUT + BACKOFF, self.send_change(change)).await.flatten();
+            let (code, message) =
+                said.unwrap_or((ErrorCode::RequestTimedOut.code(), Some("no active controller responds".into())));
+            let error = ErrorCode::from_code(code);
+            // Kafka also says this of the last voter, which it keeps.
+            let is_last =
+                matches!(change, Change::RemoveVoter(node, _) if self.facts.borrow().voters.iter().eq([node]));
+            if matches!(error, ErrorCode::None | DuplicateVoter) || error == VoterNotFound && !is_last {
+                if let Change::AddVoter(node) | Change::RemoveVoter(node, _) = change {
+                    self.changes.borrow_mut().confirmed.insert(*node, matches!(change, Change::AddVoter(_)));
+                }
+                return Ok(code == 0 || !is_first);
+            }
+            let why = format!("{}: {:.300}", error.name(), message.unwrap_or_default().as_str());
+            (refusals, is_first) = (refusals + u32::from(!error.is_retriable()), false);
+            if refusals == MOST_REFUSALS {
+                return Err(format!("Kafka refused {} with {why}", self.describe(change)));
+            }
+            self.changes.borrow_mut().last_error = why;
+            clock::sleep(BACKOFF).await;
+        }
+    }
+
+    async fn send_change(&self, change: &Change) -> Option<Said> {
+        let (_, active) = self.facts.borrow().controller?;
+        let address = match change {
+            // Only a broker checks these settings.
+            Change::GroupSettings(..) => self.node(*self.facts.borrow().serving.first()?)?.own(Listener::Client),
+            _ => self.node(active)?.own(Listener::Controller),
+        };
+        let (mut caller, timeout_ms) = (Caller::connect(address).await?, TIMEOUT.as_millis() as i32);
+        let mut response = match change {
+            Change::Features(features) => return upgrade(&mut caller, features).await,
+            Change::GroupSettings(group, values) => return alter_group(&mut caller, group, values).await,
+            Change::AddVoter(node) => {
+                let address = self.node(*node)?.advertised(Listener::Controller);
+                let (host, port) = address.rsplit_once(':')?;
+                let listeners = vec![add_raft_voter_request::Listener {
+                    name: "CONTROLLER".into(),
+                    host: host.into(),
+                    port: port.parse().ok()?,
+                }];
+                let (voter_id, voter_directory_id) = (node.0 as i32, self.directory_id(*node));
+                let request =
+                    AddRaftVoterRequest { cluster_id: None, timeout_ms, voter_id, voter_directory_id, listeners };
+                call_by_key(&mut caller, (ADD_RAFT_VOTER, 0), |out| request.encode(0, out)).await?
+            }
+            Change::RemoveVoter(node, disk) => {
+                let request =
+                    RemoveRaftVoterRequest { cluster_id: None, voter_id: node.0 as i32, voter_directory_id: *disk };
+                call_by_key(&mut caller, (REMOVE_RAFT_VOTER, 0), |out| request.encode(0, out)).await?
+            }
+        };
+        RaftVoterResponse::decode(0, &mut response).ok().map(|said| (said.error_code, said.error_message))
+    }
+
+    /// Checks at the end that no change is still waiting, and that the voters are those that Kafka has confirmed.
+    pub(super) fn examine_changes(&self) {
+        let (Changes { waiting, last_error, confirmed, .. }, facts) =
+            (&*self.changes.borrow(), &mut *self.facts.borrow_mut());
+        if let Some((change, ordered)) = waiting.front() {
+            let change = self.describe(change);
+            let waited = duration(clock::since(*ordered).as_secs_f64());
+            let detail = format!("{change} is not confirmed after {waited}; its last attempt ended with {last_error}");
+            return facts.findings.push((Property::NoProgress, None, detail));
+        }
+        for (node, votes) in confirmed {
+            facts.checked.entry(Property::QuorumLeaderCompleteness).or_insert((0, "changed voter")).0 += 1;
+            if facts.voters.contains(node) != *votes {
+                let what =
+                    if *votes { "is no voter, although its addition" } else { "is a voter, although its removal" };
+                facts.findings.push((
+                    Property::QuorumLeaderCompleteness,
+                    None,
+                    format!("{} {what} was confirmed", self.plan.cluster.target_of(node.0)),
+                ));
+            }
+        }
+    }
+}
+
+async fn upgrade(caller: &mut Caller, features: &Features) -> Option<Said> {
+    let hello = ApiVersionsRequest { client_software_name: "tribunal".into(), client_software_version: "1".into() };
+    // Only version 4 lists the features whose lowest level is 0, and only Kafka 3.9 and later have that version.
+    let newest = tribunal_host::Versions::of(&caller.call(3, hello.clone().into()).await?)?
+        .choose(tribunal_protocol::ApiKey::ApiVersions, 4);
+    let ResponseBody::ApiVersions(known) = caller.call(newest.unwrap_or(3), hello.into()).await? else { return None };
+    // The other features may need the new metadata, and `kraft.version` must come alone.
+    let (first, others): (Vec<_>, Vec<_>) = features.0.iter().partition(|(name, _)| *name == Features::METADATA);
+    for (name, level) in first.into_iter().chain(others) {
+        let highest = known.supported_features.iter().find(|own| own.name == **name).map_or(1, |own| own.max_version);
+        let feature_updates = vec![FeatureUpdate {
+            feature: name.as_str().into(),
+            max_version_level: level.unwrap_or(highest),
+            upgrade_type: 1,
+        }];
+        let request =
+            UpdateFeaturesRequest { timeout_ms: TIMEOUT.as_millis() as i32, feature_updates, validate_only: false };
+        let said = UpdateFeaturesResponse::decode(
+            1,
+            &mut call_by_key(caller, (UPDATE_FEATURES, 1), |out| request.encode(1, out)).await?,
+        )
+        .ok()?;
+        let of_features = said.results.into_iter().map(|one| (one.error_code, one.error_message));
+        if let Some(error) = of_features.chain([(said.error_code, said.error_message)]).find(|(code, _)| *code != 0) {
+            return Some(error);
+        }
+    }
+    Some((0, None))
+}
+
+async fn alter_group(caller: &mut Caller, group: &str, values: &[(&str, String)]) -> Option<Said> {
+    let configs = values.iter().map(|(name, value)| AlterableConfig {
+        name: (*name).into(),
+        config_operation: 0,
+        value: Some(value.as_str().into()),
+    });
+    let resources = vec![AlterConfigsResource {
+        resource_type: GROUP_RESOURCE,
+        resource_name: group.into(),
+        configs: configs.collect(),
+    }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+    let ResponseBody::IncrementalAlterConfigs(mut said) = caller.call(1, request.into()).await? else { return None };
+    said.responses.pop().map(|one| (one.error_code, one.error_message))
+}
+
+/// Calls an API with tagged fields that our broker lacks. Returns the body of the response.
+async fn call_by_key(
+    caller: &mut Caller,
+    (request_api_key, request_api_version): (i16, i16),
+    body: impl FnOnce(&mut BytesMut) -> Result<(), EncodeError>,
+) -> Option<Reader> {
+    let (mut frame, client_id) = (BytesMut::new(), Some(INTERNAL_CLIENT.into()));
+    RequestHeader { request_api_key, request_api_version, correlation_id: 0, client_id }.encode(2, &mut frame).ok()?;
+    body(&mut frame).ok()?;
+    super::share_messages::response_body(caller.exchange(&frame).await?)
+}

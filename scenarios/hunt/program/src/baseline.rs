@@ -1,0 +1,214 @@
+//! The runs without faults that a hunt begins with.
+
+use std::time::{Duration, Instant};
+
+use tribunal_contract::SortedSet;
+use tribunal_hosts::excerpt::quoted;
+use tribunal_service::ending::Ending;
+use tribunal_service::run::observed::Observed;
+use tribunal_service::unconnected::CONNECT;
+use tribunal_service::waiting::{planned_time, recovery_time};
+
+use crate::explain::broken_check;
+use crate::program_files::ProgramFiles;
+use crate::targets::{Class, Injection, StableNames};
+use crate::trial::{Course, Trial};
+use crate::{Options, Problem};
+
+/// A program that takes longer runs twice without faults, and a faster one three times. In seconds.
+const SLOW: f64 = 8.0;
+/// The same for a service, whose sequences get through several faults in that time.
+const SLOW_SERVICE: f64 = 2.0;
+/// The runs that a budget must hold: two without faults, and a trial.
+const FEWEST_RUNS: u32 = 3;
+/// A budget that holds fewer runs of a program with fixed input gets a warning.
+const FEW_RUNS: f64 = 12.0;
+/// The request timeout of most clients, in seconds. Only Produce shows it on the wire.
+const REQUEST_TIMEOUT: f64 = 30.0;
+/// No delay is longer, in seconds, unless it follows the timeout of a Produce.
+const LONGEST_DELAY: f64 = 120.0;
+
+pub(crate) struct Baseline {
+    pub(crate) names: StableNames,
+    pub(crate) classes: Vec<Class>,
+    /// The run with the fewest requests.
+    pub(crate) run: Observed,
+    /// The time of the slowest run.
+    pub(crate) seconds: f64,
+    pub(crate) longest_join: f64,
+    /// The most processes of apps that have ended in a run.
+    pub(crate) exits: usize,
+    /// The lines that look like the report of a refused send, although there was none.
+    pub(crate) send_errors: SortedSet<String>,
+    pub(crate) warnings: Vec<String>,
+    /// The time after which a trial without faults counts as hung.
+    timeout: Duration,
+    /// The time that each fault adds to that, besides its own length. `None` if the user has set the limit.
+    recovery: Option<Duration>,
+}
+
+impl Baseline {
+    /// The time after which a trial with these faults counts as hung.
+    pub(crate) fn timeout(&self, schedule: &[Injection]) -> Duration {
+        let of_fault = |one: &Injection| Some(self.recovery? + Duration::from_secs_f64(one.fault.seconds()));
+        self.timeout + schedule.iter().filter_map(of_fault).sum::<Duration>()
+    }
+
+    /// `None` if it was cancelled.
+    pub(crate) fn measure(
+        options: &Options,
+        files: &ProgramFiles,
+        starts: &crate::starts::Starts,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Option<Baseline>, Problem> {
+        let given = options.timeout.or(options.template.timeout());
+        let limit = given
+            .or(options
+                .budget
+                .filter(|_| !options.is_simulated())
+                .map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
+            .unwrap_or(Duration::from_secs(600) + planned_time(&options.template.scenario.plan));
+        let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
+        let (mut send_errors, began) = (SortedSet::new(), Instant::now());
+        for run in 1..=3 {
+            // The time limit of a simulated run does not bound its real time.
+            let overrun = || options.budget.filter(|budget| options.is_simulated() && began.elapsed() > *budget);
+            let Some(trial) = Trial::run(options, starts, &options.scenario(&[], limit), Course::Whole, &|| {
+                is_cancelled() || overrun().is_some()
+            })?
+            else {
+                return overrun()
+                    .map_or(Ok(None), |budget| Err(Problem::Unhealthy(too_long("over ", budget / run, budget))));
+            };
+            send_errors.extend(trial.send_errors.iter().cloned());
+            files.add_read(&trial);
+            // A simulated run repeats, unless the program keeps state outside it. A second one shows that.
+            let is_slow = trial.observed.seconds > if options.can_feed() { SLOW_SERVICE } else { SLOW };
+            let is_last = run == 2 && (is_slow || options.is_simulated());
+            match trial.failure() {
+                _ if !trial.observed.has_traffic()
+                    && trial.failure().is_none_or(|(kind, _)| kind != "failure" && runs.is_empty()) =>
+                {
+                    let set_by = match given {
+                        None if options.budget.is_some() && !options.is_simulated() => {
+                            "a third of --budget, but at least 30s"
+                        }
+                        _ => "--timeout",
+                    };
+                    let run = &trial.observed;
+                    let waited = matches!(run.ending, Ending::Hung(_)).then(|| format!("it had {limit:?} ({set_by})"));
+                    let why: String = waited
+                        .iter()
+                        .chain(&run.exits)
+                        .chain(&run.diagnosis.warnings)
+                        .flat_map(|why| ["; ", why])
+                        .collect();
+                    let when = if runs.is_empty() { "" } else { " when it ran again" };
+                    return Err(Problem::NoTraffic(format!(
+                        "the program never connected to the cluster{when}{why}. {CONNECT}{}",
+                        quoted(&trial.output)
+                    )));
+                }
+                Some(("hang", _))
+                    if given.is_none()
+                        && !options.is_simulated()
+                        && let Some(budget) = options.budget =>
+                {
+                    let help = match options.has_command() {
+                        true => "If it never ends, it hangs without faults; declare a service as an [[app]]",
+                        false => {
+                            "An app without `ready` is awaited until it fetches its input, or for its `starts_within`"
+                        }
+                    };
+                    let why = too_long("over ", limit, budget);
+                    return Err(Problem::Unhealthy(format!("{why}. {help}{}", quoted(&trial.output))));
+                }
+                None if run == 1
+                    && let Some(budget) = options.budget.filter(|all| trial.wall * FEWEST_RUNS > *all) =>
+                {
+                    return Err(Problem::Unhealthy(too_long("", trial.wall, budget)));
+                }
+                Some(("hang", why)) => {
+                    let help = "Allow more with --timeout, or declare a service that never ends as an [[app]]";
+                    return Err(Problem::Unhealthy(format!("without faults {why}. {help}{}", quoted(&trial.output))));
+                }
+                Some(_) => failed.push(trial),
+                None => runs.push(trial.observed),
+            }
+            if is_last {
+                break;
+            }
+        }
+        if let Some(trial) = failed.first() {
+            return Err(if runs.is_empty() {
+                broken_check(options, trial).unwrap_or_else(|| broken(trial))
+            } else {
+                flaky(trial)
+            });
+        }
+        let most = |of: fn(&Observed) -> f64| runs.iter().map(of).fold(0.0, f64::max);
+        let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs, &options.skipped_clients));
+        let produces = runs[0].requests.iter().filter(|request| request.api == "Produce");
+        let patience = produces.filter_map(|request| request.timeout_ms).max().map_or(0.0, |ms| f64::from(ms) / 1e3);
+        let longest_delay = options.max_delay.as_secs_f64().min(LONGEST_DELAY.max(patience));
+        let recovery = recovery_time(options.template.scenario.live());
+        let derived = recovery.as_secs_f64() + 2.0 * seconds + patience.clamp(REQUEST_TIMEOUT, 120.0) + longest_delay;
+        // The requests of the run with the fewest are the likeliest to come again.
+        let leanest = runs.iter().min_by_key(|run| run.requests.len()).unwrap_or(&runs[0]);
+        let mut warnings = crate::coverage::warnings(options, leanest);
+        let fitting = options.budget.map_or(f64::MAX, |budget| budget.as_secs_f64() * options.jobs as f64 / seconds);
+        if fitting < FEW_RUNS && !options.can_feed() && !options.is_simulated() {
+            warnings.push(format!("the budget holds only about {fitting:.0} runs of the program. {SHORTEN}"));
+        }
+        let times = |run: &Observed| Vec::from_iter(run.requests.iter().map(|request| request.at.to_bits()));
+        if options.is_simulated() && runs.windows(2).any(|two| times(&two[0]) != times(&two[1])) {
+            warnings.push(DIFFERS.to_owned());
+        }
+        Ok(Some(Baseline {
+            warnings,
+            send_errors,
+            exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
+            run: leanest.clone(),
+            classes: names.classes(leanest),
+            names,
+            seconds,
+            longest_join: most(Observed::longest_join),
+            recovery: given.is_none().then_some(recovery),
+            timeout: given.unwrap_or(Duration::from_secs((derived as u64 + 1).next_multiple_of(5))),
+        }))
+    }
+}
+
+const DIFFERS: &str = "two runs without faults differ, so a finding may not replay. `tribunal run --deterministic \
+                       --check-determinism` names the first system call that differs";
+
+const SHORTEN: &str = "Select a few tests that use Kafka (pytest -k, go test -run, mvn -Dtest=), build before the hunt, \
+                       or raise --budget";
+
+fn too_long(over: &str, run: Duration, budget: Duration) -> String {
+    format!(
+        "the program is too long for the budget of {budget:?}: one run takes {over}{:.1} s, and a hunt needs two without \
+         faults before its first trial. {SHORTEN} to {:.0}m or more",
+        run.as_secs_f64(),
+        (run.as_secs_f64() * FEW_RUNS / 60.0).ceil(),
+    )
+}
+
+fn broken(trial: &Trial) -> Problem {
+    let why = trial.failure().unwrap_or_default().1;
+    let help = match trial.observed.requests.is_empty() {
+        true => format!("It never connected. {CONNECT}"),
+        false => "Make it pass on a healthy cluster first; --create makes the topics that it needs".to_owned(),
+    };
+    Problem::Unhealthy(format!("the program fails without faults ({why}). {help}{}", quoted(&trial.output)))
+}
+
+/// The problem of a program that has passed without faults, and has failed so in this trial.
+pub(crate) fn flaky(trial: &Trial) -> Problem {
+    Problem::Unhealthy(format!(
+        "the program is flaky: without faults it has both passed and failed ({}). Look for a race, or for state that \
+         one run leaves to the next{}",
+        trial.failure().unwrap_or_default().1,
+        quoted(&trial.output)
+    ))
+}

@@ -1,0 +1,150 @@
+//! Collects what a failed trial shows about the excuses of `model/src/excuses/programs.rs`, which decides them.
+
+use tribunal_contract::StableSort;
+use tribunal_host::lock;
+use tribunal_hosts::excerpt::headline;
+use tribunal_model::ProgramProperty;
+use tribunal_model::program_excuses::{FailedCommand, Held, Recovery, RefusedSend, Work};
+use tribunal_service::diagnosis::Absence;
+use tribunal_service::ending::Ending;
+use tribunal_service::run::observed::{Observed, Request};
+
+use crate::Hunter;
+use crate::faults::Fault;
+use crate::targets::Injection;
+use crate::trial::Trial;
+
+pub(crate) const SLOW_RECOVERY: &str =
+    "after some faults the service made no progress for longer than `within`, which the excuse `recovery` allows";
+
+/// What a request does for the program if it succeeds.
+fn work_of(request: &Request) -> Vec<Work> {
+    let partitions = request.partitions.iter().cloned();
+    match request.api.as_str() {
+        "EndTxn" | "OffsetCommit" | "TxnOffsetCommit" if !request.aborts => {
+            request.groups.iter().cloned().map(Work::Commit).collect()
+        }
+        "Fetch" => partitions.map(Work::Read).collect(),
+        "Produce" => partitions.map(Work::Write).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn held_by(hit: &Request) -> Held {
+    match hit.api.as_str() {
+        "ConsumerGroupHeartbeat" | "Heartbeat" | "SyncGroup" => Held::Membership,
+        "Fetch" => Held::Reads,
+        _ => Held::Request(work_of(hit)),
+    }
+}
+
+fn has_recovered(run: &Observed) -> bool {
+    let mut recovery = Recovery::default();
+    recovery.longest_fault =
+        (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0);
+    run.diagnosis.of_deliveries == Some(Absence::Late)
+        && run.diagnosis.late_by as f64 <= recovery.seconds()
+        && run.violations.iter().all(|(name, _)| name == ProgramProperty::AtLeastOnce.name())
+}
+
+impl Hunter<'_> {
+    /// Lets a trial pass whose records were only late after a fault, unless the user has chosen a `within`.
+    /// An episode has waited that long in its run, so its late records are later still.
+    pub(crate) fn excuse_recovery(&self, mut trial: Trial) -> Trial {
+        let (run, given) = (&mut trial.observed, &self.options.template.scenario);
+        if has_recovered(run)
+            && !(0..given.live().deliveries.len()).any(|index| given.sets(&format!("delivery[{index}].within")))
+        {
+            run.violations.clear();
+            lock(self.state).warn(SLOW_RECOVERY.to_owned());
+        }
+        trial
+    }
+
+    /// Why a command's failure shows only that it did not wait long enough. A hang, a violation and a failed app have no excuse.
+    pub(crate) fn waiting_excuse(&self, trial: &Trial, schedule: &[Injection]) -> Option<String> {
+        let (run, (kind, why)) = (&trial.observed, trial.failure()?);
+        if kind != "failure" || !self.options.has_command() || run.has_app_failed {
+            return None;
+        }
+        let is_delayed = |request: &Request| {
+            let delays =
+                |one: &Injection| matches!(one.fault, Fault::SlowResponse(_)) && one.selector.api == request.api;
+            request.injected && schedule.iter().any(delays)
+        };
+        let mut progress = Vec::new();
+        for request in run.requests.iter().filter(|one| one.response.as_deref() == Some("ok") && !is_delayed(one)) {
+            progress.extend(work_of(request).into_iter().map(|work| (request.at + request.took, work)));
+        }
+        progress.stable_sort_by(|a, b| a.0.total_cmp(&b.0));
+        let command = FailedCommand { ended: run.seconds, progress };
+        let of_join = |(join, took): (&Request, f64)| {
+            command.lost_member(join.at, took, f64::from(join.timeout_ms?) / 1e3, self.baseline.longest_join)
+        };
+        let of_fault = |one: &Injection| {
+            if let Fault::Below(_, at) = one.fault {
+                return command.long_fault(at as f64 / 1e6, one.fault.seconds(), &Held::Anything);
+            }
+            let hit = run.requests.iter().rfind(|request| request.injected && request.api == one.selector.api)?;
+            command.long_fault(hit.at, one.fault.seconds(), &held_by(hit))
+        };
+        // In real time faults are short, unless the user asks for more.
+        let long_faults = schedule.iter().filter(|_| self.options.is_simulated()).filter_map(of_fault);
+        let excuse = run.joins().into_iter().filter_map(of_join).chain(long_faults).next()?;
+        Some(format!("{excuse} ({})", self.options.template.hide(headline(&trial.output).unwrap_or(&why))))
+    }
+
+    /// Why a failed trial is no finding, if its fault is a refused send and the service was not silent about a record.
+    pub(crate) fn refusal_excuse(&self, refusal: &Injection, trial: &Trial) -> Option<String> {
+        let (Fault::Refused(error), run) = (refusal.fault, &trial.observed) else { return None };
+        // Exit code 0 does not tell of a lost record, and means nothing in a job that also ends without faults.
+        let has_exited = run.exits.len() > self.baseline.exits && !trial.proves_loss();
+        let refused = RefusedSend {
+            // The properties of the brokers hold whatever the service does.
+            violated: run.violations.iter().map(|(name, _)| ProgramProperty::from_name(name)).collect::<Option<_>>()?,
+            has_stopped: run.has_app_failed || has_exited || matches!(run.ending, Ending::Failed(_)),
+            hangs: matches!(run.ending, Ending::Hung(_)),
+            must_stop: self.options.all_faults,
+            printed: trial.send_errors.iter().filter(|line| !self.baseline.send_errors.contains(*line)).count(),
+            failed: run.diagnosis.failed_records,
+            lost: run.diagnosis.most_lost,
+        };
+        let (reaction, request) = (refused.excused()?, refusal.selector.subject());
+        Some(format!("{reaction} after {error} at {request}, so this is no finding: {}", trial.failure()?.1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::send_errors::send_errors;
+
+    #[test]
+    fn recovery_covers_only_a_short_delay_after_a_fault() {
+        let is_excused = |injected, absence, late_by, property: &str| {
+            let (requests, violations) =
+                (vec![Request { injected, ..Request::default() }], vec![(property.to_owned(), String::new())]);
+            let mut run = Observed { violations, requests, ..Observed::default() };
+            (run.diagnosis.of_deliveries, run.diagnosis.late_by) = (Some(absence), late_by);
+            has_recovered(&run)
+        };
+        assert!(is_excused(true, Absence::Late, 70, "at-least-once"));
+        assert!(!is_excused(true, Absence::Late, 71, "at-least-once"));
+        assert!(!is_excused(false, Absence::Late, 1, "at-least-once"));
+        assert!(!is_excused(true, Absence::Stalled, 1, "at-least-once"));
+        assert!(!is_excused(true, Absence::Late, 1, "at-most-once"));
+    }
+
+    #[test]
+    fn only_a_line_about_a_failed_send_is_a_report() {
+        for line in [
+            "KafkaError{code=MSG_SIZE_TOO_LARGE}",
+            "InvalidRecordException",
+            "omkafka: kafka delivery FAIL on Topic 'out'",
+        ] {
+            assert_eq!(send_errors(line).len(), 1, "{line}");
+        }
+        assert!(send_errors("%3|17.1|FAIL|rdkafka#producer-1| Disconnected\ncommit failed\ndelivered 7").is_empty());
+        assert_eq!(send_errors("10:01 send errors: 0"), send_errors("10:02 send errors: 0"));
+    }
+}

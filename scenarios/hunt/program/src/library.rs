@@ -1,0 +1,114 @@
+//! The single faults of a client library: those of a program, at each request that the library sends in each of its roles.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tribunal_clusters::drivers::request_log::requests_during;
+use tribunal_contract::{SortedMap, Span, StableSort};
+use tribunal_faults::can_throttle;
+use tribunal_hunt::internal::roles;
+use tribunal_language::internal::{Plan, RequestFault, Scenario, Source};
+use tribunal_service::ending::Ending;
+use tribunal_service::run::observed::{Observed, Request};
+use tribunal_world::internal::{How, HuntScope, SingleFault, World, cancellable};
+
+use crate::faults::{Fault, Scope};
+use crate::suited::suited;
+use crate::targets::{Class, Injection, Selector, StableNames};
+
+/// The real time after which a run without faults is given up.
+const ENDS_WITHIN: Duration = Duration::from_secs(60);
+/// The length of a fault that lasts. It exceeds the request, session and delivery timeouts of the roles.
+const LASTS: Span = Span::from_secs(4);
+/// What a fault adds to its rank for each earlier role that has it too.
+const PER_ROLE: u32 = 15;
+/// The highest rank of a role's first fault. The next ones follow it, so that a short hunt meets every role.
+const FIRST_OF_ROLE: u32 = 6;
+/// With at most so many requests, hardly any follows a fault.
+const FEW: usize = 4;
+
+/// Runs each role of the scope's library once, and lists the faults of its requests.
+pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World) -> Result<(), String> {
+    let Some(library) = &mut scope.library else { return Ok(()) };
+    let (mut ranked, mut roles_with) = (Vec::new(), SortedMap::new());
+    for (role, client) in roles(library) {
+        let (role, first) = (Arc::new(role), ranked.len());
+        for class in classes(&role, world)? {
+            for (rank, fault) in faults(&class.example) {
+                let is_last = class.selector.api == "Produce" && class.occurrences.len() <= FEW;
+                let earlier: &mut u32 = roles_with.entry((class.selector.api.clone(), is_last, fault)).or_default();
+                let all = variants(&class, fault, &client).into_iter();
+                ranked.extend(all.map(|(later, request)| {
+                    (rank / 4 + later + *earlier * PER_ROLE, SingleFault { role: role.clone(), request })
+                }));
+                *earlier += 1;
+            }
+        }
+        let mut own = ranked.split_off(first);
+        own.stable_sort_by_key(|(rank, _)| *rank);
+        ranked.extend(own.into_iter().zip(FIRST_OF_ROLE..).map(|((rank, single), most)| (rank.min(most), single)));
+    }
+    ranked.stable_sort_by_key(|(rank, _)| *rank);
+    library.single_faults = ranked.into_iter().map(|(_, single)| single).collect();
+    Ok(())
+}
+
+/// The requests of its first client. If the role fails even without faults, the runs of its faults report that.
+fn classes(role: &Scenario, world: &dyn World) -> Result<Vec<Class>, String> {
+    let written = tribunal_hunt::internal::written(&Scenario { name: "role".to_owned(), ..role.clone() }, &role.name);
+    let (plan, began) = (Plan::generate(&written.map_err(|wrong| wrong.to_string())?, 0), Instant::now());
+    let log = requests_during(|| cancellable(&|| began.elapsed() > ENDS_WITHIN, || world.run(&plan, &How::default())));
+    let mut run = Observed::of(&log, began, Ending::Passed, Vec::new());
+    let first = run.requests.first().map(|first| first.client.clone()).unwrap_or_default();
+    run.requests.retain(|one| one.client == first);
+    // A fault names only the API and the client.
+    for request in &mut run.requests {
+        request.topics.clear();
+        request.groups.fill(String::new());
+    }
+    Ok(StableNames::of(&[], &[]).classes(&run))
+}
+
+/// A library must also survive the retriable errors that a program is spared because some library does not.
+fn faults(request: &Request) -> Vec<(u32, Fault)> {
+    let mut all = suited(request, Scope { all: true, refusals: true, ..Scope::default() });
+    all.retain(|(_, fault)| match fault {
+        // To a consumer the first two may mean that the topic was deleted.
+        Fault::Error("UNKNOWN_TOPIC_ID" | "UNKNOWN_TOPIC_OR_PARTITION") => request.api == "Produce",
+        Fault::Error("GROUP_AUTHORIZATION_FAILED" | "MESSAGE_TOO_LARGE" | "TOPIC_AUTHORIZATION_FAILED")
+        | Fault::Burst(_) => false,
+        _ => true,
+    });
+    let further = [(60, Fault::LostRequest), (70, Fault::LostResponse), (80, Fault::SlowResponse(2_500))];
+    let lacks = |new: &Fault| all.iter().all(|(_, old)| std::mem::discriminant(old) != std::mem::discriminant(new));
+    all.extend(Vec::from_iter(further.into_iter().filter(|(_, fault)| lacks(fault))));
+    all
+}
+
+/// The fault at a middle request, at the first two, for some seconds, and at the first alone. Each has what it adds to the rank.
+fn variants(class: &Class, fault: Fault, client: &str) -> Vec<(u32, RequestFault)> {
+    let selector = Selector { api: class.selector.api.clone(), client: Some(client.to_owned()), ..Selector::default() };
+    let (first, middle) = (class.occurrences[0], class.occurrences[class.occurrences.len() / 3]);
+    let text =
+        format!("name = 's'\n[[fault]]\nat = '0s'\nrequest = {}", Injection { selector, nth: middle, fault }.request());
+    let plan =
+        Scenario::parse_live(Source::new("a single fault", text)).map(|(scenario, _)| Plan::generate(&scenario, 0));
+    let Some(once) = plan.ok().and_then(|plan| Some(plan.request_faults().next()?.1.clone())) else {
+        return Vec::new();
+    };
+    let can_repeat = once.close || once.error.is_some_and(|error| error.is_retriable());
+    let is_steady = class.occurrences.len() > FEW;
+    let throttled = RequestFault { close: false, throttle: Some(Span::from_millis(2_500)), ..once.clone() };
+    let all = [
+        (true, 0, once.clone()),
+        (
+            can_repeat,
+            if is_steady || class.selector.api == "Produce" { 4 } else { 20 },
+            RequestFault { nth: first, times: 2, ..once.clone() },
+        ),
+        (can_repeat && is_steady, 8, RequestFault { nth: 1, times: 0, lasts: Some(LASTS), ..once.clone() }),
+        (first != middle, 24, RequestFault { nth: first, ..once.clone() }),
+        (fault == Fault::LostRequest && once.api.ours().is_some_and(can_throttle), 8, throttled),
+    ];
+    all.into_iter().filter(|(is_possible, ..)| *is_possible).map(|(_, later, request)| (later, request)).collect()
+}

@@ -1,0 +1,252 @@
+//! The scenario that every trial starts from.
+
+use std::path::{Path, PathBuf, absolute};
+use std::time::Duration;
+
+use toml_edit::visit_mut::VisitMut;
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, KeyMut, Table, Value, table, value};
+use tribunal_hosts::clock::duration;
+use tribunal_hosts::secrets::Secrets;
+use tribunal_language::internal::{Diagnostics, Source, Workload};
+use tribunal_service::scenario::LiveScenario;
+use tribunal_world::capabilities::Capabilities;
+
+use crate::faults::Fault;
+use crate::targets::{Injection, Selector};
+
+/// Short broker timeouts keep a failover within the patience of an ordinary test.
+const DEFAULT: &str = r#"name = "hunt"
+
+[cluster]
+session_timeout = "1s"
+heartbeat_interval = "100ms"
+fetch_timeout = "1s"
+election_timeout = "50ms"
+"#;
+
+/// The cluster flags of `serve`.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterFlags {
+    /// `--brokers`.
+    pub brokers: Option<u16>,
+    /// `--rack`.
+    pub racks: Vec<String>,
+    /// `--create`.
+    pub create: Vec<String>,
+    /// `--config`.
+    pub config: Vec<String>,
+    /// `--registry`.
+    pub registry: bool,
+}
+
+/// The user's scenario or the default one, with the cluster flags in it.
+#[derive(Clone, Debug)]
+pub struct Template {
+    document: DocumentMut,
+    /// The scenario without the hunt's faults.
+    pub scenario: LiveScenario,
+    /// `None` for trials in real time.
+    pub(crate) simulated: Option<Simulated>,
+}
+
+/// What the scenario of simulated trials has beyond the cluster flags.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Simulated {
+    /// The command after `--`.
+    pub command: Vec<String>,
+    /// `--bootstrap-env`.
+    pub bootstrap_env: Vec<String>,
+    /// The seed of every trial, in place of the scenario's first.
+    pub seed: Option<u64>,
+    /// The parent of the run folders of findings.
+    pub out: PathBuf,
+    /// Whether those get a report.
+    pub has_report: bool,
+    /// The folder of the hunt's record, which gets a copy of each report.
+    pub record_folder: Option<PathBuf>,
+}
+
+impl Template {
+    /// The path of a scenario that has no file.
+    #[doc(hidden)]
+    pub const FLAGS: &str = tribunal_service::unconnected::FLAGS;
+
+    /// # Errors
+    /// If the scenario has mistakes, alone or with the flags.
+    pub fn new(scenario: Option<Source>, flags: &ClusterFlags) -> Result<Template, Diagnostics> {
+        Template::of(scenario.unwrap_or_else(|| Source::new(Template::FLAGS, DEFAULT)), flags, None)
+    }
+
+    /// The same for `--deterministic`, where the scenario has the command too.
+    ///
+    /// # Errors
+    /// Those of [`Template::new`].
+    #[doc(hidden)]
+    pub fn simulated(scenario: Source, flags: &ClusterFlags, more: Simulated) -> Result<Template, Diagnostics> {
+        Template::of(scenario, flags, Some(more))
+    }
+
+    /// The scenario with the flags in it.
+    #[doc(hidden)]
+    pub fn text(&self) -> String {
+        self.document.to_string()
+    }
+
+    fn of(source: Source, flags: &ClusterFlags, simulated: Option<Simulated>) -> Result<Template, Diagnostics> {
+        let can = if simulated.is_some() { Capabilities::ANY_DETERMINISTIC } else { Capabilities::IN_PROCESS };
+        let given = LiveScenario::read_for(source.clone(), can)?;
+        tribunal_hosts::secrets::learn_secrets(&given.plan.live);
+        let mut document: DocumentMut = source.text().parse().expect("the script has read it as TOML");
+        // The scenario is saved in another folder.
+        for (index, workload) in given.plan.workloads.iter().enumerate() {
+            if let Workload::Producer(producer) = workload
+                && let Some(file) = producer.file.as_deref()
+            {
+                document["workload"][index]["file"] = value(file);
+            }
+        }
+        anchor_settings_files(&mut document, &source);
+        let lists = [
+            ("cluster", "racks", &flags.racks),
+            ("serve", "create", &flags.create),
+            ("serve", "config", &flags.config),
+            ("serve", "bootstrap_env", &simulated.iter().flat_map(|more| more.bootstrap_env.clone()).collect()),
+        ];
+        for (name, key, more) in lists.into_iter().filter(|(.., more)| !more.is_empty()) {
+            let list = document[name].or_insert(table())[key].or_insert(value(Array::new()));
+            list.as_array_mut().into_iter().for_each(|list| list.extend(more));
+        }
+        if let Some(brokers) = flags.brokers {
+            document["cluster"].or_insert(table())["brokers"] = value(i64::from(brokers));
+        }
+        let serve = document["serve"].or_insert(table());
+        // "now" must be the same time in every trial.
+        if let Some(date) = given.live().serve.date {
+            serve["date"] = value(date.to_string());
+        }
+        serve["attach"].or_insert(value(true));
+        if let Some(more) = simulated.as_ref().filter(|more| !more.command.is_empty()) {
+            serve["command"] = value(Array::from_iter(&more.command));
+        }
+        if let Some(seed) = simulated.as_ref().and_then(|more| more.seed) {
+            document["seeds"] = value(format!("{seed:#x}..{:#x}", seed.saturating_add(1)));
+        }
+        if flags.registry {
+            document["serve"]["registry"] = value(true);
+        }
+        let source = Source::new(source.name(), document.to_string());
+        Ok(Template { scenario: LiveScenario::read_for(source, can)?, document, simulated })
+    }
+
+    /// A trial's scenario as it is saved, and the passwords that it then lacks.
+    pub(crate) fn without_secrets(&self, scenario: &str) -> (String, Secrets) {
+        Secrets::remove(scenario, &self.scenario.plan.cluster.ignored_settings)
+    }
+
+    /// A text without this scenario's passwords, and without any that it marks itself.
+    pub(crate) fn hide(&self, text: &str) -> String {
+        self.without_secrets(&self.document.to_string()).1.hide(text)
+    }
+
+    /// The scenario's own timeout.
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        self.scenario.live().serve.timeout.map(duration)
+    }
+
+    /// The scenario with these faults after its own.
+    pub(crate) fn with(&self, schedule: &[Injection], timeout: Duration) -> String {
+        let mut document = self.document.clone();
+        document["serve"]["timeout"] = value(format!("{}s", timeout.as_secs_f64().ceil()));
+        for injection @ Injection { fault, .. } in schedule {
+            let (name, mut added) = if *fault == Fault::RegistryOutage {
+                ("registry_outage", vec![Table::from_iter(injection.keys())])
+            } else if let Fault::Below(what, at) = fault {
+                ("fault", what.tables("clients", *at))
+            } else {
+                ("fault", vec![Table::from_iter([("at", value("0s")), ("request", value(injection.request()))])])
+            };
+            added[0].decor_mut().set_prefix(format!("\n# {fault}\n"));
+            append(&mut document, name, added);
+        }
+        document.to_string()
+    }
+}
+
+/// Adds tables to an array, however the user has written that.
+pub(crate) fn append(document: &mut DocumentMut, name: &str, added: Vec<Table>) {
+    let earlier = document.remove(name).and_then(|item| item.into_array_of_tables().ok());
+    let mut entries: ArrayOfTables = earlier.unwrap_or_default();
+    entries.extend(added);
+    document[name] = Item::ArrayOfTables(entries);
+}
+
+impl Injection {
+    fn keys(&self) -> impl Iterator<Item = (&'static str, Value)> {
+        [("nth", i64::from(self.nth).into())].into_iter().chain(self.fault.keys())
+    }
+
+    /// The value of `request` in its `[[fault]]`.
+    pub(crate) fn request(&self) -> InlineTable {
+        let Selector { api, client, topic, group } = &self.selector;
+        let names =
+            [("api", Some(api)), ("client_id", client.as_ref()), ("topic", topic.as_ref()), ("group", group.as_ref())];
+        names.into_iter().filter_map(|(key, name)| Some((key, name?.into()))).chain(self.keys()).collect()
+    }
+}
+
+/// Makes each `settings_file` absolute. The file is not copied, because it may have passwords.
+fn anchor_settings_files(document: &mut DocumentMut, source: &Source) {
+    struct Anchor<'p>(&'p Path);
+    impl VisitMut for Anchor<'_> {
+        fn visit_table_like_kv_mut(&mut self, key: KeyMut<'_>, item: &mut Item) {
+            match (key.get(), item.as_str().map(|file| absolute(self.0.join(file)))) {
+                ("settings_file", Some(Ok(path))) => *item = value(path.display().to_string()),
+                ("cluster" | "topic" | "workload", _) => self.visit_item_mut(item),
+                _ => {}
+            }
+        }
+    }
+    Anchor(Path::new(source.name()).parent().unwrap_or(Path::new(""))).visit_document_mut(document);
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::ApiKey;
+
+    use super::*;
+    use crate::faults::Scope;
+    use crate::suited::suited;
+    use tribunal_service::run::observed::{REGISTRY, Request};
+
+    #[test]
+    fn every_fault_of_a_hunt_is_valid_in_a_scenario() {
+        let own = "name = 'x'\nfault = [{ at = '1s', request = { api = 'Fetch', close = true } }]\n[[app]]\nname = 'a'\ncommand = ['true']";
+        let template = Template::new(Some(Source::new("own", own)), &ClusterFlags::default()).unwrap();
+        for api in ApiKey::ALL.map(ApiKey::name).into_iter().chain([REGISTRY]) {
+            let request = Request {
+                api: api.into(),
+                acks: Some(-1),
+                version: 9,
+                has_leader_epoch: true,
+                asks_for_latest: true,
+                groups: vec!["g".into()],
+                is_member: api != "JoinGroup",
+                ..Request::default()
+            };
+            for (_, fault) in suited(&request, Scope { apps: true, refusals: true, all: true, is_simulated: false }) {
+                let selector = Selector { api: api.into(), client: Some("a \"b\"\n".into()), ..Selector::default() };
+                let text = template.with(&[Injection { selector, nth: 2, fault }], Duration::from_secs(1));
+                let script =
+                    LiveScenario::read(Source::new("trial", text), None).unwrap_or_else(|wrong| panic!("{wrong}"));
+                assert_eq!(script.plan.request_faults().count() + script.live().outages.len(), 2);
+                assert_eq!(
+                    script.plan.request_faults().next().unwrap().1.nth,
+                    1,
+                    "the scenario's own fault stays first"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
+
+use std::fs::File;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use tribunal_hosts::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of, quoted, tail};
+use tribunal_hosts::process::{Process, Watchdog, scratch};
+use tribunal_model::ProgramProperty;
+use tribunal_reports::program_hunt::Attempt;
+use tribunal_service::diagnosis::Absence;
+use tribunal_service::ending::Ending;
+use tribunal_service::run::episodes::stop_file;
+use tribunal_service::run::observed::Observed;
+use tribunal_service::run::sequence::Steps;
+
+use crate::faults::Fault;
+use crate::send_errors::send_errors;
+use crate::targets::Injection;
+use crate::{Options, Problem};
+
+/// The time that a cancelled trial has to clean up.
+const STOPS_WITHIN: Duration = Duration::from_secs(3);
+/// What a symptom adds to its property if no output is lost.
+pub(crate) const LATE: &str = " (late)";
+pub(crate) const STALLED: &str = " (stalled)";
+/// What it has before the number of a later delivery.
+pub(crate) const OF_DELIVERY: &str = " of delivery ";
+
+#[derive(Clone)]
+pub(crate) struct Trial {
+    /// The text of its scenario, without the faults of a sequence.
+    pub(crate) scenario: String,
+    pub(crate) observed: Observed,
+    /// The part of the program's output, or of its verifier's, that tells of a failure.
+    pub(crate) output: String,
+    /// The lines of the whole output that may report a refused send.
+    pub(crate) send_errors: Vec<String>,
+    /// The time of the whole trial.
+    pub(crate) wall: Duration,
+}
+
+/// How a trial goes through its faults.
+#[derive(Clone, Copy)]
+pub(crate) enum Course<'c> {
+    /// As its scenario says.
+    Whole,
+    /// Once this holds, the present episode is its last.
+    EpisodesUntil(&'c dyn Fn() -> bool),
+    Sequence(&'c Steps),
+}
+
+impl Trial {
+    /// Runs the program under a scenario. `None` if it was cancelled.
+    pub(crate) fn run(
+        options: &Options,
+        starts: &crate::starts::Starts,
+        scenario: &str,
+        course: Course<'_>,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Option<Trial>, Problem> {
+        let started = Instant::now();
+        let (folder, _removal) = scratch().map_err(Problem::Tool)?;
+        let [file, result, output, log] =
+            ["scenario.toml", "observed.json", "output", "log"].map(|name| folder.path().join(name));
+        fs::write(&file, scenario)?;
+        let mut serve = Command::new(&options.tribunal);
+        serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
+        if let Course::Sequence(steps) = course {
+            let file = folder.path().join("sequence.json");
+            fs::write(&file, serde_json::to_vec(steps).map_err(io::Error::from)?)?;
+            serve.arg("--sequence").arg(file);
+        }
+        starts.add_flags(&mut serve, matches!(course, Course::Whole));
+        // A killed program cannot remove its temporary files.
+        serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.path());
+        let mut serve =
+            Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
+        // A trial in real time notices the death of its hunt itself.
+        let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
+        let stop = stop_file(folder.path(), serve.id());
+        let must_stop = || {
+            let is_last = matches!(course, Course::EpisodesUntil(is_over) if is_over());
+            is_cancelled() || is_last && fs::write(&stop, "").is_err()
+        };
+        let status = serve.wait(&must_stop, STOPS_WITHIN);
+        if serve.is_stopping() {
+            return Ok(None);
+        }
+        let mut observed: Observed =
+            fs::read(result).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        observed.violations.iter_mut().for_each(|(_, why)| *why = options.template.hide(why));
+        match observed.ending {
+            Ending::NotStarted(why) => Err(Problem::Usage(why)),
+            Ending::Aborted => {
+                let why = format!("the trial's cluster has failed:{}", quoted(&tail(&log)?));
+                let is_usage = status.code() == Some(2);
+                Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
+            }
+            _ => {
+                let send_errors = send_errors(&end_of(&output, SEARCHED)?);
+                let mut output = match &observed.diagnosis.output {
+                    Some(of_verifier) => of_verifier.clone(),
+                    None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
+                        complaints_of(&output)?
+                    }
+                    None => excerpt_of(&output)?,
+                };
+                // The warnings of `serve` about a program's TLS and SASL settings say what to change.
+                output.extend(
+                    tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
+                );
+                drop((serve, folder));
+                Ok(Some(Trial {
+                    scenario: scenario.to_owned(),
+                    observed,
+                    output,
+                    send_errors,
+                    wall: started.elapsed(),
+                }))
+            }
+        }
+    }
+
+    /// An entry of the record, with the times of this trial.
+    pub(crate) fn timed(&self, attempt: Attempt) -> Attempt {
+        let program_s = self.observed.seconds;
+        Attempt { program_s, overhead_s: (self.wall.as_secs_f64() - program_s).max(0.0), ..attempt }
+    }
+
+    /// The kind of its failure and a sentence, if it has failed.
+    pub(crate) fn failure(&self) -> Option<(&str, String)> {
+        match (self.observed.violations.first(), &self.observed.ending) {
+            (Some((property, why)), _) => Some((property, format!("{property}: {why}"))),
+            (None, Ending::Failed(why)) => Some(("failure", why.clone())),
+            (None, Ending::Hung(why)) => Some(("hang", why.clone())),
+            (None, _) => None,
+        }
+    }
+
+    /// Whether its failure is a loss that offsets and output prove. Chance cannot explain that, so it needs no repeat.
+    pub(crate) fn proves_loss(&self) -> bool {
+        self.observed.diagnosis.proves_loss
+            && self.failure().is_some_and(|(kind, _)| kind == ProgramProperty::AtLeastOnce.name())
+    }
+
+    /// What two trials share that fail in the same way: the kind of failure, the delivery that has suffered, and whether its
+    /// output was only late or stalled.
+    pub(crate) fn symptom(&self) -> String {
+        let kind = self.failure().unwrap_or_default().0;
+        let absence = match ProgramProperty::from_name(kind) {
+            Some(ProgramProperty::AtLeastOnce) => self.observed.diagnosis.of_deliveries,
+            Some(ProgramProperty::Verify) => self.observed.diagnosis.of_verifiers,
+            _ => None,
+        };
+        let later = self.observed.diagnosis.delivery.filter(|index| *index > 0);
+        let kind = later.map_or(kind.to_owned(), |index| format!("{kind}{OF_DELIVERY}{}", index + 1));
+        match absence {
+            Some(Absence::Late) => format!("{kind}{LATE}"),
+            Some(Absence::Stalled) => format!("{kind}{STALLED}"),
+            Some(Absence::Lost) | None => kind,
+        }
+    }
+
+    /// The faults of its schedule that met their requests. They are the last ones of the file.
+    pub(crate) fn injected(&self, schedule: &[Injection]) -> Vec<Injection> {
+        // A fault below requests also happens to a command that only prints a cached result.
+        if !self.observed.has_traffic() && self.failure().is_none() {
+            return Vec::new();
+        }
+        let mut met = self.observed.injected.iter().rev();
+        let was_injected = |one: &&Injection| match one.fault {
+            Fault::RegistryOutage => self.observed.registry_requests >= one.nth,
+            _ => met.next() == Some(&true),
+        };
+        let mut injected: Vec<Injection> = schedule.iter().rev().filter(was_injected).cloned().collect();
+        injected.reverse();
+        injected
+    }
+}

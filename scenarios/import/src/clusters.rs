@@ -1,0 +1,105 @@
+//! Groups nodes into clusters, and chooses one. Nodes that share controllers, or an ensemble and its path, form a cluster.
+
+use tribunal_contract::SortedSet;
+
+use crate::model::{Cluster, Deployment, Node, Racks, Role};
+use crate::remarks::{counted, joined, printable};
+
+/// Cluster ids are no help here: unrelated clusters often have the one from the same example.
+pub(crate) fn group(nodes: Vec<Node>) -> Vec<Cluster> {
+    let (mut unplaced, placed): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.quorum.is_empty());
+    let mut groups: Vec<(SortedSet<String>, Vec<Node>)> = Vec::new();
+    for node in placed {
+        let mut own = (node.quorum.clone(), Vec::new());
+        for (quorum, nodes) in groups.extract_if(.., |(quorum, _)| !quorum.is_disjoint(&node.quorum)) {
+            own.0.extend(quorum);
+            own.1.extend(nodes);
+        }
+        own.1.push(node);
+        groups.push(own);
+    }
+    if groups.len() == 1 || unplaced.len() > 1 {
+        for node in &mut unplaced {
+            node.remarks
+                .list("assumed to be in this cluster, although they name no controller or ZooKeeper", &node.name);
+        }
+    }
+    match &mut groups[..] {
+        [(_, only)] => only.extend(unplaced),
+        _ => groups.push((SortedSet::new(), unplaced)),
+    }
+    let cluster = |(_, nodes): (_, Vec<Node>)| {
+        let name = nodes.iter().min_by_key(|node| (!node.is_broker(), &node.name))?.name.clone();
+        Some(Cluster { name, nodes, ..Cluster::default() })
+    };
+    groups.into_iter().filter_map(cluster).collect()
+}
+
+/// Takes the cluster out of the deployment. The nodes that remain in `single_nodes` only add settings.
+pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Result<Cluster, String> {
+    let mut all = std::mem::take(&mut deployment.clusters);
+    if all.is_empty() {
+        all = group(std::mem::take(&mut deployment.single_nodes));
+        all.iter_mut().for_each(|cluster| cluster.is_partial = true);
+    }
+    let at = position(&all, chosen)?;
+    let mut cluster = at.map_or(Cluster { is_partial: true, ..Cluster::default() }, |at| all.remove(at));
+    if let Some(question) = &cluster.question {
+        return Err(printable(question));
+    }
+    let has_broker = cluster.nodes.iter().chain(&deployment.single_nodes).any(Node::is_broker);
+    if !cluster.is_partial && !has_broker && deployment.broker_ids.is_empty() {
+        return Err(format!("{} has no broker in these files; add its brokers with --from", printable(&cluster.name)));
+    }
+    all.iter().for_each(|other| deployment.remarks.list("other clusters, which are left out", &other.name));
+    let mut ids = SortedSet::new();
+    let is_repeated = |node: &mut Node| node.id().is_some_and(|id| !ids.insert(id) || node.count > 1);
+    if cluster.is_partial {
+        let has_others = cluster.nodes.len() > 1;
+        let is_excerpt = |node: &mut Node| {
+            has_others
+                && node.quorum.is_empty()
+                && !node.settings.has_any("broker.id broker.rack listeners node.id process.roles")
+        };
+        deployment.single_nodes.extend(cluster.nodes.extract_if(.., is_excerpt));
+        deployment.single_nodes.extend(cluster.nodes.extract_if(.., is_repeated));
+    } else if cluster.nodes.iter_mut().any(is_repeated) {
+        deployment.remarks.say("some nodes have the same id, which Kafka refuses; each is counted");
+    }
+    for single in &deployment.single_nodes {
+        deployment.remarks.list("these add settings, and are not counted as further nodes", &single.name);
+        let same = cluster.nodes.iter_mut().find(|node| node.id().is_some() && node.id() == single.id());
+        match (same, &single.racks) {
+            (_, Racks::None) => {}
+            (Some(Node { racks: racks @ Racks::None, .. }), _) => *racks = single.racks.clone(),
+            _ => deployment.remarks.list("broker.rack is not taken from", &single.name),
+        }
+    }
+    deployment.remarks.extend(&cluster.remarks);
+    cluster.nodes.iter().for_each(|node| deployment.remarks.extend(&node.remarks));
+    Ok(cluster)
+}
+
+/// The position of the chosen or only cluster. None if the files have only topics or clients.
+fn position(all: &[Cluster], chosen: Option<&str>) -> Result<Option<usize>, String> {
+    let matching = |is_it: &dyn Fn(&Cluster) -> bool| Vec::from_iter((0..all.len()).filter(|at| is_it(&all[*at])));
+    let mut found = matching(&|cluster| chosen.is_none_or(|name| name == cluster.name));
+    if found.is_empty() {
+        found = matching(&|cluster| cluster.nodes.iter().any(|node| Some(node.name.as_str()) == chosen));
+    }
+    let described = |cluster: &Cluster| {
+        format!("{} ({})", cluster.name, counted(cluster.count(&[Role::Broker, Role::Combined]), "broker"))
+    };
+    let names = joined(all.iter().map(described), 100);
+    match (&found[..], chosen.map(printable)) {
+        ([], None) | ([_], _) => Ok(found.pop()),
+        (_, None) => Err(format!("the files describe {} clusters: {names}; choose one with --cluster NAME", all.len())),
+        (_, Some(name)) if all.is_empty() => {
+            Err(format!("--cluster {name}: the files name no cluster; leave the flag out"))
+        }
+        ([], Some(name)) => Err(format!("--cluster {name}: there is no such cluster; the files describe {names}")),
+        (_, Some(name)) => {
+            Err(format!("--cluster {name} fits several of these clusters: {names}; give only the files of one"))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Reads the values of Bitnami's Kafka chart, as the chart's version does.
+
+mod nodes;
+mod settings;
+mod versions;
+
+use self::nodes::cluster;
+use self::settings::old_setting;
+use self::versions::CHART;
+use crate::images::Image;
+use crate::is_in;
+use crate::model::{Cluster, Deployment, Topic};
+use crate::release::SIMULATED;
+use crate::remarks::Remarks;
+use crate::version::Version;
+use crate::yaml::Yaml;
+
+/// The values of all files, merged as Helm does.
+#[derive(Default)]
+pub(crate) struct Values {
+    paths: Vec<String>,
+    merged: Yaml,
+}
+
+/// Keys that hardly another chart has.
+const DISTINCTIVE: &str = "allowPlaintextListener autoCreateTopicsEnable brokerRackAssignment brokerRackAwareness \
+    defaultReplicationFactor deleteTopicEnable existingKraftSecret extraConfigYaml kraft kraftVersion logRetentionHours \
+    maxMessageBytes numPartitions offsetsTopicReplicationFactor";
+
+/// The chart's other keys that are no broker settings.
+const COMMON: &str = "affinity args auth broker clusterDomain clusterId command commonAnnotations commonLabels config \
+    containerPorts containerSecurityContext controller defaultInitContainers diagnosticMode enabled \
+    existingConfigmap existingSecretConfig externalAccess externalZookeeper extraConfig extraDeploy \
+    extraEnvVars extraEnvVarsCM extraEnvVarsSecret extraInit extraVolumeMounts extraVolumes \
+    fullnameOverride global heapOpts image initContainers listeners livenessProbe log4j log4j2 \
+    logPersistence metrics minBrokerId minId nameOverride namespaceOverride networkPolicy \
+    nodeSelector overrideConfiguration pdb persistence podAnnotations podLabels podSecurityContext \
+    provisioning rbac readinessProbe replicaCount resources resourcesPreset sasl secretConfig \
+    service serviceAccount sidecars startupProbe tls tolerations usePasswordFiles volumePermissions \
+    zookeeper";
+
+impl Values {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.paths.is_empty()
+    }
+
+    /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
+    /// `is_expected` says that the user has named the chart's version.
+    pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> bool {
+        let is_override = is_expected || !self.paths.is_empty();
+        let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
+        let found = candidates.into_iter().find(|(values, is_named)| is_of_chart(values, *is_named, is_override));
+        let Some((values, _)) = found else { return false };
+        self.paths.push(path.to_owned());
+        merge(&mut self.merged, values);
+        true
+    }
+
+    /// `given` is the value of `--chart-version`.
+    pub(crate) fn finish(self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
+        let Some(name) = self.paths.first().cloned() else {
+            return given.map_or(Ok(()), |_| Err(CHART.unused()));
+        };
+        let (values, path) = (&self.merged, &self.paths.join(" or "));
+        let mut cluster = match given {
+            Some(chart) => cluster(path, values, chart)?,
+            None => {
+                let fitting = versions::fitting(values);
+                let (generation, mut cluster) = CHART.read(path, &fitting, |chart| cluster(path, values, chart))?;
+                cluster.remarks.say(format!(
+                    "the keys fit chart versions {}, so their rules are used; if yours differs, give {}",
+                    generation.name, CHART.flag
+                ));
+                cluster
+            }
+        };
+        let release = versions::tagged_release(values).or(given.and_then(versions::default_release));
+        if release.is_none() && !values["image"]["tag"].is_set() {
+            cluster.remarks.say(format!(
+                "the chart's default release of Kafka may differ from {SIMULATED}, whose behaviour the scenario has"
+            ));
+        }
+        cluster.nodes.iter_mut().for_each(|node| node.release = release);
+        if values["enabled"].flag() == Some(false) {
+            cluster.remarks.say("the cluster is imported, although `enabled` is false");
+        }
+        cluster.topics = topics(path, &values["provisioning"], &mut cluster.remarks);
+        deployment.clusters.push(Cluster { name, ..cluster });
+        Ok(())
+    }
+}
+
+/// Values do not name their chart, so this goes by their keys.
+fn is_of_chart(values: &Yaml, is_named: bool, is_override: bool) -> bool {
+    let image = values["image"]["repository"].text().map(Image::of);
+    let is_foreign = values.has_any("brokers configurationOverrides imageTag")
+        || values["image"].text().is_some()
+        || values["controller"].has_any("image ingressClass ingressClassResource admissionWebhooks service")
+        || image.is_some_and(|image| {
+            matches!(image, Image::Apache | Image::Confluent | Image::ConfluentLocal | Image::OtherBroker | Image::Tool)
+        });
+    let has_pool = ["broker", "controller"].iter().any(|pool| values[pool].has_any("replicaCount controllerOnly"));
+    let is_distinctive = values.has_any(DISTINCTIVE)
+        || values["listeners"].has_any("client interbroker")
+        || values["provisioning"].has_any("topics");
+    let is_common =
+        values.map().is_some() && values.pairs().all(|(key, _)| is_in(COMMON, key) || old_setting(key).is_some());
+    let is_likely = has_pool
+        || is_override
+        || is_named && values.has_any("replicaCount controller broker zookeeper extraConfig overrideConfiguration")
+        || values.has_any("replicaCount") && values.has_any("zookeeper externalZookeeper");
+    // Other charts count their brokers in `replicas`.
+    let counts_otherwise = values.has_any("replicas") && !has_pool && !values.has_any("replicaCount");
+    image == Some(Image::Bitnami) && !counts_otherwise
+        || !is_foreign
+            && !counts_otherwise
+            && (is_distinctive || is_common && is_likely && image.is_none_or(Image::is_kafka))
+}
+
+fn merge(into: &mut Yaml, from: &Yaml) {
+    match (into, from) {
+        (Yaml::Map(into), Yaml::Map(from)) => {
+            for (key, value) in from {
+                match value {
+                    Yaml::Null => drop(into.remove(key)),
+                    _ => merge(into.entry(key.clone()).or_default(), value),
+                }
+            }
+        }
+        (into, _) => *into = from.clone(),
+    }
+}
+
+fn topics(path: &str, provisioning: &Yaml, remarks: &mut Remarks) -> Vec<Topic> {
+    let topic = |item: &Yaml| {
+        let number = |own, shared| {
+            [&item[own], &provisioning[shared]].into_iter().find(|value| value.is_set()).map_or(Some(1), Yaml::number)
+        };
+        Topic {
+            name: item["name"].text().or(item.text()).unwrap_or_default().to_owned(),
+            partitions: number("partitions", "numPartitions"),
+            replication: number("replicationFactor", "replicationFactor"),
+            settings: item["config"].settings(path),
+        }
+    };
+    if provisioning["topics"].is_set() && provisioning["enabled"].flag() != Some(true) {
+        remarks.say("provisioning.topics is imported, but the chart creates them only with provisioning.enabled");
+    }
+    for key in
+        ["extraProvisioningCommands", "postScript", "preScript"].into_iter().filter(|key| provisioning[key].is_set())
+    {
+        remarks.list("commands that are not read, although they may change topics", format!("provisioning.{key}"));
+    }
+    provisioning["topics"].items().iter().map(topic).collect()
+}

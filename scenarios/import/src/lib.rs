@@ -1,0 +1,180 @@
+//! `tribunal new --from`: a scenario from the files that describe a user's cluster.
+//!
+//! One reader per format fills a [`Deployment`]. Then `clusters` chooses a cluster, `topology` maps its nodes to
+//! simulated brokers, and `write` makes the text. Each step adds a remark for whatever it assumes, changes or skips.
+//! Only checked values of settings with an effect are copied, so no password or address is. The API is for Tribunal's own crates.
+#![doc(hidden)]
+
+mod affinity;
+mod clusters;
+mod compose;
+mod container;
+mod describe;
+mod dockerfile;
+mod folder;
+mod generations;
+mod helm;
+mod images;
+mod model;
+mod msk;
+mod properties;
+mod quorum;
+mod release;
+mod remarks;
+mod service;
+mod settings;
+mod shell;
+mod strimzi;
+#[cfg(test)]
+mod tests;
+mod topology;
+mod variables;
+mod version;
+mod write;
+mod yaml;
+
+use std::path::{Path, PathBuf};
+
+use tribunal_language::files;
+
+use self::model::Deployment;
+pub use self::release::drill_advice;
+pub use self::version::Versions;
+use self::yaml::Yaml;
+
+/// The text of the scenario, and the summary and remarks for the user. `chosen_cluster` is the value of `--cluster`.
+pub fn scenario(
+    name: &str,
+    paths: &[PathBuf],
+    chosen_cluster: Option<&str>,
+    versions: Versions,
+) -> Result<(String, String), String> {
+    let mut reader = Reader { versions, ..Reader::default() };
+    let read = paths.iter().try_for_each(|path| reader.path(path)).and_then(|()| reader.finish());
+    let mut deployment = read.map_err(|why| remarks::printable(&why))?;
+    let cluster = clusters::choose(&mut deployment, chosen_cluster)?;
+    write::scenario(name, cluster, deployment)
+}
+
+/// Holds the formats whose files have a meaning only together.
+#[derive(Default)]
+struct Reader {
+    deployment: Deployment,
+    versions: Versions,
+    outputs: msk::Outputs,
+    project: compose::Project,
+    resources: strimzi::Resources,
+    values: helm::Values,
+}
+
+impl Reader {
+    fn path(&mut self, path: &Path) -> Result<(), String> {
+        if !path.is_dir() {
+            return self.file(path);
+        }
+        folder::files(path, self.versions, &mut self.deployment.remarks)?.iter().try_for_each(|file| self.file(file))
+    }
+
+    fn file(&mut self, path: &Path) -> Result<(), String> {
+        let (shown, text) = (path.display().to_string(), read_text(path)?);
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let is_yaml = ["json", "yaml", "yml"].contains(&extension.as_str());
+        let format = if !is_yaml && describe::is_output(&text) {
+            describe::read(&shown, &text, &mut self.deployment)?
+        } else if let Some(what) = other_format(&extension, &text) {
+            return Err(refusal(&shown, what));
+        } else if is_yaml || extension != "properties" && yaml::is_likely(&text) {
+            return self.documents(path, &shown, &text);
+        } else {
+            properties::read(path, &text, &mut self.deployment)?
+        };
+        self.deployment.sources.push(format!("{shown} ({format})"));
+        Ok(())
+    }
+
+    fn documents(&mut self, path: &Path, shown: &str, text: &str) -> Result<(), String> {
+        let (documents, mut format) = (yaml::parse(shown, text, &mut self.deployment.remarks)?, None);
+        for (document, number) in documents.iter().zip(1..) {
+            format = Some(if strimzi::is_resource(document) {
+                self.resources.add(shown, document);
+                "Kubernetes resources"
+            } else if self.outputs.add(shown, document, &mut self.deployment.remarks)? {
+                "Amazon MSK"
+            } else if compose::is_project(document) {
+                self.project.add(path, document)?;
+                "compose file"
+            } else if self.values.add(shown, document, self.versions.chart_version.is_some()) {
+                "values of Bitnami's Helm chart"
+            } else {
+                self.deployment.remarks.list("YAML documents that are not read", format!("{number} of {shown}"));
+                continue;
+            });
+        }
+        let format = format.ok_or_else(|| {
+            refusal(shown, documents.first().map_or("an empty file", |first| other_yaml(shown, first)))
+        })?;
+        self.deployment.sources.push(format!("{shown} ({format})"));
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Deployment, String> {
+        self.outputs.finish(&mut self.deployment);
+        self.resources.finish(self.versions.strimzi_version, &mut self.deployment)?;
+        self.values.finish(self.versions.chart_version, &mut self.deployment)?;
+        container::read(self.project, &mut self.deployment)?;
+        Ok(self.deployment)
+    }
+}
+
+/// Reads a file without the colours, line ends and special spaces that terminals and web pages add.
+fn read_text(path: &Path) -> Result<String, String> {
+    let latin_1 = |error: std::string::FromUtf8Error| error.as_bytes().iter().copied().map(char::from).collect();
+    let text = String::from_utf8(files::read_settings(path)?).unwrap_or_else(latin_1);
+    let text = anstream::adapter::strip_str(&text).to_string();
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{feff}', '\u{200b}'], ""))
+}
+
+fn refusal(path: &str, what: &str) -> String {
+    format!(
+        "{path} is {what}. --from reads compose files, Strimzi resources, Bitnami's Helm values, the .properties of \
+         brokers, producers and consumers, and the output of `kafka-topics --describe`, `kafka-configs --describe` \
+         and `aws kafka describe-cluster`"
+    )
+}
+
+/// Formats that may quote settings, and so would pass for a properties file.
+fn other_format(extension: &str, text: &str) -> Option<&'static str> {
+    let has_line = |start: &str| text.lines().any(|line| line.starts_with(start));
+    Some(match extension {
+        "json" | "properties" | "yaml" | "yml" => return None,
+        "hcl" | "tf" | "tfvars" => "a Terraform file",
+        "adoc" | "md" | "rst" => "documentation",
+        "toml" => "a TOML file",
+        "go" | "java" | "js" | "py" | "rb" | "rs" | "scala" | "ts" => "source code",
+        _ if extension == "sh" || text.starts_with("#!") => "a script",
+        _ if has_line("FROM ") => "a Dockerfile",
+        _ if has_line("<?xml") || has_line("</") => "XML or HTML",
+        _ if has_line("-----BEGIN") => "a key or certificate",
+        _ => return None,
+    })
+}
+
+fn other_yaml(path: &str, document: &Yaml) -> &'static str {
+    const VALUES: &str = "Helm values or similar YAML, but not recognizably for Bitnami's Kafka chart";
+    let unknown = if path.contains("values") { VALUES } else { "YAML or JSON of an unknown kind" };
+    let kinds = [
+        ("Resources AWSTemplateFormatVersion", "a CloudFormation template"),
+        ("spring quarkus micronaut", "an application's configuration"),
+        ("jobs stages", "a CI pipeline"),
+        ("appVersion dependencies", "a Helm chart's description, without its values"),
+        ("all hosts tasks kafka_broker", "an Ansible file"),
+        ("cp-kafka configurationOverrides replicas replicaCount image controller kafka", VALUES),
+    ];
+    let document = document.items().first().unwrap_or(document);
+    kinds.iter().find(|(keys, _)| document.has_any(keys)).map_or(unknown, |(_, what)| what)
+}
+
+/// Whether a list of words that are separated by spaces has this one.
+fn is_in(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}

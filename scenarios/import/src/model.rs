@@ -1,0 +1,222 @@
+//! A deployment as its files describe it, whatever their format and whatever can be simulated.
+
+use tribunal_common::settings::{self, items};
+use tribunal_contract::{SortedMap, SortedSet};
+
+use crate::remarks::Remarks;
+use crate::version::Version;
+
+#[derive(Default)]
+pub(crate) struct Deployment {
+    /// The files that were read, each with its format.
+    pub(crate) sources: Vec<String>,
+    /// The clusters whose files list all nodes.
+    pub(crate) clusters: Vec<Cluster>,
+    /// Nodes from files that do not say how many others there are.
+    pub(crate) single_nodes: Vec<Node>,
+    /// Settings that running brokers have reported, by broker id. They win over those in files.
+    pub(crate) reported: SortedMap<u32, Entries>,
+    /// The same for the dynamic defaults of all brokers.
+    pub(crate) reported_defaults: Entries,
+    /// The ids of the brokers that Kafka's tools have named.
+    pub(crate) broker_ids: SortedSet<u32>,
+    /// Topics from files that name no cluster.
+    pub(crate) topics: Vec<Topic>,
+    pub(crate) producers: Vec<Entries>,
+    pub(crate) consumers: Vec<Entries>,
+    /// Settings from client files of neither kind, which apply to both.
+    pub(crate) all_clients: Entries,
+    pub(crate) remarks: Remarks,
+}
+
+#[derive(Default)]
+pub(crate) struct Cluster {
+    pub(crate) name: String,
+    pub(crate) nodes: Vec<Node>,
+    /// Whether there may be more brokers than `nodes` has.
+    pub(crate) is_partial: bool,
+    /// Whether it is known to use ZooKeeper, even if no node has `zookeeper.connect`.
+    pub(crate) has_zookeeper: bool,
+    /// The number of ZooKeeper's servers, if the files give it otherwise than by `zookeeper.connect`.
+    pub(crate) zookeepers: Option<u32>,
+    /// The error that asks for what the files leave open. It matters only if this cluster is chosen.
+    pub(crate) question: Option<String>,
+    pub(crate) topics: Vec<Topic>,
+    pub(crate) remarks: Remarks,
+}
+
+/// A broker or controller, or several with the same settings.
+#[derive(Clone)]
+pub(crate) struct Node {
+    pub(crate) name: String,
+    pub(crate) count: u32,
+    pub(crate) role: Role,
+    pub(crate) racks: Racks,
+    /// Its release of Kafka, if the files name one.
+    pub(crate) release: Option<Version>,
+    /// Whether its storage is deleted with its pod.
+    pub(crate) is_ephemeral: bool,
+    pub(crate) settings: Entries,
+    /// What the image, chart or provider sets unless the user does.
+    pub(crate) defaults: Entries,
+    /// The addresses of its controllers or ZooKeeper servers. Nodes that share one are in the same cluster.
+    pub(crate) quorum: SortedSet<String>,
+    pub(crate) remarks: Remarks,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    Combined,
+    Broker,
+    Controller,
+}
+
+#[derive(Clone, PartialEq)]
+pub(crate) enum Racks {
+    None,
+    /// The nodes take these in turn.
+    Named(Vec<String>),
+    /// Each node takes the zone in which it starts.
+    Zones,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Topic {
+    pub(crate) name: String,
+    /// None if the files do not say.
+    pub(crate) partitions: Option<u32>,
+    pub(crate) replication: Option<u32>,
+    pub(crate) settings: Entries,
+}
+
+/// Settings by Kafka's names.
+#[derive(Clone, Default)]
+pub(crate) struct Entries(pub(crate) SortedMap<String, Entry>);
+
+#[derive(Clone)]
+pub(crate) struct Entry {
+    pub(crate) value: String,
+    /// Where the user wrote it. Unlike the name and the value, this is never part of a secret.
+    pub(crate) place: String,
+}
+
+impl Entries {
+    pub(crate) fn of(pairs: &[(&str, &str)], place: &str) -> Entries {
+        let mut entries = Entries::default();
+        pairs.iter().for_each(|(name, value)| entries.set(name, value, place));
+        entries
+    }
+
+    /// What the `server.properties` in Kafka's distribution changes. Many images start from it.
+    pub(crate) fn of_sample_file(place: &str) -> Entries {
+        let names = [
+            "offsets.topic.replication.factor",
+            "transaction.state.log.min.isr",
+            "transaction.state.log.replication.factor",
+        ];
+        Entries::of(&names.map(|name| (name, "1")), place)
+    }
+
+    pub(crate) fn set(&mut self, name: &str, value: &str, place: &str) {
+        self.0.insert(name.trim().to_owned(), Entry { value: value.trim().to_owned(), place: place.to_owned() });
+    }
+
+    /// The value, unless it is empty.
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|entry| entry.value.as_str()).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Option<u32> {
+        self.get(name)?.parse().ok()
+    }
+
+    /// Whether one of these names, separated by spaces, has a value.
+    pub(crate) fn has_any(&self, names: &str) -> bool {
+        names.split(' ').any(|name| self.get(name).is_some())
+    }
+
+    /// The places of those that are settings of a broker.
+    pub(crate) fn known_places(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|(name, _)| settings::broker(name).is_some()).map(|(_, entry)| entry.place.as_str())
+    }
+
+    /// Adds settings that win over the present ones.
+    pub(crate) fn extend(&mut self, other: Entries) {
+        self.0.extend(other.0);
+    }
+}
+
+/// Whether a value still holds a variable or a template's placeholder.
+pub(crate) fn is_unresolved(value: &str) -> bool {
+    ["$", "{{", "{%", "<%", "_{"].iter().any(|mark| value.contains(mark))
+}
+
+impl Role {
+    /// The role that a list such as `process.roles` gives, if it names one.
+    pub(crate) fn of(list: &str) -> Option<Role> {
+        let list = list.to_lowercase();
+        match (list.contains("broker"), list.contains("controller")) {
+            _ if is_unresolved(&list) => None,
+            (true, true) => Some(Role::Combined),
+            (true, false) => Some(Role::Broker),
+            (false, true) => Some(Role::Controller),
+            (false, false) => None,
+        }
+    }
+}
+
+impl Node {
+    /// One node, with the role, rack and quorum that its settings give.
+    pub(crate) fn new(name: &str, settings: Entries) -> Node {
+        let (role, mut remarks) = (settings.get("process.roles").map(Role::of), Remarks::default());
+        if role == Some(None) {
+            remarks.list("counted as brokers, because process.roles has no usable value", name);
+        }
+        let mut node = Node {
+            name: name.to_owned(),
+            count: 1,
+            role: role.flatten().unwrap_or(Role::Broker),
+            racks: settings.get("broker.rack").map_or(Racks::None, |rack| Racks::Named(vec![rack.to_owned()])),
+            release: None,
+            is_ephemeral: false,
+            settings,
+            defaults: Entries::default(),
+            quorum: SortedSet::new(),
+            remarks,
+        };
+        node.find_quorum(|address| address.replace("127.0.0.1", "localhost"));
+        node
+    }
+
+    /// Sets `quorum`. `resolve` gives one name to every `HOST:PORT` of a server.
+    pub(crate) fn find_quorum(&mut self, resolve: impl Fn(&str) -> String) {
+        self.quorum.clear();
+        for name in ["controller.quorum.voters", "controller.quorum.bootstrap.servers", "zookeeper.connect"] {
+            let list = self.settings.get(name).unwrap_or("").replace(['"', '\''], "").replace("://", "@");
+            // Clusters may share ZooKeeper servers under different paths.
+            let path = list.rsplit(',').next().and_then(|last| last.split_once('/')).map_or("", |(_, path)| path);
+            let addresses = items(&list).filter_map(|item| item.split('/').next()?.rsplit('@').next());
+            self.quorum.extend(addresses.map(&resolve).map(|address| format!("{address}/{path}")));
+        }
+    }
+
+    pub(crate) fn id(&self) -> Option<u32> {
+        self.settings.number("node.id").or(self.settings.number("broker.id"))
+    }
+
+    pub(crate) fn is_broker(&self) -> bool {
+        self.role != Role::Controller
+    }
+}
+
+impl Cluster {
+    /// The number of listed nodes with one of these roles.
+    pub(crate) fn count(&self, roles: &[Role]) -> u32 {
+        self.nodes.iter().filter(|node| roles.contains(&node.role)).fold(0, |sum, node| sum.saturating_add(node.count))
+    }
+}
+
+/// Whether the name of a topic, group or rack may have this character.
+pub(crate) fn is_plain(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "._-".contains(c)
+}

@@ -1,0 +1,78 @@
+//! Finds the release of Kafka that a cluster runs, and says how it differs from the simulated one.
+
+use tribunal_contract::SortedSet;
+
+use crate::images::Image;
+use crate::model::{Cluster, Deployment, Node};
+use crate::version::Version;
+
+pub(crate) const SIMULATED: Version = Version::of(4, 1);
+
+/// The release that an image's tag names. Other projects, such as Debezium, tag their images with their own versions.
+pub(crate) fn of_image(reference: &str) -> Option<Version> {
+    let (name, tag) = reference.split('@').next()?.rsplit_once(':')?;
+    if let Some((_, release)) = tag.split_once("-kafka-") {
+        return Version::parse(release);
+    }
+    match Image::of(reference) {
+        Image::Apache | Image::Bitnami => Version::parse(tag),
+        Image::Confluent | Image::ConfluentLocal => of_confluent(Version::parse(tag)?),
+        // Scala's version comes first: 2.13-2.8.1.
+        Image::EditsSample if name.contains("wurstmeister") => {
+            Version::parse(tag.split_once('-').filter(|(_, rest)| rest.contains('.')).map_or(tag, |(_, rest)| rest))
+        }
+        _ => None,
+    }
+}
+
+fn of_confluent(platform: Version) -> Option<Version> {
+    let (major, first_minor) = match platform.major {
+        3 => (0, if platform.is_at_least(3, 3) { 11 } else { 10 }),
+        4 => (1, 0),
+        5 => (2, 0),
+        6 => (2, 6),
+        later => (later.checked_sub(4)?, 0),
+    };
+    let minor = if major == 0 { Some(first_minor) } else { platform.minor.map(|own| own.saturating_add(first_minor)) };
+    Some(Version { major, minor, patch: None })
+}
+
+/// Returns the oldest release that the files imply.
+pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<Version> {
+    let nodes = || cluster.nodes.iter().chain(&deployment.single_nodes);
+    let mut releases = SortedSet::from_iter(nodes().filter_map(|node| node.release));
+    if releases.is_empty() {
+        let of_protocol = |node: &Node| Version::parse(node.settings.get("inter.broker.protocol.version")?);
+        releases.extend(nodes().filter_map(of_protocol));
+    }
+    for release in releases.iter().copied().filter(|release| Version { patch: None, ..*release } != SIMULATED) {
+        let mut sentence =
+            format!("the files imply Kafka {release}, but the scenario has the behaviour and defaults of {SIMULATED}");
+        if !release.is_at_least(4, 1) {
+            sentence += ". Before 4.1, records can be lost when the last in-sync replica loses power (KIP-966)";
+        }
+        sentence.extend(world(release).map(|world| format!(". To run on that release, add --world {world}")));
+        deployment.remarks.say(sentence);
+    }
+    releases.first().copied()
+}
+
+/// The world that runs a release. Before 3.3, Kafka needs ZooKeeper.
+fn world(release: Version) -> Option<String> {
+    let exact = Version { patch: release.patch.or(Some(0)), ..release };
+    (release.minor.is_some() && release.is_at_least(3, 3)).then(|| format!("kafka:{exact}"))
+}
+
+/// Says how to drill on a release, unless the drill has run on it.
+pub fn drill_advice(release: &str, used_world: &str) -> String {
+    let version = Version::parse(release);
+    let how = match version.and_then(world) {
+        Some(world) if world == used_world => return format!("your cluster runs Kafka {release}, as this drill did"),
+        Some(world) => format!("to drill on that release, add --world {world}"),
+        None if version.is_some_and(|version| !version.is_at_least(3, 3)) => {
+            "to drill on the oldest release without ZooKeeper, add --world kafka:3.3.2".to_owned()
+        }
+        None => "to drill on its exact release, add --world kafka:VERSION".to_owned(),
+    };
+    format!("your cluster runs Kafka {release}; {how} --deterministic")
+}

@@ -1,0 +1,134 @@
+//! A compose service, and how each of its keys is merged.
+
+use std::path::{Path, PathBuf};
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use crate::variables::{self, Variables};
+use crate::yaml::Yaml;
+
+#[derive(Default)]
+pub(crate) struct Service {
+    pub(crate) image: String,
+    /// The context of `build`, and the Dockerfile in it.
+    pub(crate) build: Option<(PathBuf, String)>,
+    pub(crate) build_args: Variables,
+    pub(crate) entrypoint: String,
+    pub(crate) command: String,
+    /// `scale` or `deploy.replicas`, as it is written.
+    pub(crate) replicas: Option<String>,
+    pub(crate) is_on_every_host: bool,
+    pub(crate) shares_network: bool,
+    /// Its other names on the network.
+    pub(crate) aliases: SortedSet<String>,
+    /// Services by the names that `links` gives them.
+    pub(crate) links: SortedMap<String, String>,
+    pub(crate) profiles: Vec<String>,
+    /// By the path in the container.
+    pub(crate) mounts: SortedMap<String, Mount>,
+    /// The variables whose default was used.
+    pub(crate) defaulted: SortedSet<String>,
+    /// The environment files that could not be read.
+    pub(crate) missing: Vec<PathBuf>,
+    pub(crate) from_image: Variables,
+    pub(crate) from_files: Variables,
+    environment: Variables,
+}
+
+#[derive(Clone)]
+pub(crate) enum Mount {
+    Path(PathBuf),
+    /// The name of a top-level config.
+    Config(String),
+    Content(String),
+    /// A named volume, whose content is unknown.
+    Volume,
+}
+
+impl Service {
+    /// The environment of its containers.
+    pub(crate) fn variables(&self) -> Variables {
+        [&self.from_image, &self.from_files, &self.environment].into_iter().flat_map(Variables::clone).collect()
+    }
+
+    /// Merges one key of a definition. Its paths are relative to `folder`.
+    pub(crate) fn set(&mut self, key: &str, value: &Yaml, folder: &Path, variables: &Variables) {
+        if matches!(value, Yaml::Replace(_)) {
+            match key {
+                "build" => (self.build, self.build_args) = Default::default(),
+                "configs" => self.mounts.retain(|_, mount| !matches!(mount, Mount::Config(_))),
+                "deploy" => (self.replicas, self.is_on_every_host) = (None, false),
+                "env_file" => (self.from_files, self.missing) = Default::default(),
+                "environment" => self.environment.clear(),
+                "profiles" => self.profiles.clear(),
+                "volumes" => self.mounts.retain(|_, mount| matches!(mount, Mount::Config(_))),
+                _ => {}
+            }
+        }
+        let owned = |value: &Yaml| Vec::from_iter(value.texts().into_iter().map(str::to_owned));
+        match key {
+            "build" => {
+                let (context, name) = self.build.take().unwrap_or((folder.to_owned(), "Dockerfile".to_owned()));
+                let context = value.text().or(value["context"].text()).map_or(context, |own| folder.join(own));
+                self.build = value.is_set().then(|| (context, owned(&value["dockerfile"]).pop().unwrap_or(name)));
+                assign(&mut self.build_args, &value["args"], variables);
+            }
+            "command" => self.command = value.texts().join(" "),
+            "configs" => {
+                for config in value.items() {
+                    let name = config.text().or(config["source"].text()).unwrap_or_default();
+                    let target = config["target"].text().map_or(format!("/{name}"), str::to_owned);
+                    self.mounts.insert(target, Mount::Config(name.to_owned()));
+                }
+            }
+            "container_name" | "hostname" => self.aliases.extend(owned(value)),
+            "deploy" if value.has_any("replicas") => self.replicas = owned(&value["replicas"]).pop(),
+            "deploy" => self.is_on_every_host |= value["mode"].text() == Some("global"),
+            "entrypoint" => self.entrypoint = value.texts().join(" "),
+            "environment" => assign(&mut self.environment, value, variables),
+            "image" => self.image = value.texts().concat(),
+            "links" => {
+                let links = value.texts().into_iter().filter_map(|link| link.split_once(':'));
+                self.links.extend(links.map(|(service, alias)| (alias.to_owned(), service.to_owned())));
+            }
+            "net" | "network_mode" => self.shares_network = value.text().is_some_and(|mode| mode != "bridge"),
+            "networks" => {
+                let names = value.pairs().flat_map(|(_, network)| [&network["aliases"], &network["ipv4_address"]]);
+                self.aliases.extend(names.flat_map(owned));
+            }
+            "profiles" => self.profiles.extend(owned(value)),
+            "scale" => self.replicas = owned(value).pop(),
+            "volumes" => self.mounts.extend(value.items().iter().filter_map(|volume| mount(volume, folder))),
+            _ => {}
+        }
+    }
+}
+
+/// Merges a list or mapping of variables. A name without a value takes that of `outer`.
+fn assign(into: &mut Variables, from: &Yaml, outer: &Variables) {
+    let listed = from
+        .texts()
+        .into_iter()
+        .map(|pair| pair.split_once('=').map_or((pair, None), |(name, value)| (name, Some(value))));
+    let mapped = from.items().iter().flat_map(Yaml::pairs).map(|(name, value)| (name, value.text()));
+    for (name, value) in listed.chain(mapped) {
+        // Without `=`, the rest of an item such as "NAME: secret" would count as part of the name.
+        let name = name.trim().split([' ', ':']).next().unwrap_or(name);
+        if value.is_none() && matches!(from[name], Yaml::Replace(_)) {
+            into.remove(name);
+            continue;
+        }
+        let inherited = || variables::expand(&format!("${name}"), outer, &mut SortedSet::new());
+        into.insert(name.to_owned(), value.map_or_else(inherited, str::to_owned));
+    }
+}
+
+fn mount(volume: &Yaml, folder: &Path) -> Option<(String, Mount)> {
+    let (source, target) = match volume.text() {
+        Some(short) => short.rfind(":/").and_then(|at| Some((&short[..at], short[at + 1..].split(':').next()?)))?,
+        None => (volume["source"].text()?, volume["target"].text()?),
+    };
+    let is_path = source.contains(['.', '/']) || volume["type"].text() == Some("bind");
+    let mount = if is_path { Mount::Path(folder.join(source.replace('\\', "/"))) } else { Mount::Volume };
+    Some((target.trim_end_matches('/').to_owned(), mount))
+}

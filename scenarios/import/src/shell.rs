@@ -1,0 +1,148 @@
+//! Finds Kafka's tools and their flags in a container's command. Nothing is run.
+
+use tribunal_contract::SortedSet;
+
+use crate::is_in;
+use crate::model::{Entries, Topic};
+use crate::variables::{self, Variables};
+
+/// The words of each simple command. Quotes are dropped, so that the commands inside `sh -c '…'` count too.
+#[derive(Default)]
+pub(crate) struct Script(Vec<Vec<String>>);
+
+/// A program's name without its folder and `.sh`.
+fn program(word: &str) -> &str {
+    word.rsplit(['/', '(']).next().unwrap_or(word).trim_end_matches(')').trim_end_matches(".sh")
+}
+
+/// The values of `--flag VALUE` and `--flag=VALUE`. Kafka's tools take one dash too.
+fn values<'w>(words: &'w [String], flag: &'w str) -> impl Iterator<Item = &'w str> {
+    words.iter().enumerate().filter_map(move |(at, word)| {
+        match word.strip_prefix('-')?.trim_start_matches('-').strip_prefix(flag)? {
+            "" => Some(words.get(at + 1).map_or("", |value| value.trim_end_matches(')'))),
+            rest => rest.strip_prefix('='),
+        }
+    })
+}
+
+fn settings(words: &[String], flag: &str, service: &str) -> Entries {
+    let pairs = Vec::from_iter(values(words, flag).filter_map(|pair| pair.split_once('=')));
+    Entries::of(&pairs, &format!("--{flag} of {service}"))
+}
+
+impl Script {
+    /// Appends commands. Their plain assignments change `variables`.
+    pub(crate) fn add(&mut self, text: &str, variables: &mut Variables) {
+        let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+        let lines = Vec::from_iter(lines.map(|line| line.split(" # ").next().unwrap_or(line)));
+        let text = lines.join("\n").replace("\\\n", " ").replace("\n--", " --").replace(['"', '\'', '\\'], "");
+        let mut size = 0;
+        for command in text.split(['\n', ';', '&', '|']) {
+            let command = if size < text.len() * 16 {
+                variables::expand(command, variables, &mut SortedSet::new())
+            } else {
+                command.to_owned()
+            };
+            size += command.len();
+            let is_prefix =
+                |word: &&str| word.starts_with('-') || is_in("bash sh exec export env then do", program(word));
+            let words = Vec::from_iter(command.split_whitespace().skip_while(is_prefix).map(str::to_owned));
+            for (name, value) in words.iter().map_while(|word| word.split_once('=')) {
+                if name.chars().all(variables::is_in_name) {
+                    variables.insert(name.to_owned(), value.replace('`', "$"));
+                }
+            }
+            match words.first().map(String::as_str) {
+                Some("echo") if !command.contains('>') => {}
+                Some(_) => self.0.push(words),
+                None => {}
+            }
+        }
+    }
+
+    pub(crate) fn words(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().flatten().map(String::as_str)
+    }
+
+    /// Whether it names one of these programs, which are separated by spaces.
+    pub(crate) fn runs(&self, programs: &str) -> bool {
+        self.words().any(|word| is_in(programs, program(word)))
+    }
+
+    /// Whether it starts a broker without an image's start script.
+    pub(crate) fn starts_directly(&self) -> bool {
+        self.runs("kafka-server-start kafka.Kafka")
+    }
+
+    /// Whether it runs the start script of a known image.
+    pub(crate) fn starts_image(&self) -> bool {
+        let is_start =
+            |word: &str| ["docker/run", "docker/launch", "kafka/run.sh"].iter().any(|end| word.contains(end));
+        self.runs("start-kafka") || self.words().any(|word| is_start(word) || word == "/run.sh")
+    }
+
+    /// The scripts that it names, other than Kafka's tools.
+    pub(crate) fn scripts(&self) -> SortedSet<String> {
+        let is_script = |word: &&str| word.ends_with(".sh") && !is_in(TOOLS, program(word));
+        self.words().filter(is_script).map(str::to_owned).collect()
+    }
+
+    /// Whether it runs clients or other servers, or only keeps its container alive.
+    pub(crate) fn is_of_helper(&self) -> bool {
+        self.runs(TOOLS) || self.0.last().is_none_or(|last| is_in("cat exit sleep tail true", program(&last[0])))
+    }
+
+    /// The properties file that the broker starts with.
+    pub(crate) fn config_file(&self) -> Option<&str> {
+        let mut after = self.words().skip_while(|word| !is_in("kafka-server-start kafka.Kafka", program(word))).skip(1);
+        after.find(|word| !word.starts_with('-')).or(self.words().next().filter(|word| word.ends_with(".properties")))
+    }
+
+    pub(crate) fn overrides(&self, service: &str) -> Entries {
+        settings(&self.0.concat(), "override", service)
+    }
+
+    /// The topics that it creates, each with the address that it sends the request to.
+    pub(crate) fn topics(&self, service: &str) -> Vec<(Topic, String)> {
+        let (mut topics, mut looped) = (Vec::new(), None);
+        for words in &self.0 {
+            match &words[..] {
+                [first, variable, _, names @ ..] if first == "for" => looped = Some((variable, names)),
+                [first, ..] if first == "done" => looped = None,
+                _ => {}
+            }
+            let value = |flag| values(words, flag).last();
+            let (Some(_), Some(name)) = (value("create"), value("topic")) else { continue };
+            let assignment = value("replica-assignment").map(|list| Vec::from_iter(list.split(',')));
+            let number = |flag, assigned: fn(&Vec<&str>) -> usize| {
+                value(flag)
+                    .and_then(|number| number.parse().ok())
+                    .or(assignment.as_ref().map(|list| assigned(list) as u32))
+            };
+            let topic = Topic {
+                name: name.to_owned(),
+                partitions: number("partitions", |list| list.len()),
+                replication: number("replication-factor", |list| list[0].split(':').count()),
+                settings: settings(words, "config", service),
+            };
+            let address = value("bootstrap-server").or(value("zookeeper")).unwrap_or_default();
+            let is_plain =
+                |names: &[String]| topics.len() < 10_000 && names.iter().all(|name| !name.contains(['$', '`', '{']));
+            let Some((variable, names)) = looped.filter(|(_, names)| is_plain(names)) else {
+                topics.push((topic, address.to_owned()));
+                continue;
+            };
+            for each in names {
+                let name = variables::expand(name, &[(variable.clone(), each.clone())].into(), &mut SortedSet::new());
+                topics.push((Topic { name, ..topic.clone() }, address.to_owned()));
+            }
+        }
+        topics
+    }
+}
+
+const TOOLS: &str = "connect-distributed connect-mirror-maker connect-standalone kafka-acls kafka-broker-api-versions \
+    kafka-configs kafka-console-consumer kafka-console-producer kafka-consumer-groups kafka-consumer-perf-test \
+    kafka-metadata-quorum kafka-mirror-maker kafka-producer-perf-test kafka-ready kafka-reassign-partitions \
+    kafka-storage kafka-topics kafka-verifiable-consumer kafka-verifiable-producer kafkacat kcat zookeeper-server-start \
+    zookeeper-shell";

@@ -1,0 +1,91 @@
+//! Imports of small files. The modules have one kind of input each.
+
+mod compose;
+mod helm;
+mod output;
+mod production;
+mod strimzi;
+
+use tribunal_language::internal::{Scenario, Source};
+
+use crate::Versions;
+
+struct Imported {
+    scenario: Scenario,
+    text: String,
+    said: String,
+}
+
+/// Imports `given`. The files of `beside` only exist.
+fn try_import(given: &[(&str, &str)], beside: &[(&str, &str)], cluster: Option<&str>) -> Result<Imported, String> {
+    import_with(given, beside, cluster, Versions::default())
+}
+
+fn import_with(
+    given: &[(&str, &str)],
+    beside: &[(&str, &str)],
+    cluster: Option<&str>,
+    versions: Versions,
+) -> Result<Imported, String> {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in given.iter().chain(beside) {
+        std::fs::create_dir_all(folder.path().join(name).parent().unwrap()).unwrap();
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
+    let paths = Vec::from_iter(given.iter().map(|(name, _)| folder.path().join(name)));
+    let (text, said) = crate::scenario("s", &paths, cluster, versions)?;
+    let said = said.replace(&format!("{}/", folder.path().display()), "");
+    Ok(Imported { scenario: Scenario::parse(Source::new("s", &*text)).unwrap(), text, said })
+}
+
+fn import(given: &[(&str, &str)]) -> Imported {
+    try_import(given, &[], None).unwrap()
+}
+
+#[track_caller]
+fn refused(name: &str, text: &str, why: &str) {
+    let error = try_import(&[(name, text)], &[], None).map(|imported| imported.said).unwrap_err();
+    assert!(error.contains(why), "{error}");
+}
+
+impl Imported {
+    #[track_caller]
+    fn shape(&self, brokers: u32, voters: u32, racks: &str) -> &Imported {
+        let cluster = &self.scenario.cluster;
+        assert_eq!(
+            (cluster.brokers, cluster.voters(), &*cluster.racks.join(" ")),
+            (brokers, voters, racks),
+            "{}",
+            self.said
+        );
+        self
+    }
+
+    /// Each topic as `NAME:PARTITIONS:REPLICAS:MIN_INSYNC`.
+    #[track_caller]
+    fn topics(&self, expected: &str) -> &Imported {
+        let topics = self.scenario.topics.iter();
+        let topics =
+            topics.map(|one| format!("{}:{}:{}:{}", one.name, one.partitions, one.replication, one.min_insync));
+        assert_eq!(Vec::from_iter(topics).join(" "), expected, "{}", self.said);
+        self
+    }
+
+    #[track_caller]
+    fn says(&self, part: &str) -> &Imported {
+        assert!(self.said.contains(part), "{}", self.said);
+        self
+    }
+
+    #[track_caller]
+    fn omits(&self, part: &str) -> &Imported {
+        assert!(!self.said.contains(part), "{}", self.said);
+        self
+    }
+
+    #[track_caller]
+    fn writes(&self, part: &str) -> &Imported {
+        assert!(self.text.contains(part), "{}", self.text);
+        self
+    }
+}

@@ -1,0 +1,175 @@
+//! Counts a cluster's brokers and controllers, and finds their racks.
+
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_language::MAX_BROKERS;
+use tribunal_language::internal::{Aspect, MAX_VOTERS};
+
+use crate::model::{Cluster, Deployment, Node, Racks, Role, is_unresolved};
+use crate::quorum::Quorum;
+use crate::remarks::{Remarks, counted, joined};
+
+pub(crate) struct Topology {
+    pub(crate) brokers: u32,
+    /// The voters that are brokers, and those that are not.
+    pub(crate) combined: u32,
+    pub(crate) dedicated: u32,
+    pub(crate) has_zookeeper: bool,
+    pub(crate) racks: Vec<String>,
+    pub(crate) controller_racks: Vec<String>,
+    pub(crate) ephemeral_brokers: Vec<u32>,
+    /// The lines that describe the real cluster.
+    pub(crate) summary: [String; 3],
+}
+
+impl Topology {
+    /// `replication` is the largest replication factor in the files.
+    pub(crate) fn of(cluster: &Cluster, replication: u32, deployment: &mut Deployment) -> Topology {
+        let quorum = Quorum::of(cluster, &mut deployment.remarks);
+        let (real, how) = count_brokers(cluster, quorum, replication, deployment);
+        let (brokers, remarks) = (real.min(MAX_BROKERS), &mut deployment.remarks);
+        if brokers < real {
+            remarks.say(format!("the scenario has {MAX_BROKERS} of the {real} brokers, which is the limit"));
+        }
+        let (combined, dedicated, controllers) = voters(quorum, brokers, remarks);
+        let racks = racks(cluster, brokers, remarks);
+        let controller_racks = controller_racks(cluster, dedicated, remarks);
+        if dedicated > 0 && controller_racks.is_empty() && !racks.is_empty() {
+            remarks.say("the controllers' racks are unknown, so they are spread over the brokers' racks; `controller_racks` sets them");
+        }
+        let mut sizes = SortedMap::new();
+        racks.iter().for_each(|rack| *sizes.entry(rack).or_insert(0) += 1);
+        let sizes = joined(sizes.iter().map(|(rack, size)| format!("{rack} ({})", counted(size, "broker"))), 12);
+        let summary = [
+            format!("brokers: {real} ({how})"),
+            format!("controllers: {controllers}"),
+            format!("racks: {}", if racks.is_empty() { "none" } else { &sizes }),
+        ];
+        for node in cluster.nodes.iter().filter(|node| node.is_ephemeral) {
+            if node.is_broker() {
+                remarks.list(
+                    "a drill wipes the ephemeral storage of these brokers; a fault of your own needs disk = \"wiped\"",
+                    &node.name,
+                );
+            }
+            if node.role != Role::Broker {
+                remarks.risk(crate::quorum::EPHEMERAL, &node.name);
+            }
+        }
+        let ephemeral = (1..=brokers).zip(each_broker(cluster)).filter(|(_, node)| node.is_ephemeral);
+        let ephemeral_brokers = ephemeral.map(|(id, _)| id).collect();
+        let has_zookeeper = matches!(quorum, Quorum::ZooKeeper(_));
+        Topology { brokers, combined, dedicated, has_zookeeper, racks, controller_racks, ephemeral_brokers, summary }
+    }
+}
+
+/// The number of brokers, and where it comes from.
+fn count_brokers(cluster: &Cluster, quorum: Quorum, replication: u32, deployment: &mut Deployment) -> (u32, String) {
+    let nodes = || cluster.nodes.iter().filter(|node| node.is_broker());
+    let listed = cluster.count(&[Role::Broker, Role::Combined]);
+    let unlisted = if let Quorum::KRaft { unlisted, .. } = quorum { unlisted } else { 0 };
+    let known = listed.saturating_add(unlisted).max(deployment.broker_ids.len() as u32);
+    if !cluster.is_partial && listed > 0 {
+        let names = joined(SortedSet::from_iter(nodes().map(|node| &node.name)), 12);
+        return (
+            known,
+            if known > listed {
+                format!("{names}, and {} more that voters or replicas imply", known - listed)
+            } else {
+                names
+            },
+        );
+    }
+    deployment.remarks.assume(Aspect::Brokers, "the files do not list all brokers, so check `brokers` in the scenario");
+    match known.max(replication) {
+        0 => (3, "an example".to_owned()),
+        fewest => (fewest, "the fewest that the files imply".to_owned()),
+    }
+}
+
+/// The numbers of simulated voters on brokers and of dedicated ones, and the description of the real ones.
+fn voters(quorum: Quorum, brokers: u32, remarks: &mut Remarks) -> (u32, u32, String) {
+    let (combined, dedicated, real) = match quorum {
+        Quorum::Unknown => {
+            remarks.assume(Aspect::Controllers, "the controllers are unknown, so three dedicated ones are assumed; if your brokers vote, write `controllers` for `dedicated_controllers`");
+            (0, 3, "not in the files".to_owned())
+        }
+        Quorum::ZooKeeper(servers) => {
+            // An operator that reserves KRaft's session timeout leaves ZooKeeper's to its users.
+            remarks.unchangeable.remove(&Aspect::BrokerSession);
+            remarks.say(
+                "ZooKeeper is not simulated: a dedicated KRaft controller stands for each of its servers, and \
+                 broker.session.timeout.ms for zookeeper.session.timeout.ms",
+            );
+            (0, servers, format!("ZooKeeper with {}", counted(servers, "server")))
+        }
+        Quorum::KRaft { combined, dedicated: 0, .. } => (combined, 0, format!("{combined}, on brokers")),
+        Quorum::KRaft { combined: 0, dedicated, .. } => (0, dedicated, format!("{dedicated} dedicated")),
+        Quorum::KRaft { combined, dedicated, .. } => {
+            (combined, dedicated, format!("{combined} on brokers and {dedicated} dedicated"))
+        }
+    };
+    if combined.saturating_add(dedicated) > MAX_VOTERS {
+        remarks.say(format!("the scenario has {MAX_VOTERS} of the voters, which is the limit"));
+    }
+    let combined = combined.min(brokers).min(MAX_VOTERS);
+    (combined, dedicated.min(MAX_VOTERS - combined), real)
+}
+
+/// The rack of each dedicated controller, or none at all.
+fn controller_racks(cluster: &Cluster, dedicated: u32, remarks: &mut Remarks) -> Vec<String> {
+    let mut nodes = Vec::from_iter(
+        cluster.nodes.iter().filter(|node| node.role == Role::Controller && matches!(node.racks, Racks::Named(_))),
+    );
+    nodes.stable_sort_by_key(|node| node.id());
+    let each = nodes.iter().flat_map(|node| std::iter::repeat_n(*node, node.count as usize)).take(dedicated as usize);
+    let known = Vec::from_iter(each.enumerate().filter_map(|(at, node)| rack(node, at, remarks)));
+    if known.len() == dedicated as usize { known } else { Vec::new() }
+}
+
+/// The listed brokers, in the order of their simulated ids.
+fn each_broker(cluster: &Cluster) -> impl Iterator<Item = &Node> {
+    let mut nodes = Vec::from_iter(cluster.nodes.iter().filter(|node| node.is_broker()));
+    nodes.stable_sort_by_key(|node| (node.role, node.id()));
+    nodes.into_iter().flat_map(|node| std::iter::repeat_n(node, node.count as usize))
+}
+
+/// The rack of each simulated broker, or none at all.
+fn racks(cluster: &Cluster, brokers: u32, remarks: &mut Remarks) -> Vec<String> {
+    let each = each_broker(cluster).take(brokers as usize);
+    let placed = Vec::from_iter(each.enumerate().map(|(at, node)| (node, rack(node, at, remarks))));
+    let is_known = placed.len() == brokers as usize && placed.iter().all(|(_, rack)| rack.is_some());
+    if !is_known && cluster.nodes.iter().any(|node| node.is_broker() && !matches!(node.racks, Racks::None)) {
+        remarks.say("broker.rack is left out, because it is not known for every broker; set `racks` in the scenario");
+    }
+    let ids = Vec::from_iter(placed.iter().filter_map(|(node, _)| node.id()));
+    if brokers > 1 && ids.len() == brokers as usize && !ids.iter().copied().eq(1..=brokers) {
+        remarks.say(format!(
+            "brokers 1 to {brokers} of the scenario are your ids {}",
+            joined(ids.iter().map(u32::to_string), ids.len())
+        ));
+    }
+    placed.into_iter().filter_map(|(_, rack)| rack).filter(|_| is_known).collect()
+}
+
+fn rack(node: &Node, position: usize, remarks: &mut Remarks) -> Option<String> {
+    match &node.racks {
+        Racks::None => None,
+        Racks::Zones => {
+            remarks.assume(Aspect::Racks, "the brokers are rack-aware, but the files do not name the racks, so up to three are assumed; check `racks`");
+            Some(format!("zone-{}", position % 3 + 1))
+        }
+        Racks::Named(names) => {
+            let name = Some(&names[position % names.len()]).filter(|name| !name.is_empty() && !is_unresolved(name))?;
+            let plain = |c: char| match c {
+                _ if crate::model::is_plain(c) => c.to_string(),
+                _ if c.is_ascii() => "_".to_owned(),
+                _ => format!("u{:x}", u32::from(c)),
+            };
+            let renamed: String = name.chars().map(plain).collect();
+            if renamed != *name {
+                remarks.list("racks that are renamed", format!("{name} to {renamed}"));
+            }
+            Some(renamed)
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Compose's variables and environment files. The environment of this process is never read.
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+pub(crate) type Variables = SortedMap<String, String>;
+
+/// A longer value is not substituted, so that variables that repeat each other cannot fill the memory.
+const MAX_VALUE: usize = 8 << 10;
+
+/// Replaces variables. One without a value or default stays as it is written, since the user's shell may set it.
+/// Those that took their default are added to `defaulted`.
+pub(crate) fn expand(text: &str, variables: &Variables, defaulted: &mut SortedSet<String>) -> String {
+    expand_nested(text, &|name| variables.get(name), defaulted, 0)
+}
+
+fn expand_nested<'v>(
+    text: &str,
+    find: &dyn Fn(&str) -> Option<&'v String>,
+    defaulted: &mut SortedSet<String>,
+    depth: u32,
+) -> String {
+    let name_length = |text: &str| text.find(|c| !is_in_name(c)).unwrap_or(text.len());
+    let (mut result, mut rest) = (String::new(), text);
+    while let Some((before, after)) =
+        rest.split_once('$').filter(|_| depth < 16 && result.len() < text.len() + MAX_VALUE)
+    {
+        let (inner, length) = match after.chars().next() {
+            Some('$') => ("", 1),
+            Some('{') => match closing_brace(after) {
+                Some(end) => (&after[1..end], end + 1),
+                None => break,
+            },
+            _ => (&after[..name_length(after)], name_length(after)),
+        };
+        let (name, form) = inner.split_at(name_length(inner));
+        let value = find(name).filter(|value| !(value.is_empty() && form.starts_with(':')));
+        let (operator, argument) = form.trim_start_matches(':').split_at_checked(1).unwrap_or_default();
+        if value.is_none() && ["-", "+"].contains(&operator) {
+            defaulted.insert(name.to_owned());
+        }
+        result += before;
+        match (operator, value) {
+            ("-", None) | ("+", Some(_)) => result += &expand_nested(argument, find, defaulted, depth + 1),
+            ("+", None) => {}
+            ("" | "-" | "?", Some(value)) if value.len() <= MAX_VALUE => result += value,
+            _ if inner.is_empty() => result.push('$'),
+            _ => result.extend(["$", &after[..length]]),
+        }
+        rest = &after[length..];
+    }
+    result + rest
+}
+
+pub(crate) fn is_in_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
+}
+
+fn closing_brace(text: &str) -> Option<usize> {
+    let mut open = 0;
+    text.find(|c| {
+        open += i32::from(c == '{') - i32::from(c == '}');
+        open == 0
+    })
+}
+
+/// What is between the quote that starts a text and the one that closes it.
+pub(crate) fn quoted(text: &str) -> Option<&str> {
+    let mut chars = text.char_indices().peekable();
+    let (_, quote) = chars.next().filter(|(_, c)| ['"', '\''].contains(c))?;
+    while let Some((at, c)) = chars.next() {
+        if c == '\\' && quote == '"' {
+            chars.next();
+        } else if c == quote && chars.next_if(|(_, next)| (quote, *next) == ('\'', '\'')).is_none() {
+            return Some(&text[1..at]);
+        }
+    }
+    None
+}
+
+/// The variables of a `.env` or `env_file`. Its values may use `outer` and earlier lines.
+pub(crate) fn of_file(
+    mut text: &str,
+    outer: &Variables,
+    defaulted: &mut SortedSet<String>,
+) -> Result<Variables, String> {
+    let (mut own, mut size) = (Variables::new(), 0);
+    while !text.is_empty() {
+        let (whole, line) = (text, text.split_inclusive('\n').next().unwrap_or(text));
+        text = &text[line.len()..];
+        let (name, value) = line.split_once(['=', ':']).map_or((line, None), |(name, value)| (name, Some(value)));
+        let name = name.trim().trim_start_matches("export ").trim();
+        if name.is_empty() || !name.chars().all(|c| is_in_name(c) || ".-".contains(c)) {
+            continue;
+        }
+        let mut expand = |text: &str| expand_nested(text, &|name| outer.get(name).or(own.get(name)), defaulted, 0);
+        let onward = whole[line.len() - value.map_or(0, str::len)..].trim_start_matches([' ', '\t']);
+        let value = match (value, quoted(onward)) {
+            (None, _) => expand(&format!("${name}")),
+            (Some(value), None) => expand(value.replace('\t', " ").split(" #").next().unwrap_or(value).trim()),
+            (Some(_), Some(inner)) => {
+                text = &onward[inner.len() + 2..];
+                if onward.starts_with('"') { expand(inner) } else { inner.to_owned() }
+            }
+        };
+        size += value.len();
+        if size > 16 << 20 {
+            return Err("an environment file has over 16 MiB once its variables are expanded".to_owned());
+        }
+        own.insert(name.to_owned(), value);
+    }
+    Ok(own)
+}

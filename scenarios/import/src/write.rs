@@ -1,0 +1,373 @@
+//! Writes the scenario and the summary for one cluster of a deployment.
+
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_language::internal::{self, Aspect, Scenario, Source};
+use tribunal_language::settings::Scope;
+
+use crate::model::{Cluster, Deployment, Entries, Entry, Topic, is_plain};
+use crate::remarks::{Remarks, counted, joined};
+use crate::settings::{self, Filter};
+use crate::topology::Topology;
+use crate::version::Version;
+
+/// A scenario's limits. Of its 4 MiB, one is kept for everything but topics.
+const MAX_PARTITIONS: u32 = 10_000;
+const MAX_REPLICAS: u32 = 500_000;
+const MAX_TOPIC_BYTES: usize = 3 << 20;
+
+/// More than Kafka has settings.
+const MAX_NOT_SIMULATED: usize = 400;
+
+const FACTORS: [&str; 3] =
+    ["default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
+
+/// The start of the small scenarios in which settings are tried.
+const TRIAL: &str = "name = 't'\n[[topic]]\nname = 't'\n[[workload]]\nkind = 'producer'\ntopic = 't'\nkeys = 1\n";
+
+pub(crate) fn scenario(
+    name: &str,
+    mut cluster: Cluster,
+    mut deployment: Deployment,
+) -> Result<(String, String), String> {
+    let mut topics = merge_topics(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
+    let (internal, offsets_min_insync) = take_internal(&mut topics, &mut deployment.remarks);
+    let mut of_brokers = settings::of_brokers(internal, &cluster, &mut deployment);
+    let factors = FACTORS.iter().chain(&["min.insync.replicas"]).filter_map(|name| of_brokers.number(name));
+    let replication = factors.chain(topics.values().filter_map(|topic| topic.replication)).max().unwrap_or(0);
+    let topology = Topology::of(&cluster, replication, &mut deployment);
+    let release = crate::release::remark(&cluster, &mut deployment);
+    if topology.has_zookeeper {
+        let default = if release.is_some_and(|release| !release.is_at_least(2, 5)) { "6000" } else { "18000" };
+        let default = Entry { value: default.to_owned(), place: "Kafka's default".to_owned() };
+        let session = of_brokers.0.remove("zookeeper.session.timeout.ms").unwrap_or(default);
+        of_brokers.0.insert("broker.session.timeout.ms".to_owned(), session);
+    }
+    deployment.remarks.assumed.extend(topics.is_empty().then_some(Aspect::Topics));
+    deployment.remarks.assumed.extend(deployment.producers.is_empty().then_some(Aspect::Producers));
+    let mut summary = vec![format!("read: {}", joined(&deployment.sources, 20))];
+    summary.extend(topology.summary.clone());
+
+    let mut writer = Writer {
+        topology,
+        release,
+        of_brokers,
+        head: String::new(),
+        summary,
+        text: String::new(),
+        trial: String::new(),
+        filter: Filter::default(),
+    };
+    writer.filter.remarks.extend(&deployment.remarks);
+    writer.cluster(offsets_min_insync);
+    let topic = writer.topics(topics.into_values().collect());
+    writer.workloads(&topic, deployment);
+    writer.finish(name, &topic)
+}
+
+fn merge_topics(all: impl Iterator<Item = Topic>, remarks: &mut Remarks) -> SortedMap<String, Topic> {
+    let mut topics = SortedMap::new();
+    for Topic { name, partitions, replication, settings } in all {
+        if !name.chars().all(is_plain) || name.len() > 249 || ["", ".", ".."].contains(&name.as_str()) {
+            remarks.list("topics left out, because Kafka refuses their names", format!("`{name:.60}`"));
+            continue;
+        }
+        let topic = topics.entry(name.clone()).or_insert_with(|| Topic { name, ..Topic::default() });
+        for (kept, other) in [(&mut topic.partitions, partitions), (&mut topic.replication, replication)] {
+            if other.is_some_and(|other| other > 0 && *kept.get_or_insert(other) != other) {
+                remarks.list("topics that are described with different sizes, of which the first is used", &topic.name);
+            }
+        }
+        settings::merge(&mut topic.settings, &settings, Scope::Topic, remarks);
+    }
+    topics
+}
+
+/// Turns internal topics into the broker settings that create them, and the offsets topic's `min.insync.replicas`.
+fn take_internal(topics: &mut SortedMap<String, Topic>, remarks: &mut Remarks) -> (Entries, Option<u32>) {
+    let (mut all, mut offsets_min_insync) = (Entries::default(), None);
+    for (name, topic) in topics.extract_if(.., |name, _| name.starts_with("__")) {
+        let prefix = match name.as_str() {
+            "__consumer_offsets" => "offsets.topic",
+            "__transaction_state" => "transaction.state.log",
+            _ => {
+                remarks.list("internal topics that are left out", name);
+                continue;
+            }
+        };
+        let mut numbers = vec![("num.partitions", topic.partitions), ("replication.factor", topic.replication)];
+        for (setting, entry) in &topic.settings.0 {
+            let default = tribunal_common::settings::topic(setting).and_then(|known| known.default);
+            match (setting.as_str(), topic.settings.number(setting)) {
+                ("min.insync.replicas", least @ Some(1..)) if prefix == "offsets.topic" => offsets_min_insync = least,
+                ("min.insync.replicas", least @ Some(1..)) => numbers.push(("min.isr", least)),
+                ("segment.bytes", bytes @ Some(_)) => numbers.push(("segment.bytes", bytes)),
+                ("cleanup.policy", _) if entry.value == "compact" => {}
+                (setting, _) if setting != "cleanup.policy" && default == Some(&entry.value) => {}
+                _ => remarks.list(format!("settings of {name} that are left out"), setting),
+            }
+        }
+        for (setting, number) in numbers {
+            number.inspect(|number| all.set(&format!("{prefix}.{setting}"), &number.to_string(), &name));
+        }
+    }
+    (all, offsets_min_insync)
+}
+
+struct Writer {
+    topology: Topology,
+    of_brokers: Entries,
+    summary: Vec<String>,
+    release: Option<Version>,
+    /// The first keys of `[cluster]`. The key `deployment` follows them, and is known last.
+    head: String,
+    /// What follows that key.
+    text: String,
+    /// A small scenario with this cluster.
+    trial: String,
+    filter: Filter,
+}
+
+impl Writer {
+    fn cluster(&mut self, offsets_min_insync: Option<u32>) {
+        for name in FACTORS {
+            if let Some(factor) = self.of_brokers.number(name).filter(|factor| *factor > self.topology.brokers) {
+                let factor = self.replication(name, factor);
+                self.of_brokers.set(name, &factor.to_string(), name);
+            }
+        }
+        let Topology { brokers, combined, dedicated, ref racks, ref controller_racks, .. } = self.topology;
+        let mut text = format!("\n[cluster]\ndefaults = \"kafka\"\nbrokers = {brokers}\n");
+        text.extend((combined > 0).then(|| format!("controllers = {combined} # They run on the first brokers.\n")));
+        text.extend((dedicated > 0).then(|| format!("dedicated_controllers = {dedicated}\n")));
+        for (key, racks) in [("racks", racks), ("controller_racks", controller_racks)] {
+            text.extend((!racks.is_empty()).then(|| format!("{key} = {racks:?}\n")));
+        }
+        text += "fault_atlas = false # Faults happen as written, even if they lose data.\n";
+        let replicas = self.of_brokers.number(FACTORS[1]).filter(|factor| *factor > 0);
+        if replicas.is_none() && brokers < 3 {
+            self.filter
+                .remarks
+                .say(format!("{} is {brokers} here; Kafka's default of 3 needs more brokers", FACTORS[1]));
+            let remarks = &mut self.filter.remarks;
+            // A managed service creates its internal topics to fit.
+            if !remarks.assumed.contains(&Aspect::Brokers) && !remarks.unchangeable.contains(&Aspect::Racks) {
+                remarks.risk(
+                    "no consumer group can work unless this default is lowered outside these files, because \
+                     __consumer_offsets needs as many brokers",
+                    format!("{}=3", FACTORS[1]),
+                );
+            }
+        }
+        let least = self.min_insync("__consumer_offsets", offsets_min_insync, replicas.unwrap_or(brokers.min(3)));
+        let settings = self.filter.table("cluster", Scope::Broker, &self.of_brokers, &format!("{TRIAL}{text}"));
+        if offsets_min_insync.is_some() {
+            text += &format!("offsets_min_insync = {least}\n");
+        }
+        self.trial = format!("{TRIAL}{text}{settings}");
+        (self.head, self.text) = (text, settings);
+    }
+
+    /// The key `deployment`, unless it would be empty.
+    fn deployment(&self) -> String {
+        let remarks = &self.filter.remarks;
+        let mut lacking =
+            [settings::NOT_SIMULATED, settings::UNRESOLVED].map(|heading| remarks.listed(heading)).concat();
+        lacking.extend(self.filter.unusable.iter().cloned());
+        lacking.truncate(MAX_NOT_SIMULATED);
+        let facts = internal::Deployment {
+            release: self.release.map(|release| release.to_string()),
+            ephemeral_brokers: self.topology.ephemeral_brokers.clone(),
+            assumed: remarks.assumed.iter().copied().collect(),
+            unchangeable: remarks.unchangeable.iter().copied().collect(),
+            zookeeper: self.topology.has_zookeeper.then_some(true),
+            risks: Some(remarks.risks()).filter(|all| !all.is_empty()),
+            not_simulated: Some(lacking).filter(|all| !all.is_empty()),
+        };
+        if facts == internal::Deployment::default() {
+            return String::new();
+        }
+        format!(
+            "# For drills. Remove from `assumed` and `risks` what you have corrected.\ndeployment = {}\n",
+            facts.to_toml()
+        )
+    }
+
+    fn replication(&mut self, name: &str, factor: u32) -> u32 {
+        let brokers = self.topology.brokers;
+        if factor > brokers {
+            let heading = format!(
+                "replication is lowered to {brokers}, because Kafka creates no topic with more replicas than brokers"
+            );
+            self.filter.remarks.risk(&heading, format!("{name} (from {factor})"));
+        }
+        factor.min(brokers)
+    }
+
+    /// The `min.insync.replicas` that a topic has in a run.
+    fn min_insync(&mut self, name: &str, own: Option<u32>, replicas: u32) -> u32 {
+        let least = own.or(self.of_brokers.number("min.insync.replicas")).unwrap_or(1);
+        if least > replicas {
+            let heading =
+                "min.insync.replicas is capped at the number of replicas, where older brokers refuse acks=all";
+            match self.release.map_or(self.topology.has_zookeeper, |release| !release.is_at_least(3, 7)) {
+                true => self.filter.remarks.risk(heading, name),
+                false => self.filter.remarks.list(heading, name),
+            }
+        }
+        least.min(replicas)
+    }
+
+    /// Returns the name of the topic that gets the load, which is written first.
+    fn topics(&mut self, mut topics: Vec<Topic>) -> String {
+        let [partitions, replication] =
+            ["num.partitions", FACTORS[0]].map(|name| self.of_brokers.number(name).filter(|number| *number > 0));
+        let is_example = topics.is_empty();
+        if is_example {
+            self.text += "\n# An example with the brokers' defaults: replace it with your topics.";
+            topics.push(Topic {
+                name: "orders".to_owned(),
+                partitions: partitions.or(Some(1)),
+                replication: replication.or(Some(1)),
+                ..Topic::default()
+            });
+        }
+        topics.stable_sort_by_key(|topic| topic.name.starts_with('_'));
+        let (mut shapes, mut all_partitions, mut replicas) = (Vec::new(), 0, 0);
+        let trial = format!("{}[[topic]]\nname = 'u'\n", self.trial);
+        for topic @ Topic { name, settings, .. } in &topics {
+            if topic.partitions.and(topic.replication).is_none() {
+                self.filter.remarks.list("topics that take the brokers' default, because their partitions or replicas are not given as a number", name);
+            }
+            let given = topic.partitions.or(partitions).unwrap_or(1);
+            let (partitions, replication) =
+                (given.min(MAX_PARTITIONS), self.replication(name, topic.replication.or(replication).unwrap_or(1)));
+            let partitions = partitions.min(MAX_REPLICAS / replication);
+            if replicas + partitions * replication > MAX_REPLICAS || self.text.len() > MAX_TOPIC_BYTES {
+                self.filter.remarks.list("topics left out, because a scenario holds 500,000 replicas and 4 MiB", name);
+                continue;
+            } else if partitions < given {
+                self.filter.remarks.list(
+                    format!("partitions are lowered to the limit of {partitions}"),
+                    format!("{name} (from {given})"),
+                );
+            }
+            self.min_insync(name, settings.number("min.insync.replicas"), replication);
+            self.text +=
+                &format!("\n[[topic]]\nname = \"{name}\"\npartitions = {partitions}\nreplication = {replication}\n");
+            self.text += &self.filter.table("topic", Scope::Topic, settings, &trial);
+            (all_partitions, replicas) = (all_partitions + partitions, replicas + partitions * replication);
+            shapes.push(format!("{name} ({}, {})", counted(partitions, "partition"), counted(replication, "replica")));
+        }
+        if replicas > 10_000 {
+            self.filter
+                .remarks
+                .say(format!("{replicas} replicas make a run slow; remove the topics that you do not need"));
+        }
+        self.summary.push(match is_example {
+            true => format!("topics: none found, so the scenario has the example {}", shapes.concat()),
+            false => format!(
+                "topics: {} with {}: {}",
+                shapes.len(),
+                counted(all_partitions, "partition"),
+                joined(&shapes, 4)
+            ),
+        });
+        topics.swap_remove(0).name
+    }
+
+    fn workloads(&mut self, topic: &str, deployment: Deployment) {
+        let Deployment { mut producers, mut consumers, all_clients, .. } = deployment;
+        self.summary.push(match (producers.len(), consumers.len()) {
+            (0, 0) => format!("clients: an example producer and group on {topic}"),
+            (0, groups) => {
+                format!("clients: {} with your settings, and an example producer on {topic}", counted(groups, "group"))
+            }
+            (producers, 0) => format!(
+                "clients: {} with your settings, and an example load and group on {topic}",
+                counted(producers, "producer")
+            ),
+            (producers, groups) => format!(
+                "clients: {} and {} with your settings, and an example load on {topic}",
+                counted(producers, "producer"),
+                counted(groups, "group")
+            ),
+        });
+        consumers.resize(consumers.len().max(1), Entries::default());
+        // A scenario's group differs from Kafka's consumer in these two defaults.
+        for (name, value) in [("auto.offset.reset", "latest"), ("enable.auto.commit", "true")] {
+            for consumer in consumers.iter_mut().filter(|consumer| !consumer.has_any(name)) {
+                consumer.set(name, value, name);
+                self.filter.remarks.list("defaults of Kafka's consumer", format!("{name}={value}"));
+            }
+        }
+        for clients in [&mut producers, &mut consumers] {
+            clients.resize(clients.len().max(1), Entries::default());
+            clients
+                .iter_mut()
+                .for_each(|own| settings::merge(own, &all_clients, Scope::Group, &mut self.filter.remarks));
+        }
+        self.text += "\n# The load and the fault are examples. Each workload takes `settings` or a `settings_file`.";
+        // The load starts once the groups have formed, because by default they skip what was written before.
+        for producer in &producers {
+            self.workload(Scope::Producer, producer, topic, |topic| {
+                format!("kind = \"producer\"\ntopic = \"{topic}\"\nrate = \"100/s\"\nkeys = 100\nstart = \"8s\"")
+            });
+        }
+        let mut groups = SortedSet::new();
+        for mut consumer in consumers {
+            let id = consumer.0.remove("group.id");
+            let own = id.as_ref().map(|id| id.value.as_str()).filter(|id| !id.is_empty() && id.chars().all(is_plain));
+            let mut group = own.unwrap_or("readers").to_owned();
+            while !groups.insert(group.clone()) {
+                group += &format!("-{}", groups.len() + 1);
+            }
+            if let Some(id) = id.filter(|id| id.value != group) {
+                self.filter.remarks.list(
+                    "group.id is taken or is no plain name, so it is changed",
+                    format!("{} to {group}", id.place),
+                );
+            }
+            self.workload(Scope::Group, &consumer, topic, |topic| {
+                format!("kind = \"group\"\ngroup = \"{group}\"\ntopics = [\"{topic}\"]")
+            });
+        }
+    }
+
+    fn workload(&mut self, scope: Scope, entries: &Entries, topic: &str, keys: impl Fn(&str) -> String) {
+        self.trial += &format!("\n[[workload]]\n{}\n", keys("t"));
+        let settings = self.filter.table("workload", scope, entries, &self.trial);
+        self.trial += &settings;
+        self.text += &format!("\n[[workload]]\n{}\n{settings}", keys(topic));
+    }
+
+    fn finish(self, name: &str, topic: &str) -> Result<(String, String), String> {
+        let tables = format!("{}{}{}", self.head, self.deployment(), self.text);
+        let mut lines = self.summary;
+        lines.extend(self.filter.remarks.lines().map(|line| format!("note: {line}")));
+        let comments: String = lines.iter().map(|line| comment(line)).collect();
+        let text = format!(
+            "name = \"{name}\"\nabout = \"A leader crashes under this cluster's settings.\"\nduration = \"60s\"\n\n{comments}{tables}\n\
+             [[fault]]\nat = \"15s\"\ncrash = {{ broker = \"leader:{topic}/0\" }}\nrestart_after = \"20s\"\n\n\
+             [expect]\n# latency = {{ p50 = \"20ms\" }}\n# longest_outage = \"15s\"\n"
+        );
+        Scenario::parse(Source::new(name, &*text))
+            .map_err(|wrong| format!("these settings give no valid scenario, so none is written\n{wrong}"))?;
+        if !self.filter.ignored.is_empty() {
+            lines.push(format!("ignored: {}", joined(&self.filter.ignored, 30)));
+        }
+        Ok((text, lines.join("\n") + "\n"))
+    }
+}
+
+/// A TOML comment, wrapped at 120 columns.
+fn comment(line: &str) -> String {
+    let (mut text, mut start) = ("#".to_owned(), 0);
+    for word in line.split(' ') {
+        if text.len() - start + word.len() >= 120 {
+            start = text.len() + 1;
+            text += "\n#  ";
+        }
+        text.extend([" ", word]);
+    }
+    text + "\n"
+}

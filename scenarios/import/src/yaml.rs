@@ -1,0 +1,252 @@
+//! YAML and JSON as Compose, Helm and kubectl read them: with merge keys, and lenient about indentation.
+
+use std::ops::Index;
+
+use tribunal_contract::SortedMap;
+use yaml_rust2::parser::{Parser, Tag};
+use yaml_rust2::scanner::TScalarStyle;
+use yaml_rust2::{Event, ScanError};
+
+use crate::model::Entries;
+use crate::remarks::Remarks;
+
+#[derive(Clone, Default, PartialEq)]
+pub(crate) enum Yaml {
+    #[default]
+    Null,
+    /// Any other scalar, as it is written.
+    Text(String),
+    List(Vec<Yaml>),
+    Map(SortedMap<String, Yaml>),
+    /// Compose's `!override`, or its `!reset` with null: the value is not merged with an earlier one.
+    Replace(Box<Yaml>),
+}
+
+impl Index<&str> for Yaml {
+    type Output = Yaml;
+
+    fn index(&self, key: &str) -> &Yaml {
+        self.map().and_then(|map| map.get(key)).unwrap_or(&Yaml::Null)
+    }
+}
+
+impl Yaml {
+    fn untagged(&self) -> &Yaml {
+        if let Yaml::Replace(value) = self { value } else { self }
+    }
+
+    pub(crate) fn map(&self) -> Option<&SortedMap<String, Yaml>> {
+        if let Yaml::Map(map) = self.untagged() { Some(map) } else { None }
+    }
+
+    pub(crate) fn text(&self) -> Option<&str> {
+        if let Yaml::Text(text) = self.untagged() { Some(text) } else { None }
+    }
+
+    /// The items of a list. Another value counts as a list of one.
+    pub(crate) fn items(&self) -> &[Yaml] {
+        match self.untagged() {
+            Yaml::Null => &[],
+            Yaml::List(items) => items,
+            one => std::slice::from_ref(one),
+        }
+    }
+
+    pub(crate) fn texts(&self) -> Vec<&str> {
+        self.items().iter().filter_map(Yaml::text).collect()
+    }
+
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &Yaml)> {
+        self.map().into_iter().flatten().map(|(key, value)| (key.as_str(), value))
+    }
+
+    /// Whether it has one of these keys, which are separated by spaces.
+    pub(crate) fn has_any(&self, keys: &str) -> bool {
+        self.map().is_some_and(|map| keys.split(' ').any(|key| map.contains_key(key)))
+    }
+
+    /// Whether it is neither null nor empty.
+    pub(crate) fn is_set(&self) -> bool {
+        !self.items().is_empty() && self.text() != Some("") && self.map().is_none_or(|map| !map.is_empty())
+    }
+
+    pub(crate) fn flag(&self) -> Option<bool> {
+        self.text().map(|text| ["on", "true", "yes"].contains(&text.to_lowercase().as_str()))
+    }
+
+    pub(crate) fn number(&self) -> Option<u32> {
+        whole(self.text()?).parse().ok()
+    }
+
+    /// A number of nodes, without which there is no topology.
+    pub(crate) fn count(&self, place: &str, default: Option<u32>) -> Result<u32, String> {
+        let count = if self.is_set() { self.number() } else { default };
+        count.ok_or_else(|| format!("{place} is not a whole number; write the number of nodes there"))
+    }
+
+    /// A mapping of Kafka's settings.
+    pub(crate) fn settings(&self, place: &str) -> Entries {
+        let mut entries = Entries::default();
+        for (name, value) in self.pairs() {
+            // A misplaced comma or colon makes a key of a part of a value.
+            let shown = if name.contains('.') && name.chars().all(crate::model::is_plain) { name } else { "a key" };
+            entries.set(name, &whole(&value.texts().join(",")), &format!("{shown} in {place}"));
+        }
+        entries
+    }
+}
+
+/// Go's libraries write large integers as `6.048e+08`.
+fn whole(text: &str) -> String {
+    match text.trim().parse::<f64>() {
+        Ok(number) if text.contains(['.', 'e', 'E']) && number.fract() == 0.0 => (number as i64).to_string(),
+        _ => text.trim().to_owned(),
+    }
+}
+
+/// Whether a file without a telling name is YAML or JSON.
+pub(crate) fn is_likely(text: &str) -> bool {
+    let opens =
+        |line: &str| line.trim_end().strip_suffix(':').is_some_and(|key| key.chars().all(char::is_alphanumeric));
+    text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'))
+        || text.lines().any(|line| opens(line) || line.starts_with("services:") || line.starts_with("apiVersion:"))
+}
+
+/// The documents that are not empty. Errors never quote the file.
+pub(crate) fn parse(path: &str, text: &str, remarks: &mut Remarks) -> Result<Vec<Yaml>, String> {
+    let (mut text, mut repairs) = (text.to_owned(), ((16 << 20) / (text.len() + 1)).min(500));
+    loop {
+        let mut loader =
+            Loader { parser: Parser::new_from_str(&text), anchors: SortedMap::new(), copied: 0, repeated: Vec::new() };
+        let error = match loader.documents() {
+            Ok(documents) => {
+                for line in loader.repeated {
+                    remarks.list("repeated keys, of which the last counts", format!("{path}:{line}"));
+                }
+                return Ok(documents);
+            }
+            Err(Wrong::TooLarge) => {
+                return Err(format!("{path}: too large or too deeply nested once its aliases are expanded"));
+            }
+            Err(Wrong::Syntax(error)) => error,
+        };
+        let line = error.marker().line();
+        match repaired(&text, &error).filter(|_| repairs > 0) {
+            Some(better) => (text, repairs) = (better, repairs - 1),
+            None if ["{{-", "{{ ", "{{.", "{%"].iter().any(|mark| text.contains(mark)) => {
+                return Err(format!(
+                    "{path}:{line}: this is a template, not YAML; render it first, as `helm template` does"
+                ));
+            }
+            None => return Err(format!("{path}:{line}: not YAML or JSON: {}", error.info())),
+        }
+    }
+}
+
+/// Adds the white space that YAML 1.2 requires and libyaml does not. Line numbers and values stay the same.
+fn repaired(text: &str, error: &ScanError) -> Option<String> {
+    let start: usize = text.split_inclusive('\n').take(error.marker().line().checked_sub(1)?).map(str::len).sum();
+    let at = start + text[start..].char_indices().nth(error.marker().col())?.0;
+    let (mut better, indent) = (text.to_owned(), " ".repeat(16));
+    match error.info() {
+        "invalid indentation" | "invalid indentation in flow construct" => better.insert_str(start, &indent),
+        "invalid indentation in quoted scalar" => {
+            let end = at + crate::variables::quoted(&text[at..])?.len() + 1;
+            better.replace_range(at..end, &text[at..end].replace('\n', &format!("\n{indent}")));
+        }
+        info if info.starts_with("comments must be separated") => better.insert(at, ' '),
+        info if info.starts_with("':' must be followed") => better = text.replace(":\t", ": "),
+        _ => return None,
+    }
+    (better != text && better.len() < 32 << 20).then_some(better)
+}
+
+enum Wrong {
+    Syntax(ScanError),
+    TooLarge,
+}
+
+/// The library's own loader drops tags, refuses repeated keys and copies aliases without a limit.
+struct Loader<'t> {
+    parser: Parser<std::str::Chars<'t>>,
+    anchors: SortedMap<usize, Yaml>,
+    /// The bytes that anchors and aliases have copied.
+    copied: usize,
+    /// The lines of repeated keys.
+    repeated: Vec<usize>,
+}
+
+const MAX_DEPTH: usize = 64;
+
+impl Loader<'_> {
+    fn documents(&mut self) -> Result<Vec<Yaml>, Wrong> {
+        let mut documents = Vec::new();
+        loop {
+            match self.parser.next_token().map_err(Wrong::Syntax)?.0 {
+                Event::StreamEnd => return Ok(documents),
+                Event::DocumentStart => documents.extend(self.value(0)?.map(|(value, _)| value).filter(Yaml::is_set)),
+                _ => {}
+            }
+        }
+    }
+
+    /// The next value and its line, or none at the end of a list or mapping.
+    fn value(&mut self, depth: usize) -> Result<Option<(Yaml, usize)>, Wrong> {
+        let (event, mark) = self.parser.next_token().map_err(Wrong::Syntax)?;
+        let (value, anchor, tag) = match event {
+            _ if depth > MAX_DEPTH => return Err(Wrong::TooLarge),
+            Event::Alias(anchor) => {
+                let value = self.anchors.get(&anchor).unwrap_or(&Yaml::Null);
+                charge(value, depth, &mut self.copied)?;
+                (value.clone(), 0, None)
+            }
+            Event::Scalar(text, TScalarStyle::Plain, anchor, tag) if ["", "~", "null"].contains(&text.as_str()) => {
+                (Yaml::Null, anchor, tag)
+            }
+            Event::Scalar(text, _, anchor, tag) => (Yaml::Text(text), anchor, tag),
+            Event::SequenceStart(anchor, tag) => {
+                let mut items = Vec::new();
+                while let Some((item, _)) = self.value(depth + 1)? {
+                    items.push(item);
+                }
+                (Yaml::List(items), anchor, tag)
+            }
+            Event::MappingStart(anchor, tag) => (self.mapping(depth + 1)?, anchor, tag),
+            _ => return Ok(None),
+        };
+        let value = match tag.as_ref().map(|Tag { suffix, .. }| suffix.as_str()) {
+            Some("override") => Yaml::Replace(Box::new(value)),
+            Some("reset") => Yaml::Replace(Box::default()),
+            _ => value,
+        };
+        if anchor != 0 {
+            charge(&value, depth, &mut self.copied)?;
+            self.anchors.insert(anchor, value.clone());
+        }
+        Ok(Some((value, mark.line())))
+    }
+
+    fn mapping(&mut self, depth: usize) -> Result<Yaml, Wrong> {
+        let (mut own, mut merged) = (SortedMap::new(), SortedMap::new());
+        while let Some((key, line)) = self.value(depth)? {
+            let (key, (value, _)) = (key.text().unwrap_or_default(), self.value(depth)?.unwrap_or_default());
+            if key == "<<" {
+                merged.extend(value.items().iter().rev().filter_map(Yaml::map).flat_map(SortedMap::clone));
+            } else if own.insert(key.to_owned(), value).is_some_and(|earlier| earlier != own[key]) {
+                self.repeated.push(line);
+            }
+        }
+        merged.append(&mut own);
+        Ok(Yaml::Map(merged))
+    }
+}
+
+/// Adds the size of a copy to `copied`, so that a small file cannot fill the memory or the stack.
+fn charge(value: &Yaml, depth: usize, copied: &mut usize) -> Result<(), Wrong> {
+    *copied += 100 + value.text().map_or(0, str::len) + value.pairs().map(|(key, _)| key.len()).sum::<usize>();
+    match value.untagged() {
+        _ if *copied > 32 << 20 || depth > MAX_DEPTH => Err(Wrong::TooLarge),
+        Yaml::List(items) => items.iter().try_for_each(|item| charge(item, depth + 1, copied)),
+        other => other.pairs().try_for_each(|(_, item)| charge(item, depth + 1, copied)),
+    }
+}

@@ -1,0 +1,335 @@
+//! Watches a started service until it has done its work, and checks its output.
+
+mod delivery;
+mod evidence;
+mod outputs;
+mod overtime;
+mod reader;
+mod schemas;
+mod supervision;
+pub mod verify;
+
+use std::time::{Duration, Instant};
+
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_hosts::clock;
+use tribunal_hosts::clock::sleep;
+use tribunal_language::internal::Workload;
+use tribunal_language::live::{App, Delivery, Guarantee};
+use tribunal_model::delivery::Compared;
+use tribunal_server::GroupView;
+use tribunal_world::external::Control;
+
+use self::outputs::Outputs;
+use self::reader::Reader;
+use self::verify::Settled;
+use crate::commands::Environment;
+use crate::run::context::Context;
+use crate::run::handle::Handle;
+use crate::run::inputs::CommandInputs;
+use crate::run::sequence::{Health, Next, Sequence};
+use crate::run::{episodes, expiry, further_input};
+use crate::waiting::{POLL, is_overdue, waiting, within};
+
+/// The time without news that ends a run in which everything has arrived and is committed.
+const QUIET: Duration = Duration::from_millis(300);
+/// The same for a service that may drop records, or has no group whose commits tell that it is done.
+const QUIET_UNSURE: Duration = Duration::from_secs(2);
+/// A run that goes on so much longer than `within` without progress is waiting out a timeout.
+const HELD_UP: Duration = Duration::from_secs(5);
+/// The same in a simulated run, where waiting out a session costs little.
+const HELD_UP_SIMULATED: Duration = Duration::from_secs(90);
+/// The records and bytes that the delivery check keeps in memory at most.
+const LIMIT: (usize, usize) = (1_000_000, 1 << 30);
+
+/// A started service.
+pub struct Service {
+    cluster: Handle,
+    deliveries: Vec<Delivery>,
+    has_input: bool,
+    has_episodes: bool,
+    /// The time without progress after which the checks conclude. `None` without checks.
+    within: Option<Duration>,
+    /// The apps that have a verifier.
+    verified: Vec<App>,
+    /// The topics whose records a verifier gets.
+    inputs: SortedSet<String>,
+    environment: Environment,
+}
+
+impl Context {
+    pub(crate) fn start_service(
+        &self,
+        run: &Control<'_, '_>,
+        environment: Environment,
+        one_stream: bool,
+    ) -> Result<Option<Service>, String> {
+        let live = self.scenario.live();
+        // Servers run already.
+        for app in live.apps.iter().filter(|app| app.server.is_none()) {
+            self.apps.borrow_mut().add(app, &environment, one_stream);
+        }
+        self.apps.borrow_mut().supervise()?;
+        let deliveries = live.deliveries.clone();
+        let has_input = !run.plan().workloads.is_empty() || deliveries.iter().any(|one| one.from_command.is_some());
+        let verified = live.apps.iter().filter(|app| app.verify.is_some()).cloned().collect();
+        let fed = run.plan().workloads.iter().filter_map(|workload| match workload {
+            Workload::Producer(producer) => Some(&producer.topic),
+            _ => None,
+        });
+        let (cluster, inputs) = (self.handle.clone(), fed.cloned().collect());
+        Ok(self.scenario.serving.feeds.then_some(Service {
+            cluster,
+            deliveries,
+            has_input,
+            has_episodes: episodes::has_episodes(run.plan()),
+            within: within(live),
+            verified,
+            inputs,
+            environment,
+        }))
+    }
+}
+
+impl Service {
+    pub(crate) fn note_command(&self) {
+        self.cluster.send(|context, _| context.has_command.set(true));
+    }
+
+    /// Sends the input once the service is ready, so that `auto.offset.reset=latest` misses nothing.
+    pub async fn feed(&self) {
+        while self.has_input && self.cluster.with(|context, _| context.is_app_starting()).await {
+            sleep(POLL).await;
+        }
+        let begin = self.cluster.with(|context, run| {
+            context.warn(run, context.late_starts());
+            context.inputs.borrow_mut().start(&context.scenario.live().deliveries);
+            context.sequence.borrow_mut().iter_mut().for_each(Sequence::note_first_input);
+            run.feed();
+            context.begin_episode(run, 0);
+        });
+        begin.await;
+        while !self.cluster.with(|context, run| context.is_fed(run)).await {
+            sleep(if clock::is_simulated() { POLL } else { POLL / 5 }).await;
+        }
+    }
+
+    /// Lets a hunt's sequence of faults go on, if the run has one.
+    async fn advance(&self, health: Health, is_held_up: bool) -> Next {
+        let next = self.cluster.with(move |context, run| {
+            context.sequence.borrow_mut().as_mut().map(|sequence| {
+                match is_held_up && health != Health::Violated && sequence.give_up() {
+                    true => Next::Abandon,
+                    false => sequence.advance(health, context, run),
+                }
+            })
+        });
+        next.await.unwrap_or(Next::Conclude)
+    }
+
+    /// When a request was last hit, unless a fault never ends. `within` is the time to recover from that: franz-go waits 5 s
+    /// after each of three errors in a row.
+    async fn last_injection(&self) -> Option<Instant> {
+        let last = self.cluster.with(|context, _| {
+            let all_end = context.scenario.plan.request_faults().all(|(_, fault)| fault.times != 0);
+            context.cluster.log().read(|all| all.iter().rfind(|one| one.injected).map(|one| one.at)).filter(|_| all_end)
+        });
+        last.await
+    }
+
+    /// Waits until every process has ended for good.
+    pub async fn ended(&self) {
+        while !self.cluster.with(|context, _| context.apps.borrow().are_over()).await {
+            sleep(POLL).await;
+        }
+    }
+
+    /// The topics of the deliveries and of the input.
+    fn declared_topics(&self) -> impl Iterator<Item = &str> {
+        let compared = self.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
+        compared.chain(&self.inputs).map(String::as_str)
+    }
+
+    /// Whether there is a delivery to check, or a verifier.
+    pub fn has_checks(&self) -> bool {
+        !self.deliveries.is_empty() || !self.verified.is_empty()
+    }
+
+    /// Waits until the service has done what it will do, and adds what it violated to the verdict.
+    ///
+    /// # Errors
+    /// Those of [`Service::settle`] and [`Service::verify`].
+    pub async fn check(&self) -> Result<(), String> {
+        let Some(settled) = self.settle().await? else { return Ok(()) };
+        self.verify(settled).await
+    }
+
+    /// Waits until the service has done what it will do. `None` if there is nothing to check.
+    ///
+    /// # Errors
+    /// If the topics are too large to compare.
+    pub async fn settle(&self) -> Result<Option<Settled>, String> {
+        let Some(within) = self.within else { return Ok(None) };
+        let mut outputs = Outputs::new(&self.deliveries, &self.environment);
+        let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
+        let schemas = self.cluster.with(|context, _| schemas::Schemas::of(&context.scenario.plan)).await?;
+        let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
+        let (mut offsets, held_up) = (Vec::new(), if clock::is_simulated() { HELD_UP_SIMULATED } else { HELD_UP });
+        let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
+        let (mut awaits_stage, mut given, mut most_members) = (false, CommandInputs::default(), 0_usize);
+        loop {
+            // On a loaded machine a look takes long, and says nothing about the time since it began.
+            let looked = clock::now();
+            let (is_fed, inputs) =
+                self.cluster.with(|context, run| (context.is_fed(run), context.inputs.borrow().clone())).await;
+            let has_new_input = std::mem::replace(&mut given, inputs) != given;
+            let look = self.cluster.with(|context, run| {
+                let is_busy = context.is_disturbed(run);
+                let brokers: SortedMap<_, _> =
+                    context.cluster.brokers().into_iter().map(|(id, address, _)| (id, address)).collect();
+                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log())
+            });
+            let (views, brokers, is_busy, log) = look.await;
+            let (views, is_busy) = (views.await, is_busy || awaits_stage);
+            let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
+            // The requests do not show that a dead process's transaction has been aborted for it.
+            let is_waiting = (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
+                || groups.iter().any(|group| group.state != "Stable"))
+                && log.read(waiting).is_some();
+            // Only its writes show the progress of a service that has neither a delivery nor an input topic.
+            let written = match self.deliveries.is_empty() && self.inputs.is_empty() && groups.is_empty() {
+                true => self.cluster.with(|context, _| context.written_topics()).await,
+                false => SortedSet::new(),
+            };
+            let topics = self
+                .declared_topics()
+                .chain(written.iter().map(String::as_str))
+                .chain(groups.iter().flat_map(|group| topics_of(group)))
+                .collect();
+            let before = reader.records;
+            let is_read = reader.read(&self.cluster, &topics, &views, &brokers).await;
+            if reader.records > LIMIT.0 || reader.bytes > LIMIT.1 {
+                return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
+            }
+            let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
+            let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
+            let has_moved = reader.records > before || committed != offsets || has_new_input;
+            let (mut recovery, is_active) = (Duration::ZERO, self.has_episodes && (is_busy || !is_fed));
+            if self.has_episodes {
+                let is_healed;
+                (recovery, is_healed) = self.cluster.with(|context, run| (context.recovery(), run.is_healed())).await;
+                progressed = if is_healed && is_fed { progressed } else { looked };
+                if is_active && !awaits_stage || has_moved {
+                    outputs.postpone(is_active || is_done);
+                }
+            }
+            let is_last_look =
+                self.has_episodes && !awaits_stage && looked.saturating_duration_since(quiet) >= within + recovery;
+            let has_news = has_moved
+                | if is_last_look { outputs.have_changed_by_now().await } else { outputs.have_changed().await };
+            if let silence = looked.saturating_duration_since(quiet)
+                && has_news
+                && silence > within
+                && !recovery.is_zero()
+            {
+                self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
+            }
+            if has_news || compared.len() < self.deliveries.len() {
+                let missing: usize = compared.iter().map(|one: &Compared| one.missing).sum();
+                compared = outputs.compare(&reader, &given);
+                // Duplicates are no progress: a service that repeats itself for ever must end too.
+                if has_new_input
+                    || committed != offsets
+                    || missing != compared.iter().map(|one| one.missing).sum::<usize>()
+                {
+                    progressed = clock::now();
+                    self.cluster.with(|context, _| context.app_failures.set(0)).await;
+                }
+                (offsets, quiet, last_news) = (committed, clock::now(), clock::now());
+            }
+            // Without a delivery, only commits tell that the input is processed.
+            let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);
+            let is_processed = has_all || (may_drop && is_done);
+            let injected = self.last_injection().await;
+            disturbed = if is_busy { looked } else { disturbed.max(injected.unwrap_or(disturbed)) };
+            let is_held_up = looked.saturating_duration_since(progressed.max(disturbed)) > within + held_up;
+            let health = match () {
+                () if is_busy || !is_fed || !is_read || !is_processed => Health::Working,
+                () if compared.iter().any(|one| one.violated().next().is_some()) => Health::Violated,
+                () => Health::Idle,
+            };
+            let next = self.advance(health, is_held_up && self.verified.is_empty()).await;
+            if next == Next::Abandon {
+                return Ok(None);
+            }
+            let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
+            if is_busy || is_active || awaits_input || (is_waiting && (self.has_episodes || !(has_all && is_done))) {
+                quiet = clock::now();
+            }
+            if !(has_all && is_done) {
+                quiet = quiet.max(injected.unwrap_or(quiet));
+            }
+            let enough = match is_done && next == Next::Conclude {
+                true if compared.is_empty() && groups.is_empty() => within,
+                true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,
+                true if has_all || may_drop => QUIET_UNSURE,
+                _ => within,
+            };
+            let recovery = if is_processed { Duration::ZERO } else { recovery };
+            let mut is_over = looked.saturating_duration_since(quiet) >= enough.min(within) + recovery
+                || (!is_busy && is_overdue(progressed + within + recovery));
+            most_members = most_members.max(groups.iter().map(|group| group.members.len()).sum());
+            if let since = progressed.max(disturbed)
+                && self.has_episodes
+                && !is_processed
+                && clock::since(since) > within
+            {
+                is_over |= self.cluster.with(move |context, _| context.keeps_rebalancing(since, most_members)).await;
+            }
+            // A service that keeps its offsets elsewhere, and has no delivery, shows no progress at all.
+            let has_caught_up = is_processed || may_drop && groups.iter().all(|group| group.offsets.is_empty());
+            if is_over
+                && self.has_episodes
+                && has_caught_up
+                && compared.iter().all(|one| one.violated().next().is_none())
+            {
+                let calm = looked.saturating_duration_since(disturbed);
+                is_over = !self.cluster.with(move |context, run| context.continue_episodes(run, calm)).await;
+                (quiet, last_news) = (clock::now(), clock::now());
+            }
+            awaits_stage = (is_over || awaits_stage)
+                && compared.iter().any(|one| one.missing > 0)
+                && self.cluster.with(|context, _| context.is_stage_starting()).await;
+            if is_over && !awaits_stage {
+                let (groups, overdue) = (groups.into_iter().cloned().collect(), overtime::lacking(&compared));
+                return Ok(Some(Settled { reader, given, groups, is_read, overdue }));
+            }
+            let changed = injected.map_or(last_news, |at| at.max(last_news));
+            let usual = if next == Next::Continue {
+                POLL / 3
+            } else if is_active || !recovery.is_zero() {
+                3 * POLL
+            } else {
+                POLL
+            };
+            sleep(clock::interval(usual, changed)).await;
+        }
+    }
+}
+
+fn topics_of(group: &GroupView) -> SortedSet<&str> {
+    group.topics.iter().chain(group.offsets.iter().map(|(topic, ..)| topic)).map(String::as_str).collect()
+}
+
+/// Whether no record of the group's topics would be delivered to it again.
+fn has_committed_all(group: &GroupView, reader: &Reader) -> bool {
+    topics_of(group).into_iter().all(|topic| {
+        reader.topic(topic).iter().all(|(partition, records)| {
+            let committed = group.offsets.iter().find(|(name, index, _)| name == topic && index == partition);
+            records
+                .iter()
+                .rfind(|one| !further_input::is_odd(one))
+                .is_none_or(|last| committed.is_some_and(|(.., offset)| *offset > last.offset))
+        })
+    })
+}

@@ -1,0 +1,111 @@
+//! The outputs of deliveries: a topic's records, or the lines that `to_command` prints.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use tribunal_hosts::clock;
+use tribunal_hosts::clock::duration;
+use tribunal_language::live::Delivery;
+use tribunal_model::delivery::Compared;
+use tribunal_records::Record;
+
+use super::delivery::compare;
+use super::reader::{Reader, Topic};
+use crate::commands::{Environment, Prints, command, run};
+use crate::run::inputs::CommandInputs;
+
+/// The shortest pause between two runs of the commands.
+const PAUSE: Duration = Duration::from_millis(200);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// The same in a run with episodes, which has many long waits.
+const LONGEST_IN_EPISODE: Duration = Duration::from_secs(16);
+/// The least time that a command gets, however short `within` is.
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+const MAX_LINES: usize = 1_000_000;
+
+pub(super) struct Outputs {
+    /// Each with the lines of its command's last success, as the values of one partition.
+    deliveries: Vec<(Delivery, Topic)>,
+    environment: Environment,
+    due: Instant,
+    pause: Duration,
+    /// Whether the pause also grows while the output does.
+    is_sparing: bool,
+}
+
+impl Outputs {
+    pub(super) fn new(deliveries: &[Delivery], environment: &Environment) -> Outputs {
+        let deliveries = deliveries.iter().map(|delivery| (delivery.clone(), Topic::new())).collect();
+        Outputs { deliveries, environment: environment.clone(), due: clock::now(), pause: PAUSE, is_sparing: false }
+    }
+
+    /// Whether a command prints more or fewer lines by now. It may fail while the service works, as on a locked table.
+    pub(super) async fn have_changed(&mut self) -> bool {
+        let (started, before) = (clock::now(), self.lines());
+        if started >= self.due {
+            let _ = self.query().await;
+            // A simulated wait takes no time but that of its commands, so those become rare while nothing changes.
+            let is_idle = clock::is_simulated() && self.lines() == before;
+            self.pause = match (self.is_sparing, is_idle) {
+                (true, _) => (self.pause * 3).min(LONGEST_IN_EPISODE),
+                (false, true) => (self.pause * 2).min(LONGEST_PAUSE),
+                (false, false) => PAUSE,
+            };
+            self.due = clock::now() + self.pause.max(clock::since(started));
+        }
+        self.lines() != before
+    }
+
+    /// Puts off the next run of the commands, because the service is still working. Their starts are much of an episode's cost.
+    pub(super) fn postpone(&mut self, may_be_done: bool) {
+        let soon = clock::now() + PAUSE;
+        (self.due, self.pause) = if may_be_done { (soon, PAUSE) } else { (self.due.max(soon), self.pause) };
+        self.is_sparing = true;
+    }
+
+    /// The same as [`Outputs::have_changed`], without a pause.
+    pub(super) async fn have_changed_by_now(&mut self) -> bool {
+        self.due = clock::now();
+        self.have_changed().await
+    }
+
+    fn lines(&self) -> usize {
+        self.deliveries.iter().flat_map(|(_, printed)| printed.values()).map(Vec::len).sum()
+    }
+
+    /// Runs the commands.
+    pub(super) async fn query(&mut self) -> Result<(), String> {
+        for (delivery, printed) in &mut self.deliveries {
+            let Some(words) = &delivery.to_command else { continue };
+            let from = if delivery.from.is_empty() { "a command" } else { &delivery.from };
+            let key = format!("`to_command` of the delivery from {from}");
+            let (command, limit) =
+                (command(words, &BTreeMap::new(), &self.environment), duration(delivery.within).max(ENDS_WITHIN));
+            let data =
+                run(&key, command, Prints::Data, (limit, "`within`, but at least 10s")).await?.successful(&key)?.data;
+            let lines = data.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
+            if lines.clone().count() > MAX_LINES {
+                return Err(format!("{key} prints more than 1,000,000 lines; empty the table in `setup`"));
+            }
+            let records = (0..).zip(lines).map(|(offset, line)| Record {
+                offset,
+                timestamp: 0,
+                key: None,
+                value: Some(line.to_vec().into()),
+                headers: Vec::new(),
+            });
+            printed.insert(0, records.collect());
+        }
+        Ok(())
+    }
+
+    /// Compares each delivery's output with its input.
+    pub(super) fn compare(&self, reader: &Reader, given: &CommandInputs) -> Vec<Compared> {
+        let one = |(delivery, printed): &(Delivery, Topic)| {
+            let output = if delivery.to_command.is_some() { printed } else { reader.topic(&delivery.to) };
+            let dead = reader.topic(delivery.dead_letters.as_deref().unwrap_or_default());
+            compare(delivery, reader.topic(&delivery.from), given.of(delivery), output, dead)
+        };
+        self.deliveries.iter().map(one).collect()
+    }
+}

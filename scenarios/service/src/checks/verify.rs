@@ -1,0 +1,246 @@
+//! The checks of a service that has stopped making progress: its deliveries, and the `verify` commands of its apps.
+
+use std::io;
+use std::io::{BufWriter, Write};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+use tribunal_contract::SortedSet;
+use tribunal_hosts::excerpt::headline;
+use tribunal_hosts::{Programs, clock};
+use tribunal_language::internal::Action;
+use tribunal_language::live::App;
+use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_process::TEMPORARY;
+use tribunal_server::GroupView;
+
+use super::delivery::records;
+use super::evidence::Evidence;
+use super::outputs::Outputs;
+use super::overtime::OVERTIME;
+use super::reader::Reader;
+use super::{Service, has_committed_all, topics_of};
+use crate::commands::{FIXED, Prints, command, run};
+use crate::diagnosis::Absence;
+use crate::run::further_input::is_odd;
+use crate::run::inputs::CommandInputs;
+
+/// The file of input records in a simulated run, whose name must be the same each time.
+const INPUT: &str = "tribunal-input.jsonl";
+/// The time that a verifier has.
+const ENDS_WITHIN: Duration = Duration::from_secs(60);
+
+/// The topics and groups when a service has done what it will do.
+pub struct Settled {
+    pub(super) reader: Reader,
+    pub(super) given: CommandInputs,
+    pub(super) groups: Vec<GroupView>,
+    /// Whether every partition was read to its log end.
+    pub(super) is_read: bool,
+    /// For each delivery, the inputs that were missing at the end of `within`.
+    pub(super) overdue: Vec<usize>,
+}
+
+impl Service {
+    /// Adds what the service has violated to the verdict, with an explanation.
+    ///
+    /// # Errors
+    /// If a `to_command` fails, or a verifier gives no answer. That says nothing about the service.
+    pub async fn verify(&self, mut settled: Settled) -> Result<(), String> {
+        let overtime = self.supervised(self.await_missing(&mut settled)).await;
+        let has_verifier = !self.verified.is_empty();
+        let log = self.cluster.with(move |context, run| {
+            // A verifier may read topics. No fault applies to its requests, in this run or in a later trial.
+            if has_verifier {
+                context.verified_from.set(Some(context.cluster.log().read(<[_]>::len)));
+                for index in 0..run.plan().faults.len() {
+                    if matches!(run.plan().faults[index].action, Action::Request(_)) {
+                        run.heal(Some(index));
+                    }
+                }
+            }
+            context.take_records()
+        });
+        let log = log.await;
+        let mut outputs = Outputs::new(&self.deliveries, &self.environment);
+        outputs.query().await?;
+        let mut compared = outputs.compare(&settled.reader, &settled.given);
+        let mut inputs = self.inputs.clone();
+        if inputs.is_empty() && settled.given.all().next().is_none() {
+            inputs.extend(settled.groups.iter().flat_map(topics_of).map(str::to_owned));
+        }
+        let of_topics: usize = inputs.iter().map(|topic| records(settled.reader.topic(topic)).count()).sum();
+        let (count, mut verified) = (of_topics + settled.given.all().count(), Vec::new());
+        for app in &self.verified {
+            let may_be_early = compared.iter().all(|one| one.violated().next().is_none()) && overtime.silence.is_none();
+            let objection = self.objection(app, (&inputs, count), &mut settled, may_be_early).await?;
+            verified.push(ProgramCheck::new(ProgramProperty::Verify, count.max(1), objection));
+        }
+        let conclude = self.cluster.with(move |context, run| {
+            let Settled { reader, groups, is_read, .. } = &settled;
+            let ended = context.apps.borrow().ended_for_good();
+            let has_restarted = context.apps.borrow().running().any(|process| process.starts > 1);
+            for objection in verified.iter_mut().filter_map(|check| check.violation.as_mut()) {
+                objection.extend(ended.iter().flat_map(|ended| ["; ", ended]));
+            }
+            let mut diagnosis = context.diagnosis.take();
+            diagnosis.failed_records = log.as_ref().ok().map(|log| log.failed_records());
+            context.cluster.log().read(|requests| {
+                let evidence = Evidence {
+                    log: log.as_ref(),
+                    ended,
+                    has_restarted,
+                    requests,
+                    groups,
+                    cluster: &*context.cluster,
+                    reader,
+                    is_read: *is_read,
+                    overtime: &overtime,
+                };
+                for (index, (delivery, one)) in context.scenario.live().deliveries.iter().zip(&mut compared).enumerate()
+                {
+                    evidence.explain(delivery, one, &mut diagnosis);
+                    evidence.explain_late((index, delivery), one, &mut diagnosis);
+                }
+                if verified.iter().any(|check| check.violation.is_some()) && diagnosis.facts.is_empty() {
+                    inputs.iter().for_each(|topic| evidence.explain_input(topic, &mut diagnosis));
+                }
+            });
+            diagnosis.delivery = compared.iter().position(|one| one.violated().next().is_some());
+            let remedies = diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}"));
+            let (explanation, results) =
+                (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());
+            (results.lost, results.skipped) = (diagnosis.lost as u64, diagnosis.skipped as u64);
+            results.duplicated = compared.iter().map(|one| one.duplicates as u64).reduce(|a, b| a + b);
+            results.checks.extend(compared.iter().flat_map(|one| one.checks.clone()).chain(verified));
+            results.explanation.clone_from(&explanation);
+            context.diagnosis.replace(diagnosis);
+            compared.iter().for_each(|one| context.say(run, &one.summary));
+            context.warn(run, compared.into_iter().filter_map(|one| one.warning).chain(context.late_starts()));
+            explanation.iter().filter(|_| !context.shows_findings()).for_each(|line| context.say(run, line));
+        });
+        conclude.await;
+        Ok(())
+    }
+
+    /// Runs an app's verifier. Returns a sentence if it rejects the result. If it `may_be_early`, a second run tells whether
+    /// the result was only late.
+    async fn objection(
+        &self,
+        app: &App,
+        (inputs, count): (&SortedSet<String>, usize),
+        settled: &mut Settled,
+        may_be_early: bool,
+    ) -> Result<Option<String>, String> {
+        let Some(words) = &app.verify else { return Ok(None) };
+        let key = format!("`verify` of app {}", app.name);
+        let only_produces =
+            inputs.is_empty() && !self.cluster.with(|context, _| context.written_topics()).await.is_empty();
+        if count == 0 && !only_produces {
+            return Err(format!(
+                "{key} has no input records; add a producer [[workload]] for the topic that the app reads"
+            ));
+        }
+        let ask = async |settled: &Settled| {
+            let has_odd =
+                inputs.iter().any(|topic| records(settled.reader.topic(topic)).any(|(_, record)| is_odd(record)));
+            let with_input = async |keeps_odd| {
+                let file = write_input(inputs, settled, keeps_odd)
+                    .map_err(|error| format!("cannot write the input for {key}: {error}"))?;
+                let path =
+                    Programs::current().map_or(file.path().display().to_string(), |_| format!("{TEMPORARY}/{INPUT}"));
+                let environment = [self.environment.clone(), vec![("TRIBUNAL_INPUT", path)]].concat();
+                run(&key, command(words, &app.env, &environment), Prints::Messages, (ENDS_WITHIN, FIXED)).await
+            };
+            // A service may drop odd records, or treat them like any other.
+            match with_input(false).await? {
+                rejected if has_odd && !rejected.status.success() => Ok::<_, String>(
+                    with_input(true).await.ok().filter(|again| again.status.success()).unwrap_or(rejected),
+                ),
+                finished => Ok(finished),
+            }
+        };
+        let mut finished = ask(settled).await?;
+        let recovery = self.cluster.with(|context, _| context.recovery()).await;
+        if !finished.status.success() && may_be_early && !recovery.is_zero() {
+            self.supervised(clock::sleep(recovery)).await;
+            if let Some(again) = ask(settled).await.ok().filter(|again| again.status.success()) {
+                self.cluster.send(move |context, run| context.note_slow_recovery(run, recovery));
+                finished = again;
+            }
+        }
+        // As for `git bisect run`, 125 says that it cannot tell. Higher codes come from a shell or a signal.
+        if !matches!(finished.status.code(), Some(1..125)) {
+            finished.successful(&key)?;
+            let input = if count > 0 { format!(" of {count} input records") } else { String::new() };
+            self.cluster.say(format!("{key} accepts the result{input}"));
+            return Ok(None);
+        }
+        finished.excerpt.lines().for_each(|line| self.cluster.say(format!("| {line}")));
+        let why = headline(&finished.excerpt).map_or_else(|| finished.status.to_string(), str::to_owned);
+        self.cluster.send(move |context, _| _ = context.diagnosis.borrow_mut().output.get_or_insert(finished.excerpt));
+        let mut is_late = false;
+        if may_be_early && recovery.is_zero() && self.can_wait().await {
+            self.supervised(clock::sleep(OVERTIME)).await;
+            // The groups that the verifier has left behind say nothing about the service.
+            let own = SortedSet::from_iter(settled.groups.iter().map(|group| group.group.clone()));
+            self.read_again(settled).await;
+            settled.groups.retain(|group| own.contains(&group.group));
+            is_late = ask(settled).await.is_ok_and(|again| again.status.success());
+        }
+        let (absence, stall) = match settled.groups.iter().find(|group| !has_committed_all(group, &settled.reader)) {
+            _ if is_late => (
+                Absence::Late,
+                format!(
+                    "; it accepts the result {OVERTIME:?} later, so the output is late: raise the app's `within`, or let the verifier wait"
+                ),
+            ),
+            Some(stalled) => (
+                Absence::Stalled,
+                format!("; group {} had stalled before it committed all input (`within`)", stalled.group),
+            ),
+            None => (Absence::Lost, String::new()),
+        };
+        self.cluster.send(move |context, _| {
+            let worst = &mut context.diagnosis.borrow_mut().of_verifiers;
+            *worst = Some(absence).max(*worst);
+        });
+        Ok(Some(format!("the verifier of {} rejects the result: {why}{stall}", app.name)))
+    }
+}
+
+/// One JSON object per record and line.
+fn write_input(
+    topics: &SortedSet<String>,
+    Settled { reader, given, .. }: &Settled,
+    keeps_odd: bool,
+) -> io::Result<NamedTempFile> {
+    let text =
+        |bytes: &[u8]| str::from_utf8(bytes).map_or_else(|_| json!({ "base64": STANDARD.encode(bytes) }), Value::from);
+    let mut file = BufWriter::new(match Programs::current() {
+        Some(programs) => tempfile::Builder::new().prefix(INPUT).rand_bytes(0).tempfile_in(&programs.temporary)?,
+        None => NamedTempFile::with_suffix(".jsonl")?,
+    });
+    for topic in topics {
+        for (partition, record) in records(reader.undecoded(topic)).filter(|(_, record)| keeps_odd || !is_odd(record)) {
+            let headers = record.headers.iter().map(|header| (text(&header.key), header.value.as_deref().map(text)));
+            let line = json!({
+                "topic": topic,
+                "partition": partition,
+                "offset": record.offset,
+                "timestamp": record.timestamp,
+                "key": record.key.as_deref().map(text),
+                "value": record.value.as_deref().map(text),
+                "headers": Vec::from_iter(headers),
+            });
+            writeln!(file, "{line}")?;
+        }
+    }
+    for input in given.all() {
+        writeln!(file, "{}", json!({ "id": input.id, "accepted": input.is_accepted }))?;
+    }
+    Ok(file.into_inner()?)
+}

@@ -1,0 +1,78 @@
+//! What the run answers to the console.
+
+use std::time::Duration;
+
+use tribunal_language::internal::{Fault as Planned, Source, Trigger};
+use tribunal_world::external::Control;
+
+use super::state::{Fault, Recorded, Requests};
+use super::{Facts, State};
+use crate::run::context::Context;
+use crate::scenario::LiveScenario;
+
+/// The time in which a broker must say what it knows. A paused one does not answer at all.
+const LOOK_WITHIN: Duration = Duration::from_millis(200);
+
+impl Context {
+    /// Everything that there is to see. The console numbers faults from 1.
+    pub(super) fn state(&self, run: &mut Control<'_, '_>) -> impl Future<Output = State> + use<> {
+        let cluster = &self.scenario.plan.cluster;
+        let mut facts = Facts {
+            dedicated: cluster.dedicated_ids().map(|id| (id as i32, cluster.target_of(id).to_string())).collect(),
+            bootstrap: self.cluster.bootstrap(),
+            brokers: self
+                .cluster
+                .brokers()
+                .into_iter()
+                .map(|(id, address, is_up)| (id, address.to_string(), is_up))
+                .collect(),
+            requests: self.cluster.requests_answered().into_iter().map(Requests::from).collect(),
+            recording: None,
+            faults: run.active().into_iter().map(|(index, what)| Fault { id: index as u64 + 1, what }).collect(),
+            restarting: run.is_restarting(),
+            violations: run.violations(),
+            events: self.events.borrow().iter().cloned().collect(),
+        };
+        self.cluster.with_recording(&mut |recording| {
+            let ((events, bytes), folder) = (recording.size(), recording.folder().display().to_string());
+            facts.recording = Some(Recorded { folder, events, bytes, full: recording.is_full() });
+        });
+        let views = self.cluster.views(LOOK_WITHIN);
+        async move { State::new(facts, &views.await) }
+    }
+
+    /// Lets a fault begin that is given by the keys of its table.
+    pub(super) fn inject(&self, run: &mut Control<'_, '_>, keys: &str) -> Result<String, String> {
+        let topics = run.topics().into_iter().filter(|(name, _)| !name.starts_with("__"));
+        let topics =
+            topics.map(|(name, partitions)| format!("[[topic]]\nname = \"{name}\"\npartitions = {partitions}\n"));
+        let apps = self.scenario.live().apps.iter();
+        let apps = apps.map(|app| {
+            format!("[[app]]\nname = {:?}\ninstances = {}\ncommand = [\"true\"]\n", app.name, app.instances)
+        });
+        let (cluster, tables) = (&run.plan().cluster, String::from_iter(topics.chain(apps)));
+        let mut shape = format!(
+            "brokers = {}\ncontrollers = {}\ndedicated_controllers = {}\nracks = {:?}\n",
+            cluster.brokers,
+            cluster.controllers,
+            cluster.dedicated(),
+            cluster.racks
+        );
+        shape.extend(cluster.controller_racks.iter().map(|racks| format!("controller_racks = {racks:?}\n")));
+        let text = format!("name = \"console\"\n[[fault]]\nat = \"0s\"\n{keys}\n[cluster]\n{shape}{tables}");
+        let scenario = LiveScenario::read_for(Source::new("fault", text), self.cluster.capabilities()).map_err(
+            |wrong| match wrong.0.first() {
+                Some(wrong) if wrong.label.is_empty() => wrong.message.clone(),
+                Some(wrong) => format!("{}: {}", wrong.message, wrong.label),
+                None => "this is no fault".to_owned(),
+            },
+        )?;
+        match &scenario.plan.faults[..] {
+            [fault] if fault.after.0 > 0 => Err("a fault of the console begins at once: leave out `after`".to_owned()),
+            [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
+                run.inject(Planned { trigger: Trigger::At(run.elapsed()), ..fault.clone() }, "by the console")
+            }
+            _ => Err("one fault at a time, and no `random`".to_owned()),
+        }
+    }
+}

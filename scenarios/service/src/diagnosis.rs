@@ -1,0 +1,41 @@
+//! What the checks have concluded about missing and repeated records.
+
+use serde::{Deserialize, Serialize};
+
+/// What has happened to the records of a violation, and what would prevent it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Diagnosis {
+    pub facts: Vec<String>,
+    pub remedies: Vec<String>,
+    /// What the checks could not see.
+    pub warnings: Vec<String>,
+    /// What a verifier has printed about its failure.
+    pub output: Option<String>,
+    /// Whether a consumer has moved past a record that is in no output, although every partition was read to its end.
+    pub proves_loss: bool,
+    /// The number of inputs that will not arrive, and of those that were consumed without an output.
+    pub(crate) lost: usize,
+    pub(crate) skipped: usize,
+    /// The most inputs that one delivery has lost.
+    pub most_lost: usize,
+    /// The number of records whose sends have failed. `None` if it is unknown.
+    pub failed_records: Option<usize>,
+    /// The worst that has happened to an input of a delivery, and to a result that a verifier has rejected.
+    pub of_deliveries: Option<Absence>,
+    pub of_verifiers: Option<Absence>,
+    /// The index of the first violated delivery.
+    pub delivery: Option<usize>,
+    /// The most seconds by which late records have exceeded `within`.
+    pub late_by: u64,
+}
+
+/// Why output was missing, from the least harm to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Absence {
+    /// It has arrived after `within`.
+    Late,
+    /// It has not arrived, but its input is still to be processed.
+    Stalled,
+    /// Nothing shows that it will arrive.
+    Lost,
+}

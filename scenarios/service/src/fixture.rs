@@ -1,0 +1,64 @@
+//! What surrounds one run of a program: a fresh folder, `setup` and `teardown`. Trials and their replays get the same.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tribunal_hosts::process::{Watchdog, scratch};
+use tribunal_hosts::secrets::secrets_in;
+use tribunal_language::internal::Live;
+
+use crate::commands::{Environment, FIXED, Finished, Prints, command, run};
+
+/// The time that `setup` and `teardown` each have.
+const ENDS_WITHIN: Duration = Duration::from_secs(300);
+
+/// The surroundings of one run. Dropping it removes the folder.
+pub struct Fixture {
+    live: Live,
+    /// Keeps alive what `setup` has started in the background.
+    set_up: Option<Finished>,
+    folder: Option<(TempDir, Watchdog)>,
+}
+
+impl Fixture {
+    /// # Errors
+    /// If a secret that the scenario names is not set, or the folder cannot be made.
+    pub fn new(live: Live) -> Result<Fixture, String> {
+        let words = live.commands().into_iter().flat_map(|(_, words)| words);
+        let texts = words.chain(live.apps.iter().flat_map(|app| app.env.values()));
+        if let Some(name) = texts.flat_map(|text| secrets_in(text)).find(|name| std::env::var(name).is_err()) {
+            return Err(format!("the scenario uses ${{secret:{name}}}; set the environment variable {name}"));
+        }
+        tribunal_hosts::secrets::learn_secrets(&live);
+        Ok(Fixture { folder: live.supervises().then(scratch).transpose()?, set_up: None, live })
+    }
+
+    /// `TMPDIR`, if the run has a folder.
+    pub fn environment(&self) -> Environment {
+        self.folder.iter().map(|(folder, _)| ("TMPDIR", folder.path().display().to_string())).collect()
+    }
+
+    pub fn folder(&self) -> Option<&std::path::Path> {
+        self.folder.as_ref().map(|(folder, _)| folder.path())
+    }
+
+    /// # Errors
+    /// If `setup` fails.
+    pub async fn set_up(&mut self) -> Result<(), String> {
+        self.set_up = self.run("`setup` of [serve]", self.live.serve.setup.as_deref()).await?;
+        Ok(())
+    }
+
+    /// # Errors
+    /// If `teardown` fails.
+    pub async fn tear_down(&self) -> Result<(), String> {
+        self.run("`teardown` of [serve]", self.live.serve.teardown.as_deref()).await.map(drop)
+    }
+
+    async fn run(&self, key: &str, words: Option<&[String]>) -> Result<Option<Finished>, String> {
+        let Some(words) = words else { return Ok(None) };
+        let command = command(words, &BTreeMap::new(), &self.environment());
+        run(key, command, Prints::Messages, (ENDS_WITHIN, FIXED)).await?.successful(key).map(Some)
+    }
+}

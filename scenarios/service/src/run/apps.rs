@@ -1,0 +1,292 @@
+//! The processes of `[[app]]`.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use tribunal_hosts::process::Process;
+use tribunal_hosts::{Launch, Mark, Programs, Role, clock};
+use tribunal_language::live::App;
+use tribunal_world::external;
+
+use super::places::Places;
+use crate::app_faults::means;
+use crate::commands::Environment;
+
+/// The shortest time between the end of a process and its next start.
+const RESTART_AFTER: Duration = Duration::from_millis(200);
+/// The longest such time for a process that keeps failing within an episode.
+const LONGEST_BACKOFF: Duration = Duration::from_secs(16);
+/// The time from SIGTERM to SIGKILL.
+const TERM_WITHIN: Duration = Duration::from_secs(10);
+
+/// The default of an app's `starts_within`.
+pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(crate) struct Apps {
+    instances: Vec<Instance>,
+    /// Whether a process has failed, without a signal of ours.
+    pub(crate) has_any_failed: bool,
+    pub(crate) places: Rc<RefCell<Places>>,
+}
+
+pub(crate) struct Instance {
+    /// Such as `billing/0`.
+    pub(crate) name: String,
+    pub(crate) app: App,
+    pub(crate) environment: Environment,
+    launch: Launch,
+    one_stream: bool,
+    process: Option<Process>,
+    state: State,
+    /// When its process last started or resumed.
+    pub(crate) runs_since: Instant,
+    pub(crate) starts: u32,
+    /// Whether this process is known to be ready.
+    pub(crate) is_ready: Cell<bool>,
+    /// The description of its exit with code 0, after which it stays down.
+    exit: Option<String>,
+    /// The time that it stays down after its next failure. `None` if that does not grow.
+    backoff: Option<Duration>,
+}
+
+impl Instance {
+    fn new(app: &App, number: u32, environment: &Environment, one_stream: bool) -> Instance {
+        let mut ours = environment.clone();
+        ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
+        let command = crate::commands::command(&app.command, &app.env, &ours);
+        let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
+        let mut launch = Launch::new(Role::App(name.clone()), command);
+        launch.refuses_root = app.server.is_some();
+        let (process, starts, is_ready, exit) = Default::default();
+        Instance {
+            name,
+            app: app.clone(),
+            environment: ours,
+            launch,
+            one_stream,
+            process,
+            state,
+            runs_since: clock::now(),
+            starts,
+            is_ready,
+            exit,
+            backoff: None,
+        }
+    }
+
+    /// The time that its process has to become ready.
+    pub(crate) fn allowance(&self) -> Duration {
+        self.app.starts_within.map_or(STARTS_WITHIN, tribunal_hosts::clock::duration)
+    }
+
+    pub(crate) fn is_young(&self) -> bool {
+        clock::since(self.runs_since) < self.allowance()
+    }
+
+    pub(crate) fn ports(&self) -> Vec<u16> {
+        self.process.as_ref().map(Process::ports).unwrap_or_default()
+    }
+}
+
+/// `None` stands for never.
+#[derive(Clone, Copy)]
+enum State {
+    Running,
+    Paused { until: Option<Instant> },
+    Stopping { down: Option<Duration> },
+    Down { until: Option<Instant> },
+}
+
+/// A process that has ended.
+pub(crate) struct Ended {
+    /// A description, if it failed without a signal of ours.
+    pub(crate) failure: Option<String>,
+    /// The same if it has exited with code 0.
+    pub(crate) exit: Option<String>,
+    pub(crate) expires_sessions: bool,
+}
+
+impl Apps {
+    /// Adds the processes of an app, which [`Apps::supervise`] starts. With `one_stream` their standard error goes to standard output.
+    pub(crate) fn add(&mut self, app: &App, environment: &Environment, one_stream: bool) {
+        self.instances.extend((0..app.instances).map(|number| Instance::new(app, number, environment, one_stream)));
+    }
+
+    /// Has one more instance of an app start, unless that runs already. Returns its name.
+    pub(crate) fn start_extra(&mut self, app: &str) -> Option<String> {
+        let first = self.instances.iter().find(|one| one.app.name == app)?;
+        let (_, shared) = first.environment.split_last()?;
+        let extra = Instance {
+            backoff: Some(RESTART_AFTER),
+            ..Instance::new(&first.app, first.app.instances, &shared.to_vec(), first.one_stream)
+        };
+        let name = extra.name.clone();
+        match self.instances.iter_mut().find(|one| one.name == name) {
+            Some(earlier @ Instance { state: State::Down { until: None }, .. }) => *earlier = extra,
+            Some(_) => return None,
+            None => self.instances.push(extra),
+        }
+        Some(name)
+    }
+
+    /// From now on a process that keeps failing starts less and less often, as under Kubernetes. Starts would otherwise be most
+    /// of the cost of an outage.
+    pub(crate) fn reset_backoff(&mut self) {
+        self.instances.iter_mut().for_each(|one| one.backoff = Some(RESTART_AFTER));
+    }
+
+    /// Lets an instance go on from a place, unless a fault has paused it.
+    pub(crate) fn resume(&mut self, instance: &str) {
+        let own =
+            self.instances.iter_mut().filter(|one| one.name == instance && !matches!(one.state, State::Paused { .. }));
+        own.filter_map(|one| one.process.as_mut()).for_each(|process| process.signal(Signal::CONT));
+    }
+
+    /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
+    pub(crate) fn supervise(&mut self) -> Result<Vec<Ended>, String> {
+        let (now, mut ended) = (clock::now(), Vec::new());
+        for instance in &mut self.instances {
+            let name = &instance.name;
+            if let Some(status) = instance.process.as_mut().and_then(Process::supervise) {
+                let (down, failure) = match instance.state {
+                    State::Stopping { down } => (down, None),
+                    _ if status.success() => {
+                        instance.exit = Some(format!("app {name} has ended with exit code 0"));
+                        (None, None)
+                    }
+                    _ => {
+                        let down = instance.backoff.unwrap_or(RESTART_AFTER);
+                        instance.backoff = instance.backoff.map(|last| (4 * last).min(LONGEST_BACKOFF));
+                        (Some(down), Some(format!("app {name} has failed: {status}")))
+                    }
+                };
+                self.has_any_failed |= failure.is_some();
+                instance.process = None;
+                instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
+                ended.push(Ended {
+                    failure,
+                    exit: instance.exit.clone(),
+                    expires_sessions: instance.app.expire_sessions,
+                });
+            }
+            match (instance.state, &mut instance.process) {
+                (State::Down { until: Some(until) }, _) if until <= now => {
+                    let process =
+                        Process::start_program(&mut instance.launch, instance.one_stream).map_err(|error| {
+                            let program = instance.launch.command.get_program().display();
+                            format!("cannot run {program} for app {name}: {error}; check its `command`")
+                        })?;
+                    if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
+                        let (places, name) = (self.places.clone(), name.clone());
+                        simulated.watch_places(move |visit| places.borrow_mut().see(&name, visit));
+                    }
+                    (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
+                    instance.starts += 1;
+                    instance.is_ready.set(false);
+                }
+                (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
+                    process.signal(Signal::CONT);
+                    (instance.state, instance.runs_since) = (State::Running, now);
+                }
+                _ => {}
+            }
+        }
+        Ok(ended)
+    }
+
+    /// Whether any has a `ready` command.
+    pub(crate) fn have_probes(&self) -> bool {
+        self.instances.iter().any(|instance| instance.app.ready.is_some())
+    }
+
+    /// Whether no process is paused, stopping or about to start.
+    pub(crate) fn are_steady(&self) -> bool {
+        self.instances.iter().all(|instance| matches!(instance.state, State::Running | State::Down { until: None }))
+    }
+
+    /// Whether a process has ended, and will start again.
+    pub(crate) fn is_any_about_to_start(&self) -> bool {
+        self.instances.iter().any(|instance| matches!(instance.state, State::Down { until: Some(_) }))
+    }
+
+    /// Whether every process but those of servers has ended for good.
+    pub(crate) fn are_over(&self) -> bool {
+        self.instances
+            .iter()
+            .all(|instance| instance.app.server.is_some() || matches!(instance.state, State::Down { until: None }))
+    }
+
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Instance> {
+        self.instances.iter().filter(|instance| matches!(instance.state, State::Running))
+    }
+
+    /// A sentence for each process that has ended by itself and stays down.
+    pub(crate) fn ended_for_good(&self) -> Vec<String> {
+        self.instances.iter().filter_map(|instance| instance.exit.clone()).collect()
+    }
+
+    /// The instance that has connected from this port, with all of its ports. Where the system cannot tell, every instance.
+    pub(crate) fn owning(&self, port: Option<u16>) -> (Vec<usize>, Vec<u16>) {
+        if !cfg!(target_os = "linux") {
+            return ((0..self.instances.len()).collect(), port.into_iter().collect());
+        }
+        let owner = self.instances.iter().enumerate().find_map(|(index, instance)| {
+            let ports = instance.process.as_ref()?.ports();
+            ports.contains(&port?).then_some((vec![index], ports))
+        });
+        owner.unwrap_or_default()
+    }
+
+    /// Stops or pauses instances for the time `down`. Returns their names, if any of them ran.
+    pub(crate) fn signal(
+        &mut self,
+        instances: &[usize],
+        signal: external::Signal,
+        down: Option<Duration>,
+    ) -> Option<String> {
+        let (now, mut names) = (clock::now(), Vec::new());
+        // Of two faults, the one that ends later decides.
+        let later = |other: Option<Instant>| other.zip(down).map(|(other, down)| other.max(now + down));
+        for &index in instances {
+            let instance = &mut self.instances[index];
+            instance.state = match (instance.state, signal) {
+                (State::Down { until: None }, _)
+                | (State::Down { .. } | State::Stopping { .. }, external::Signal::Pause) => continue,
+                (State::Down { until }, _) => State::Down { until: later(until) },
+                (State::Paused { until }, external::Signal::Pause) => State::Paused { until: later(until) },
+                (State::Running, external::Signal::Pause) => State::Paused { until: later(Some(now)) },
+                (State::Stopping { down: other }, _) => {
+                    State::Stopping { down: other.zip(down).map(|(a, b)| a.max(b)) }
+                }
+                _ => State::Stopping { down },
+            };
+            instance.process.iter_mut().for_each(|process| match signal {
+                external::Signal::Kill => process.signal(Signal::KILL),
+                external::Signal::Pause => process.signal(Signal::STOP),
+                external::Signal::Terminate => process.terminate(TERM_WITHIN),
+            });
+            names.push(instance.name.clone());
+        }
+        (!names.is_empty()).then(|| format!("app {}", names.join(", ")))
+    }
+
+    /// Counts a moment at which a replay can take the stacks of these instances, or else of all programs of the user's own.
+    pub(crate) fn mark(&self, mark: Mark, instances: Option<&[usize]>) {
+        let meant = self
+            .instances
+            .iter()
+            .enumerate()
+            .filter(|(index, one)| instances.map_or(one.app.server.is_none(), |all| all.contains(index)));
+        Programs::mark(mark, &|role| {
+            meant.clone().any(|(_, one)| one.launch.role == *role) || *role == Role::Command && instances.is_none()
+        });
+    }
+
+    /// The instances that `app:TARGET` means.
+    pub(crate) fn meant(&self, target: &str) -> Vec<usize> {
+        (0..self.instances.len()).filter(|at| means(target, &self.instances[*at].name)).collect()
+    }
+}

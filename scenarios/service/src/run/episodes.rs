@@ -1,0 +1,188 @@
+//! Begins the episodes of a scenario one after the other, and performs the faults that only a service has.
+//!
+//! The deliveries are checked between two episodes, so that a later fault cannot hide a loss. A violation ends the run.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+use tribunal_hosts::clock;
+use tribunal_hosts::clock::duration;
+use tribunal_language::internal::{Action, Fault, Plan, ServiceAction, Trigger};
+use tribunal_model::program_excuses::Recovery;
+use tribunal_protocol::ApiKey;
+use tribunal_world::external::{Control, Signal};
+
+use super::context::Context;
+use super::further_input::Fed;
+use super::{further_input, places};
+use crate::waiting::length;
+
+/// The time for which a fault waits for its request or its place after all input is processed. Auto-commit takes 5 s.
+const PATIENCE: Duration = Duration::from_secs(6);
+/// The time for which the next episode waits until all replicas are in sync.
+const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
+/// A service is stuck if each member has rejoined its group so often, over at least this time, without a fault or any progress.
+const REJOINS: (usize, Duration) = (4, Duration::from_secs(80));
+
+#[derive(Default)]
+pub(crate) struct Episodes {
+    begun: Vec<Begun>,
+    pub(crate) fed: Fed,
+    /// Whether a further wait is pointless. It would also be slow, because the service repeats its work.
+    pub(crate) is_stuck: bool,
+}
+
+/// An episode that has begun. Times are seconds since the run's zero.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Begun {
+    pub number: u32,
+    pub began: f64,
+    /// `None` unless the service has caught up afterwards.
+    pub ended: Option<f64>,
+    /// Whether each of its faults has had its effect.
+    pub is_injected: bool,
+    /// The sentence of the excuse `recovery`, if the service has needed it.
+    pub excuse: Option<String>,
+}
+
+pub fn has_episodes(plan: &Plan) -> bool {
+    plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Episode(_)))
+}
+
+/// The file in a trial's temporary folder by which its hunt tells it to begin no further episode.
+pub fn stop_file(temporary: &Path, pid: u32) -> PathBuf {
+    temporary.join(format!("tribunal-last-episode-{pid}"))
+}
+
+fn faults_of(plan: &Plan, number: u32) -> impl Iterator<Item = (usize, &Fault)> {
+    plan.faults.iter().enumerate().filter(move |(_, fault)| fault.trigger == Trigger::Episode(number))
+}
+
+impl Context {
+    fn episode(&self) -> u32 {
+        self.episodes.borrow().begun.last().map_or(0, |last| last.number)
+    }
+
+    pub(crate) fn begin_episode(&self, run: &mut Control<'_, '_>, number: u32) {
+        self.episodes.borrow_mut().begun.push(Begun { number, began: run.elapsed().as_secs_f64(), ..Begun::default() });
+        self.apps.borrow().places.borrow_mut().episode = Some(number);
+        if has_episodes(&self.scenario.plan) {
+            self.apps.borrow_mut().reset_backoff();
+            self.app_failures.set(0);
+        }
+        faults_of(&self.scenario.plan, number).for_each(|(index, _)| run.trigger(index));
+    }
+
+    /// Called when the service has caught up, and nothing has disturbed it for the time `calm`. Returns whether the run goes on.
+    pub(crate) fn continue_episodes(&self, run: &mut Control<'_, '_>, calm: Duration) -> bool {
+        let (plan, number) = (&self.scenario.plan, self.episode());
+        let numbers = plan
+            .faults
+            .iter()
+            .filter_map(|fault| if let Trigger::Episode(own) = fault.trigger { Some(own) } else { None });
+        let next = numbers.filter(|other| *other > number).min();
+        if calm < PATIENCE && !self.is_injected(run, number)
+            || next.is_some() && calm < IN_SYNC_WITHIN && !run.is_well()
+        {
+            return true;
+        }
+        for (index, fault) in faults_of(plan, number) {
+            self.apps.borrow().places.borrow_mut().disarm(index);
+            if matches!(fault.action, Action::Request(_)) {
+                run.heal(Some(index));
+            }
+        }
+        if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
+            last.ended = Some(run.elapsed().as_secs_f64());
+        }
+        let next = next.filter(|_| !stop_file(&std::env::temp_dir(), std::process::id()).exists());
+        next.inspect(|next| self.begin_episode(run, *next)).is_some()
+    }
+
+    fn is_injected(&self, run: &Control<'_, '_>, number: u32) -> bool {
+        faults_of(&self.scenario.plan, number).all(|(index, fault)| match fault.action {
+            Action::Request(_) => self.has_taken_effect(index),
+            _ => run.has_injected(index),
+        })
+    }
+
+    pub(crate) fn begun_episodes(&self, run: &Control<'_, '_>) -> Vec<Begun> {
+        let all = self.episodes.borrow().begun.clone().into_iter();
+        all.map(|one| Begun { is_injected: self.is_injected(run, one.number), ..one }).collect()
+    }
+
+    /// The time beyond `within` that the present episode allows. Without a delivery, nothing has shown that the service has
+    /// recovered from the earlier ones.
+    pub(crate) fn recovery(&self) -> Duration {
+        let (plan, episodes) = (&self.scenario.plan, self.episodes.borrow());
+        let of_episode = |begun: &Begun| {
+            let mut recovery = Recovery::default();
+            for (_, fault) in faults_of(plan, begun.number) {
+                match &fault.action {
+                    Action::AlterTopic(alter) => recovery.adds_partitions |= alter.partitions.is_some(),
+                    Action::Service { what: ServiceAction::Input(input), .. } => recovery.records += input.records,
+                    action => {
+                        recovery.longest_fault =
+                            Some(length(action, plan).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
+                    }
+                }
+            }
+            Duration::from_secs(recovery.seconds().ceil() as u64)
+        };
+        // A client may still back off from the episode before, if it had nothing to do at the end of that.
+        let counted = if plan.live.deliveries.is_empty() { usize::MAX } else { 2 };
+        episodes.begun.iter().rev().take(counted).map(of_episode).max().unwrap_or_default()
+    }
+
+    /// Whether the groups have only rebalanced since this time.
+    pub(crate) fn keeps_rebalancing(&self, since: Instant, members: usize) -> bool {
+        let is_stuck = clock::since(since) >= REJOINS.1
+            && self.cluster.log().read(|all| {
+                let recent = all.iter().rev().take_while(|one| one.at > since);
+                recent.filter(|one| one.api == ApiKey::SyncGroup).count() >= REJOINS.0 * members.max(1)
+            });
+        self.episodes.borrow_mut().is_stuck = is_stuck;
+        is_stuck
+    }
+
+    /// The service has made progress after this time without any, which is longer than `within`.
+    pub(crate) fn note_slow_recovery(&self, run: &Control<'_, '_>, silence: Duration) {
+        let excuse = format!(
+            "excused by `recovery`: the service made no progress for up to {} s, and the episode allows {:?} more than `within`",
+            silence.as_secs(),
+            self.recovery()
+        );
+        if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
+            last.excuse = Some(excuse.clone());
+        }
+        self.warn(run, [excuse]);
+    }
+
+    pub(crate) fn begin_service_fault(&self, run: &mut Control<'_, '_>, index: usize) {
+        let (Action::Service { what, lasts }, handle) = (run.plan().faults[index].action.clone(), self.handle.clone())
+        else {
+            return;
+        };
+        match what {
+            ServiceAction::ExtraInstance(extra) => {
+                let Some(instance) = extra.of.app().and_then(|app| self.apps.borrow_mut().start_extra(app)) else {
+                    return;
+                };
+                run.note_effect(index, format!("app {instance}"), lasts);
+                clock::spawn(async move {
+                    clock::sleep(duration(lasts)).await;
+                    handle.send(move |context, _| {
+                        let apps = &mut *context.apps.borrow_mut();
+                        apps.signal(&apps.meant(&instance), Signal::Terminate, None);
+                    });
+                });
+            }
+            ServiceAction::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
+            ServiceAction::Place(fault) => {
+                let hits = self.apps.borrow().places.borrow_mut().arm(index, fault.clone(), lasts);
+                clock::spawn(places::perform(handle, index, fault, lasts, hits));
+            }
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! What a trial's `tribunal serve` hands to the hunt. Both are the same build, so this is no stored format.
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::StableSort;
+use tribunal_hosts::clock;
+use tribunal_language::internal::Action;
+use tribunal_model::program_excuses::Partition;
+use tribunal_server::faults::{Details, Logged, RequestLog};
+use tribunal_world::external::Control;
+
+use super::context::Context;
+use super::episodes::Begun;
+use super::places::Survey;
+use super::sequence::Turns;
+use crate::diagnosis::Diagnosis;
+use crate::ending::Ending;
+
+/// The API name that stands for HTTP requests to the schema registry.
+pub const REGISTRY: &str = "schema registry request";
+
+/// One run of the program.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Observed {
+    pub ending: Ending,
+    /// The violated properties, each with a sentence.
+    pub violations: Vec<(String, String)>,
+    pub seconds: f64,
+    /// What has become of the faults of a sequence.
+    pub turns: Option<Turns>,
+    /// The topics with one replica.
+    pub unreplicated: Vec<String>,
+    pub requests: Vec<Request>,
+    pub registry_requests: u32,
+    /// Client ids, topics and groups, each in order of first appearance.
+    pub names: [Vec<String>; 3],
+    /// Whether each fault of the file that aims at a request, a process or a clock had its effect.
+    pub injected: Vec<bool>,
+    /// Whether a process of an app has failed after a fault.
+    pub has_app_failed: bool,
+    /// A sentence for each process that has exited with 0.
+    pub exits: Vec<String>,
+    pub diagnosis: Diagnosis,
+    /// The notes of a simulated run.
+    pub notes: Vec<String>,
+    /// Whether the run was simulated and has used no server outside it, so that it repeats exactly.
+    pub is_repeatable: bool,
+    /// Whether an app has restarted like a process that began earlier. No saved file repeats that.
+    pub has_started_early: bool,
+    /// The programs that a simulated run has found in PATH.
+    pub programs: Vec<String>,
+    /// The files that the programs of a simulated run have read.
+    pub files: Vec<PathBuf>,
+    /// A file outside their temporary folder that they have written.
+    pub shared_file: Option<String>,
+    pub survey: Survey,
+    pub episodes: Vec<Begun>,
+}
+
+/// A [`Logged`] request, with times in seconds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Request {
+    pub at: f64,
+    /// The time until its response, or until the end of the run.
+    pub took: f64,
+    pub client: String,
+    pub api: String,
+    pub version: i16,
+    pub has_leader_epoch: bool,
+    pub asks_for_latest: bool,
+    pub topics: Vec<String>,
+    /// The partitions whose records it has sent or returned.
+    pub partitions: Vec<Partition>,
+    pub groups: Vec<String>,
+    pub is_member: bool,
+    pub timeout_ms: Option<i32>,
+    pub acks: Option<i16>,
+    pub idempotent: bool,
+    pub uncommitted: bool,
+    pub requires_stable: bool,
+    pub aborts: bool,
+    pub injected: bool,
+    /// The response's error name, or `ok`. `None` without a response.
+    pub response: Option<String>,
+}
+
+impl Context {
+    pub fn observed(&self, run: &mut Control<'_, '_>, started: Instant, ending: Ending) -> Observed {
+        let faults = self.scenario.plan.faults.iter().enumerate();
+        let mut aimed = Vec::from_iter(faults.filter(|(_, fault)| {
+            matches!(fault.action, Action::Request(_) | Action::Process { .. } | Action::Clock(_))
+        }));
+        aimed.stable_sort_by_key(|(_, fault)| fault.line);
+        let met = aimed.iter().map(|(index, fault)| match fault.action {
+            Action::Request(_) => self.has_taken_effect(*index),
+            _ => run.has_injected(*index),
+        });
+        let mut observed = Observed::of(&self.cluster.log(), started, ending, met.collect());
+        observed.requests.truncate(self.verified_from.get().unwrap_or(usize::MAX));
+        if let Some(history) = &self.history {
+            for (place, request) in observed.requests.iter_mut().enumerate() {
+                request.partitions = history.borrow().partitions.get(&place).cloned().unwrap_or_default();
+            }
+        }
+        Observed {
+            turns: self.sequence.borrow_mut().as_mut().map(|sequence| sequence.turns(self)),
+            unreplicated: run.unreplicated_topics(),
+            registry_requests: self.registry_requests.get(),
+            diagnosis: self.diagnosis.borrow().clone(),
+            has_app_failed: self.apps.borrow().has_any_failed,
+            exits: self.apps.borrow().ended_for_good(),
+            survey: self.apps.borrow().places.borrow().survey.clone(),
+            episodes: self.begun_episodes(run),
+            ..observed
+        }
+    }
+}
+
+impl Observed {
+    /// A run that says nothing about the program, for this reason.
+    pub fn unusable(why: String) -> Observed {
+        Observed { ending: Ending::NotStarted(why), ..Observed::default() }
+    }
+
+    pub fn of(log: &RequestLog, started: Instant, ending: Ending, injected: Vec<bool>) -> Observed {
+        let now = clock::now();
+        let request = |(logged, details): (&Logged, Details)| Request {
+            at: (logged.at - started).as_secs_f64(),
+            took: (logged.response.map_or(now, |(at, _)| at) - logged.at).as_secs_f64(),
+            client: logged.client.clone(),
+            api: logged.api.name().to_owned(),
+            version: details.version,
+            has_leader_epoch: details.has_leader_epoch,
+            asks_for_latest: details.asks_for_latest,
+            topics: logged.topics.clone(),
+            partitions: Vec::new(),
+            groups: logged.groups.clone(),
+            is_member: logged.member.is_some(),
+            timeout_ms: logged.timeout_ms,
+            acks: logged.acks,
+            idempotent: logged.idempotent,
+            uncommitted: logged.uncommitted,
+            requires_stable: details.requires_stable,
+            aborts: logged.aborts,
+            injected: logged.injected,
+            response: logged.response.map(|(_, error)| if error.is_error() { error.name() } else { "ok" }.to_owned()),
+        };
+        let requests = log.read(|all| all.iter().zip((0..).map(|place| log.details(place))).map(request).collect());
+        let names = log.names();
+        Observed {
+            ending,
+            seconds: (now - started).as_secs_f64(),
+            requests,
+            names: [names.clients, names.topics, names.groups],
+            injected,
+            ..Observed::default()
+        }
+    }
+
+    /// Whether the program has sent a request to a broker or to the schema registry.
+    pub fn has_traffic(&self) -> bool {
+        !self.requests.is_empty() || self.registry_requests > 0
+    }
+
+    /// Each JoinGroup, with the seconds for which its coordinator has kept it waiting. One without a response counts until its
+    /// client joins again.
+    pub fn joins(&self) -> Vec<(&Request, f64)> {
+        let joins: Vec<&Request> = self.requests.iter().filter(|request| request.api == "JoinGroup").collect();
+        let waited = joins.iter().enumerate().filter(|(_, join)| !join.injected).map(|(index, join)| {
+            let again = joins[index + 1..].iter().find(|next| join.response.is_none() && next.client == join.client);
+            (*join, again.map_or(join.took, |next| next.at - join.at))
+        });
+        waited.collect()
+    }
+
+    pub fn longest_join(&self) -> f64 {
+        self.joins().iter().map(|(_, took)| *took).fold(0.0, f64::max)
+    }
+}

@@ -1,0 +1,216 @@
+//! Counts the places of the apps, and performs the `place` faults there.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+use tribunal_contract::{SortedMap, Span};
+use tribunal_hosts::clock::duration;
+use tribunal_hosts::{Hosts, Mark, Place, Programs, Role, Visit, clock};
+use tribunal_language::internal::{PlaceEvent, PlaceFault};
+use tribunal_process::{PauseAt, Resumable, Socket};
+use tribunal_world::external::Signal;
+
+use super::handle::Handle;
+use crate::app_faults::means;
+
+/// The time in which the rest of a request is sent and served, while its reply is held back.
+const TAKES_EFFECT: Span = Span::from_millis(100);
+/// The most places of one app. More would come from names that contain data.
+const MOST_PLACES: usize = 48;
+/// The number of places before a fault, and after it, that explain a finding.
+const STEPS: (usize, usize) = (2, 4);
+
+/// What the apps have done since the input began.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Survey {
+    /// For each app, in order of first appearance.
+    pub places: BTreeMap<String, Vec<SeenPlace>>,
+    /// The apps that have sent to a broker.
+    pub clients: BTreeSet<String>,
+    /// The places around the last fault at one, each in a line.
+    pub steps: Vec<String>,
+    /// Whether the app has reached another place after that fault.
+    pub has_continued: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SeenPlace {
+    pub place: Place,
+    pub count: u32,
+    /// The episode in which it first appeared.
+    pub episode: u32,
+}
+
+#[derive(Default)]
+pub(crate) struct Places {
+    pub(crate) survey: Survey,
+    /// `None` before the input begins.
+    pub(crate) episode: Option<u32>,
+    /// By the index of the fault.
+    armed: SortedMap<usize, Armed>,
+    /// The last places of each instance.
+    recent: SortedMap<String, VecDeque<(Instant, Place)>>,
+    /// The app and the time of the last fault, and the number of further steps to note.
+    followed: Option<(String, Instant, usize)>,
+}
+
+struct Armed {
+    fault: PlaceFault,
+    matched: u32,
+    /// Whether it also affects the calls after its `nth`.
+    repeats: bool,
+    hits: mpsc::UnboundedSender<Hit>,
+}
+
+/// An instance that is paused at a place.
+pub(crate) struct Hit {
+    instance: String,
+    socket: Option<Socket>,
+}
+
+impl Places {
+    pub(crate) fn see(&mut self, instance: &str, visit: Visit) -> Option<PauseAt> {
+        let app = instance.split('/').next().unwrap_or_default();
+        let Visit::At(place, socket) = visit else {
+            self.survey.clients.insert(app.to_owned());
+            return None;
+        };
+        self.count(app, &place);
+        let hit = self.armed.values_mut().filter(|armed| armed.matches(instance, &place, socket)).find_map(|armed| {
+            armed.matched += 1;
+            let is_first = armed.matched == armed.fault.nth;
+            (is_first || armed.repeats && armed.matched > armed.fault.nth).then_some(())?;
+            armed.hits.send(Hit { instance: instance.to_owned(), socket }).ok()?;
+            Some((is_first, if armed.fault.applied && socket.is_none() { PauseAt::After } else { PauseAt::Before }))
+        });
+        self.note_step((app, instance), place, hit.is_some_and(|(is_first, _)| is_first));
+        hit.map(|(_, pause)| pause)
+    }
+
+    fn count(&mut self, app: &str, place: &Place) {
+        let Some(episode) = self.episode else { return };
+        let known = self.survey.places.entry(app.to_owned()).or_default();
+        match known
+            .iter()
+            .position(|one| (one.place.call, &one.place.to, &one.place.text) == (place.call, &place.to, &place.text))
+        {
+            Some(index) => known[index].count += 1,
+            None if known.len() < MOST_PLACES => known.push(SeenPlace { place: place.clone(), count: 1, episode }),
+            None => {}
+        }
+    }
+
+    fn note_step(&mut self, (app, instance): (&str, &str), place: Place, is_hit: bool) {
+        let (recent, steps) = (self.recent.entry(instance.to_owned()).or_default(), &mut self.survey.steps);
+        let line = |sign: char, at: Instant, place: &Place| {
+            format!("{sign}{:.4} s {instance}: {place}", clock::since(at).as_secs_f64())
+        };
+        if is_hit {
+            *steps = recent.iter().map(|(at, place)| line('-', *at, place)).collect();
+            steps.push(line('+', clock::now(), &place) + ", with the fault");
+            self.followed = Some((app.to_owned(), clock::now(), STEPS.1));
+            self.survey.has_continued = false;
+        } else if let Some((_, at, left @ 1..)) = self.followed.as_mut().filter(|(followed, ..)| followed == app) {
+            steps.push(line('+', *at, &place));
+            *left -= 1;
+            self.survey.has_continued = true;
+        }
+        recent.push_back((clock::now(), place));
+        recent.drain(..recent.len().saturating_sub(STEPS.0));
+    }
+
+    pub(crate) fn arm(&mut self, index: usize, fault: PlaceFault, lasts: Span) -> mpsc::UnboundedReceiver<Hit> {
+        let ((hits, receiver), repeats) =
+            (mpsc::unbounded_channel(), fault.event == PlaceEvent::Reset && lasts > Span::ZERO);
+        self.armed.insert(index, Armed { fault, matched: 0, repeats, hits });
+        receiver
+    }
+
+    pub(crate) fn disarm(&mut self, index: usize) {
+        self.armed.remove(&index);
+    }
+}
+
+impl Armed {
+    fn matches(&self, instance: &str, place: &Place, socket: Option<Socket>) -> bool {
+        let PlaceFault { of, call, to, text, event, .. } = &self.fault;
+        of.app().is_some_and(|target| means(target, instance))
+            && *call == place.call
+            && to.as_ref().is_none_or(|to| *to == place.to)
+            && text.as_ref().is_none_or(|text| *text == place.text)
+            && (socket.is_some() || !matches!(event, PlaceEvent::Delay | PlaceEvent::NoReply | PlaceEvent::Reset))
+    }
+}
+
+/// Waits for the calls that the fault with this index affects.
+pub(crate) async fn perform(
+    run: Handle,
+    index: usize,
+    fault: PlaceFault,
+    lasts: Span,
+    mut hits: mpsc::UnboundedReceiver<Hit>,
+) {
+    let Some(first) = hits.recv().await else { return };
+    let names = format!("app {}", first.instance);
+    Programs::mark(Mark::Fault, &|role| matches!(role, Role::App(name) if *name == first.instance));
+    run.with(move |_, run| run.note_effect(index, names, lasts + TAKES_EFFECT)).await;
+    let (own, lasts) = (run.clone(), duration(lasts));
+    clock::spawn(async move {
+        clock::sleep(lasts).await;
+        own.send(move |context, _| context.apps.borrow().places.borrow_mut().disarm(index));
+    });
+    let mut next = Some(first);
+    while let Some(hit) = next {
+        clock::spawn(hit.suffer(run.clone(), fault.event, fault.applied, lasts));
+        next = hits.recv().await;
+    }
+}
+
+impl Hit {
+    async fn suffer(self, run: Handle, event: PlaceEvent, applied: bool, lasts: Duration) {
+        let (Hit { instance, socket }, applied) = (self, applied || event == PlaceEvent::NoReply);
+        let resume = || {
+            let instance = instance.clone();
+            run.with(move |context, _| context.apps.borrow_mut().resume(&instance))
+        };
+        let held = socket
+            .filter(|_| applied || event == PlaceEvent::Delay)
+            .and_then(|socket| change(|hosts, _| hosts.hold(socket, applied))?);
+        if held.is_some() {
+            resume().await;
+            clock::sleep(if event == PlaceEvent::Delay { lasts } else { duration(TAKES_EFFECT) }).await;
+        }
+        let signal = match event {
+            PlaceEvent::Kill | PlaceEvent::PowerLoss => Some(Signal::Kill),
+            PlaceEvent::Pause => Some(Signal::Pause),
+            PlaceEvent::Restart => Some(Signal::Terminate),
+            PlaceEvent::Delay | PlaceEvent::NoReply | PlaceEvent::Reset => None,
+        };
+        if let Some(signal) = signal {
+            let instance = instance.clone();
+            let stop = run.with(move |context, run| {
+                let apps = &mut *context.apps.borrow_mut();
+                apps.signal(&apps.meant(&instance), signal, Some(lasts));
+                if event == PlaceEvent::PowerLoss {
+                    run.cut_power(&instance);
+                }
+            });
+            stop.await;
+        }
+        if let Some(socket) = socket.filter(|_| event == PlaceEvent::Reset) {
+            change(|hosts, processes| hosts.abort(socket, processes));
+        }
+        match held {
+            Some(_) if event == PlaceEvent::NoReply => {}
+            Some(end) => _ = change(|hosts, processes| hosts.release(end, processes)),
+            None => resume().await,
+        }
+    }
+}
+
+fn change<T>(act: impl FnOnce(&mut Hosts, &mut Resumable) -> T) -> Option<T> {
+    let programs = Programs::current()?;
+    Some(programs.change(|processes| act(&mut programs.hosts.borrow_mut(), processes)))
+}

@@ -1,0 +1,210 @@
+//! A run that serves a user's program in simulated time.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tribunal_contract::Time;
+use tribunal_hosts::clock::{Tasks, duration};
+use tribunal_hosts::excerpt::{excerpt_of_text, headline};
+use tribunal_hosts::{Mark, Role, Supervisor, clock, registry_requests};
+use tribunal_language::internal::{After, RequestFault};
+use tribunal_process::TEMPORARY;
+use tribunal_world::external;
+use tribunal_world::external::{Control, Serving, Signal};
+
+use crate::cluster::ServedCluster;
+use crate::commands::Environment;
+use crate::console::attach_on_host;
+use crate::diagnosis::Absence;
+use crate::ending::Ending;
+use crate::program::{Invocation, run_program};
+use crate::regression::untested;
+use crate::run::context::{Context, Output};
+use crate::run::handle::{Handle, Job};
+use crate::run::observed::Observed;
+use crate::run::sequence::Steps;
+use crate::run::servers;
+use crate::scenario::LiveScenario;
+use crate::waiting::planned_time;
+
+const POLL: Duration = Duration::from_millis(1);
+/// The simulated time after which a program without a `timeout` is given up, beyond what its scenario plans.
+const LONGEST_RUN: Duration = Duration::from_secs(3_600);
+
+/// A user's program as the client of a simulated run.
+pub struct Conductor {
+    pub context: Rc<Context>,
+    tasks: Rc<Tasks>,
+    jobs: RefCell<mpsc::UnboundedReceiver<Job>>,
+    /// What the program has done, once it has ended.
+    pub observed: Rc<RefCell<Option<Observed>>>,
+}
+
+impl Conductor {
+    /// With `tells`, faults and results are said on standard error as they happen.
+    pub fn start(
+        supervisor: &Rc<Supervisor>,
+        scenario: LiveScenario,
+        cluster: Rc<dyn ServedCluster>,
+        tasks: Rc<Tasks>,
+        sequence: Option<Steps>,
+        tells: bool,
+    ) -> Conductor {
+        let (sender, jobs) = mpsc::unbounded_channel();
+        let (handle, attaching) = (Handle(sender.clone()), Handle(sender));
+        let accept = move |stream| clock::spawn(attach_on_host::serve(stream, attaching.clone()));
+        supervisor.own_server.get_or_init(|| (attach_on_host::ADDRESS, Box::new(accept)));
+        let output = Output::new(move |line| {
+            if tells {
+                eprintln!("{}", tribunal_reports::secrets::mask_document(&tribunal_language::text::one_line(line)));
+            }
+        });
+        let observed = Rc::<RefCell<Option<Observed>>>::default();
+        let context = Context::new(cluster, scenario, output, handle.clone(), watch::channel(None).0, true);
+        let (own, supervisor, result) = (context.clone(), supervisor.clone(), observed.clone());
+        clock::spawn(async move {
+            let environment = start_servers(&supervisor, &own).await;
+            while !handle.with(|_, run| run.is_up().then(|| run.open()).is_some() && run.is_open()).await {
+                clock::sleep(POLL).await;
+            }
+            own.is_telling.set(tells);
+            let began = clock::now();
+            let ending = async { run_with_limit(&supervisor, &own, environment?, sequence).await }
+                .await
+                .unwrap_or_else(Ending::NotStarted);
+            own.registry_requests.set(registry_requests(&supervisor.plan.live, &supervisor.programs.temporary));
+            let of_run = ending.clone();
+            result.replace(Some(handle.with(move |context, run| context.observed(run, began, of_run)).await));
+            let ending = note_results(&supervisor, &own, ending);
+            handle.send(move |context, run| context.end(run, ending, false));
+        });
+        Conductor { context, tasks, jobs: jobs.into(), observed }
+    }
+
+    /// The program for a run whose brokers are processes. A task wakes the phases for its jobs.
+    pub fn beside_processes(self) -> Rc<dyn external::Program> {
+        clock::spawn(self.context.clone().take_jobs(self.jobs.into_inner()));
+        self.context
+    }
+}
+
+fn environment(supervisor: &Supervisor) -> Environment {
+    let more = supervisor.plan.live.serve.bootstrap_env.iter().flatten().map(|name| &*name.clone().leak());
+    let names = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].into_iter().chain(more);
+    let attaches = supervisor.plan.live.serve.attach == Some(true);
+    let console = attaches.then(|| ("TRIBUNAL_CONSOLE", format!("http://{}/", attach_on_host::ADDRESS)));
+    names
+        .map(|name| (name, supervisor.cluster().bootstrap_servers()))
+        .chain([("TMPDIR", TEMPORARY.to_owned())])
+        .chain(console)
+        .collect()
+}
+
+/// Starts the databases before the times of faults begin. Returns the variables of all programs.
+async fn start_servers(supervisor: &Supervisor, context: &Context) -> Result<Environment, String> {
+    let servers = servers::installed(&supervisor.plan.live)?;
+    while !servers.is_empty() && !context.handle.with(|_, run| run.is_up()).await {
+        clock::sleep(POLL).await;
+    }
+    let environment = [environment(supervisor), servers::variables(&servers)].concat();
+    servers::start(&servers, supervisor, context, &environment).await.map(|()| environment)
+}
+
+async fn run_with_limit(
+    supervisor: &Supervisor,
+    context: &Context,
+    environment: Environment,
+    sequence: Option<Steps>,
+) -> Result<Ending, String> {
+    let handle = &context.handle;
+    if let Some(steps) = sequence {
+        handle.with(|context, run| context.follow(run, steps)).await?;
+    }
+    let plan = &supervisor.plan;
+    // A service that nothing checks has no end of its own.
+    let is_endless = plan.live.serve.command.is_none() && !plan.live.has_checks();
+    let mut invocation = Invocation::new(&[], Some((handle, &plan.live)), &environment, false);
+    invocation.timeout.take_if(|_| is_endless);
+    let limit = async {
+        if is_endless {
+            clock::sleep(duration(plan.duration)).await;
+            return Ending::Passed;
+        }
+        let limit = LONGEST_RUN + planned_time(plan);
+        clock::sleep(limit).await;
+        let why = format!("the program has not ended within {limit:?} of simulated time; set `timeout` in [serve]");
+        supervisor.ending.borrow_mut().limit = Some(why);
+        std::future::pending().await
+    };
+    let mark_stall = |ending: &Ending| {
+        let absences = [context.diagnosis.borrow().of_deliveries, context.diagnosis.borrow().of_verifiers];
+        if matches!(ending, Ending::Hung(_)) || absences.contains(&Some(Absence::Stalled)) {
+            context.apps.borrow().mark(Mark::Stall, None);
+        }
+    };
+    run_program(invocation, limit, std::future::pending(), mark_stall).await
+}
+
+/// Hands the warnings and a usage error to the run. Returns the ending with what the program has said about its failure.
+fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) -> Ending {
+    supervisor.ending.borrow_mut().untested =
+        untested(&context.scenario.plan, context.registry_requests.get(), |fault| {
+            !context.without_effect.borrow().contains(&fault)
+        });
+    match &mut ending {
+        Ending::Failed(why) | Ending::Hung(why) => {
+            let output = excerpt_of_text(&supervisor.programs.last_output(|role| !matches!(role, Role::Broker(_))));
+            why.extend(headline(&output).map(|line| format!("; its output says: {line}")));
+        }
+        Ending::NotStarted(why) => _ = supervisor.ending.borrow_mut().error.get_or_insert(why.clone()),
+        Ending::Aborted | Ending::Passed => {}
+    }
+    context.cluster.facts().borrow_mut().notes.extend(context.diagnosis.borrow().warnings.clone());
+    ending
+}
+
+impl external::Program for Conductor {
+    fn serving(&self) -> Serving {
+        self.context.serving()
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.tasks.are_ready() || !self.jobs.borrow().is_empty()
+    }
+
+    fn due(&self) -> Option<Time> {
+        self.tasks.due()
+    }
+
+    fn control(&self, run: &mut Control<'_, '_>) {
+        clock::set_time(run.now());
+        loop {
+            self.tasks.run();
+            while let Ok(job) = self.jobs.borrow_mut().try_recv() {
+                self.context.jobs.borrow_mut().push_back(job);
+            }
+            self.context.control(run);
+            if !self.is_waiting() {
+                return;
+            }
+        }
+    }
+
+    fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String> {
+        self.context.signal(target, signal, down)
+    }
+
+    fn begin_fault(&self, fault: usize) {
+        self.context.begin_fault(fault);
+    }
+
+    fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool {
+        self.context.on_request(ticket, fault)
+    }
+
+    fn has_client(&self, id: &str) -> bool {
+        self.context.has_client(id)
+    }
+}
