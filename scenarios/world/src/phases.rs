@@ -118,12 +118,10 @@ impl<'p> Run<'p> {
     }
 
     async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
-        self.kernel
-            .observer()
-            .process_control()
-            .iter()
-            .filter(|_| self.is_cut_short())
-            .for_each(|control| control.see_early_end());
+        if self.is_cut_short() {
+            self.kernel.observer().process_control().iter().for_each(|control| control.see_early_end());
+            self.real().iter().for_each(|real| real.see_early_end());
+        }
         self.note_disturbances();
         if let Some(real) = self.real() {
             self.examine_real(&*real).await;

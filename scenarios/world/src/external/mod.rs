@@ -297,6 +297,8 @@ pub trait RealCluster: Attachment {
     fn files_digest(&self) -> Option<u64> {
         None
     }
+    /// The run has reached the early end that was asked for.
+    fn see_early_end(&self) {}
     /// Like [`RealCluster::connect`], for a cluster in which the client's links decide whether it can connect.
     fn connect_from(&self, _client: NodeId, broker: NodeId) -> Local<io::Result<Box<dyn Socket>>> {
         self.connect(broker)
