@@ -115,10 +115,14 @@ def hunted(args: argparse.Namespace) -> Iterator[str]:
 
 
 def regressions(args: argparse.Namespace) -> Iterator[str]:
-    """These plans raised false alarms on Kafka 4.4.0."""
+    """These plans raised false alarms on Kafka 4.4.0. A `shows` line has a pattern that proves that the run has met its subject."""
     for file in sorted((HERE / "regressions").glob("*.toml")):
-        if tribunal(args, file.stem, "run", file, *world("4.4.0"), "--no-report").code:
+        ran = tribunal(args, file.stem, "run", file, *world("4.4.0"), "--no-report")
+        if ran.code:
             yield f"{file.name} does not pass"
+        for pattern in re.findall(r"^# shows: (.*)", file.read_text(), re.MULTILINE):
+            if not re.search(pattern, ran.text):
+                yield f"{file.name} does not show: {pattern}"
 
 
 def checkpoints(args: argparse.Namespace) -> Iterator[str]:
