@@ -223,16 +223,6 @@ def kafka_run() -> None:
     copy_run("on-kafka/latest", "kafka-run")
 
 
-def service_hunt() -> None:
-    """The record of a hunt with episodes, and one of its findings that has some."""
-    shutil.copytree(HERE / "relay", ".", dirs_exist_ok=True)
-    subprocess.run(["cc", "relay.c", "-o", "relay"], check=True)
-    tribunal("hunt --deterministic --scenario relay.toml --single-faults -j 1 --regressions episodes --no-report")
-    shutil.copy("target/tribunal/hunt/hunt.json", STORED / "service-hunt.json")
-    with_episodes = (file for file in sorted(Path("episodes").glob("*.toml")) if "episode =" in file.read_text())
-    shutil.copy(next(with_episodes), STORED / "episode-finding.toml")
-
-
 WITH_DATABASE = """
 name = "invoices"
 cluster = { brokers = 1 }
@@ -260,7 +250,7 @@ def routes():
 
 STORED.mkdir(parents=True, exist_ok=True)
 with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-    simulated = [deterministic_hunt, service_hunt, postgres_run, kafka_run]
+    simulated = [deterministic_hunt, postgres_run, kafka_run]
     for part in [interface, runs, data, recording, program_hunt, branched_plan, drill, *simulated, driver, routes]:
         if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
             part()

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
 from measured import Ran, memory_kib, run_command
 from run import busy_processes

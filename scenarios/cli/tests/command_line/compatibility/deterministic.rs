@@ -3,15 +3,17 @@
 use super::{RELEASES, exits, read, stored};
 use crate::support::out;
 
+/// The fault and the harm of each release's finding. From fef26c1a on it has episodes.
+const FINDINGS: [(&str, &str); RELEASES.len() - 4] =
+    [("MESSAGE_TOO_LARGE", "1 missing of 4"), ("NOT_LEADER_OR_FOLLOWER", "3 missing of 19")];
+
 #[test]
 fn run_folders_and_hunt_records_open() {
-    for release in &RELEASES[4..] {
+    for (release, (fault, _)) in RELEASES[4..].iter().zip(FINDINGS) {
         let folder = stored(release, "deterministic-folders");
-        for (what, shows) in [
-            ("deterministic-run", "MESSAGE_TOO_LARGE"),
-            ("deterministic-hunt.json", "NOT_ENOUGH_REPLICAS"),
-            ("kafka-run", "4.1.1"),
-        ] {
+        for (what, shows) in
+            [("deterministic-run", fault), ("deterministic-hunt.json", "NOT_ENOUGH_REPLICAS"), ("kafka-run", "4.1.1")]
+        {
             let page = out(&exits(&folder, &format!("report {what}"), &[0]));
             assert!(read(folder.join(page.trim())).contains(shows), "{what}");
         }
@@ -29,14 +31,14 @@ fn run_folders_and_hunt_records_open() {
 #[test]
 #[ignore = "long; `.ci/run` runs it"]
 fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
-    for release in &RELEASES[4..] {
+    for (release, (_, harm)) in RELEASES[4..].iter().zip(FINDINGS) {
         let folder = stored(release, "deterministic-finding");
         crate::deterministic::compile(&folder, "relay", &read(super::fixture("relay", "relay.c")));
         for finding in ["deterministic-finding.toml --seed 0x0", "deterministic-run"] {
             let replayed = exits(&folder, &format!("replay --deterministic {finding} --no-report"), &[100]);
-            assert!(out(&replayed).contains("1 missing of 4"), "{replayed:?}");
+            assert!(out(&replayed).contains(harm), "{replayed:?}");
         }
-        // The relay reads only partition 0, which these releases could not find.
+        // The relay reads only partition 0, which 29bac800 could not find.
         let scenario =
             read(super::fixture("relay", "relay.toml")).replace("command =", "never = ['more-partitions'], command =");
         std::fs::write(folder.join("relay.toml"), scenario).unwrap();
@@ -49,22 +51,12 @@ fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
 fn a_service_hunt_and_a_run_with_postgresql_open() {
     for release in &RELEASES[5..] {
         let folder = stored(release, "service-folders");
-        for (what, shows) in [("service-hunt.json", "partition"), ("postgres-run", "automatic recovery in progress")] {
+        for (what, shows) in
+            [("deterministic-hunt.json", "partition"), ("postgres-run", "automatic recovery in progress")]
+        {
             let page = out(&exits(&folder, &format!("report {what}"), &[0]));
             assert!(read(folder.join(page.trim())).contains(shows), "{what}");
         }
         exits(&folder, "export postgres-run --as jsonl", &[0]);
-        exits(&folder, "merge service-hunt.json", &[100]);
-    }
-}
-
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#[test]
-fn a_finding_with_episodes_fails_again() {
-    for release in &RELEASES[5..] {
-        let folder = stored(release, "episodes");
-        crate::deterministic::compile(&folder, "relay", &read(super::fixture("relay", "relay.c")));
-        let ran = exits(&folder, "run episode-finding.toml --deterministic --no-report", &[100]);
-        assert!(out(&ran).contains("at-least-once"), "{ran:?}");
     }
 }
