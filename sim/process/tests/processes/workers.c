@@ -40,7 +40,7 @@ static void *work(void *number) {
     return NULL;
 }
 
-int main(void) {
+int main(int argc, char **argv) {
     pthread_t others[2];
     int mapped = open("index", O_RDWR | O_CREAT, 0600);
     ftruncate(mapped, 1 << 20);
