@@ -83,6 +83,36 @@ pub struct Options {
     pub regressions: PathBuf,
 }
 
+impl Options {
+    fn working(&self) -> working::Options {
+        let given = self.clone();
+        let mut template = given.template.working;
+        template.scenario = given.template.scenario.working();
+        working::Options {
+            tribunal: given.tribunal,
+            template,
+            serve_flags: given.serve_flags,
+            command: given.command,
+            budget: given.budget,
+            timeout: given.timeout,
+            max_delay: given.max_delay,
+            seeds: given.seeds,
+            part: given.part,
+            jobs: given.jobs,
+            fail_fast: given.fail_fast,
+            shrink: given.shrink,
+            all_faults: given.all_faults,
+            skipped_clients: given.skipped_clients,
+            regressions: given.regressions,
+        }
+    }
+
+    /// See [`working::Options::can_continue`].
+    pub fn can_continue(&self, earlier: &ProgramHunt) -> Result<(), String> {
+        self.working().can_continue(earlier)
+    }
+}
+
 /// See [`working::hunt_with`].
 pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>) -> (ProgramHunt, Option<Problem>) {
     hunt_with(options, &MoreOptions::default(), interrupted, progress)
@@ -95,25 +125,5 @@ pub fn hunt_with(
     interrupted: &AtomicBool,
     progress: Progress<'_>,
 ) -> (ProgramHunt, Option<Problem>) {
-    let given = options.clone();
-    let mut template = given.template.working;
-    template.scenario = given.template.scenario.working();
-    let options = working::Options {
-        tribunal: given.tribunal,
-        template,
-        serve_flags: given.serve_flags,
-        command: given.command,
-        budget: given.budget,
-        timeout: given.timeout,
-        max_delay: given.max_delay,
-        seeds: given.seeds,
-        part: given.part,
-        jobs: given.jobs,
-        fail_fast: given.fail_fast,
-        shrink: given.shrink,
-        all_faults: given.all_faults,
-        skipped_clients: given.skipped_clients,
-        regressions: given.regressions,
-    };
-    working::hunt_with(&options, more, interrupted, progress)
+    working::hunt_with(&options.working(), more, interrupted, progress)
 }
