@@ -85,6 +85,17 @@ impl HuntExcuses {
         self.single_faults.entry(shard.to_owned()).or_default()
     }
 
+    /// Forgets the faults that a shard has left out, if another one of the record has continued it and counts them.
+    #[doc(hidden)]
+    pub fn join_continued(&mut self, hunt: &HuntRecord) {
+        for (name, shard) in &hunt.shards {
+            let mut later = hunt.shards.values().filter(|other| other.from > shard.from);
+            if later.any(|other| (other.from, other.part, other.parts) == (shard.done_until, shard.part, shard.parts)) {
+                self.single_faults.entry(name.clone()).and_modify(|own| *own = own.tried());
+            }
+        }
+    }
+
     /// Those of all shards.
     #[doc(hidden)]
     pub fn coverage(&self) -> FaultCoverage {

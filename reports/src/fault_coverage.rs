@@ -107,8 +107,21 @@ impl FaultCoverage {
         self.total().possible()
     }
 
+    /// Whether less than half of the faults were injected.
+    pub(crate) fn is_low(&self) -> bool {
+        self.total().injected < self.possible().div_ceil(2)
+    }
+
+    /// The same without the left-out faults.
+    pub(crate) fn tried(&self) -> FaultCoverage {
+        let mut tried = FaultCoverage { rest_s: 0.0, ..self.clone() };
+        tried.kinds.values_mut().for_each(|counts| counts.left_out = 0);
+        tried
+    }
+
     /// The injected share in words, if there are any faults.
-    pub(crate) fn share(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn share(&self) -> Option<String> {
         let (injected, possible) = (self.total().injected, self.possible());
         let percent = injected.saturating_mul(100).checked_div(possible)?;
         Some(format!("{injected} of {possible} single faults injected ({percent} %)"))

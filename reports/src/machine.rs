@@ -16,7 +16,7 @@ pub fn junit(record: &HuntRecord) -> Result<String, String> {
     suite(record).junit()
 }
 
-/// A case for each failure, or one passing case.
+/// A case for each failure, or else one that passes unless runs were inconclusive.
 pub fn suite(record: &HuntRecord) -> Suite {
     let case = |found: &FailureRecord| Case {
         name: found.signature.clone(),
@@ -31,7 +31,13 @@ pub fn suite(record: &HuntRecord) -> Suite {
     };
     let mut cases: Vec<Case> = record.failures_in_order().into_iter().map(case).collect();
     if cases.is_empty() {
-        cases.push(Case { name: count(record.runs_done(), "seed"), ..Case::default() });
+        let inconclusive: u64 = record.shards.values().map(|shard| shard.inconclusive).sum();
+        let failure = (inconclusive > 0).then(|| Failure {
+            kind: "no-verdict".into(),
+            message: count(inconclusive, "inconclusive run"),
+            ..Failure::default()
+        });
+        cases.push(Case { name: count(record.runs_done(), "seed"), failure, ..Case::default() });
     }
     Suite { name: "hunt", cases }
 }
@@ -48,6 +54,9 @@ pub fn step_summary(record: &HuntRecord) -> String {
     let behaviours = count(record.marks.len() as u64, "distinct behaviour");
     let mut text = format!("### Hunt: {}, {behaviours}, ", count(record.runs_done(), "seed"));
     text += &match failures.len() {
+        0 if record.shards.values().any(|shard| shard.inconclusive > 0) => {
+            "no verdict: some runs were inconclusive\n".to_owned()
+        }
         0 => "nothing found\n".to_owned(),
         1 => "1 failure\n".to_owned(),
         n => format!("{n} distinct failures\n"),

@@ -10,6 +10,7 @@ use tribunal_contract::StableSort;
 
 use crate::cases::{Case, Failure, Suite};
 pub use crate::fault_coverage::FaultCoverage;
+use crate::words::count;
 
 const KIND: &str = "program";
 const FORMAT: u32 = 1;
@@ -57,6 +58,12 @@ pub struct ProgramHunt {
     /// A hash of each file of the program, by its path. It is empty in a record of an earlier release.
     #[serde(default)]
     pub program_files: BTreeMap<String, String>,
+    /// The number of dense trials, which have many random faults each. It includes those of the hunt that this one continues.
+    #[serde(default)]
+    pub dense_trials: u64,
+    /// The number of faults that they have injected.
+    #[serde(default)]
+    pub dense_faults: u64,
 }
 
 /// One schedule of faults.
@@ -214,6 +221,8 @@ impl ProgramHunt {
         if !other.parts.is_subset(&self.parts) {
             self.attempts.extend(other.attempts);
             self.trials = self.trials.saturating_add(other.trials);
+            self.dense_trials = self.dense_trials.saturating_add(other.dense_trials);
+            self.dense_faults = self.dense_faults.saturating_add(other.dense_faults);
             self.coverage.merge(other.coverage);
             self.seen.extend(other.seen);
             self.warnings.retain(|warning| !other.warnings.contains(warning));
@@ -243,6 +252,8 @@ impl ProgramHunt {
     pub fn summary(&self) -> String {
         use Outcome::*;
         let found = match self.findings.len() {
+            0 if self.problem.is_some() => "no verdict".to_owned(),
+            0 if self.coverage.is_low() => "most faults untried, nothing found".to_owned(),
             0 => "nothing found".to_owned(),
             1 => "1 finding".to_owned(),
             n => format!("{n} findings"),
@@ -255,6 +266,9 @@ impl ProgramHunt {
             Some(share) => {
                 let combined = self.attempts.iter().filter(|one| one.faults.len() > 1 && one.outcome != NotInjected);
                 let combined = match combined.count() {
+                    _ if self.dense_trials > 0 => {
+                        format!("{} in {}", count(self.dense_faults, "fault"), count(self.dense_trials, "dense trial"))
+                    }
                     0 => "no combinations".to_owned(),
                     1 => "1 combination".to_owned(),
                     n => format!("{n} combinations"),

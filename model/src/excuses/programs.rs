@@ -87,6 +87,8 @@ pub struct Recovery {
     pub records: u32,
     /// Whether a topic has got more partitions.
     pub adds_partitions: bool,
+    /// The time for which no client has then asked for that topic's metadata.
+    pub without_metadata: f64,
 }
 
 impl Recovery {
@@ -94,14 +96,15 @@ impl Recovery {
     pub fn seconds(&self) -> f64 {
         /// Kafka's transaction timeout, and the interval at which it is checked. That also covers a session of 45 s.
         const TIMEOUTS: f64 = 70.0;
-        /// `metadata.max.age.ms`, after which a client learns of new partitions.
-        const METADATA_AGE: f64 = 300.0;
+        /// `metadata.max.age.ms`, after which a client learns of new partitions: Java's default, and the most. Sarama's is 600 s.
+        const METADATA_AGE: (f64, f64) = (300.0, 900.0);
         /// A consumer shows no progress within one poll, which may take `max.poll.interval.ms` for `max.poll.records`.
         const POLL: (f64, u32) = (300.0, 500);
         // A back-off that doubles can go on for as long as the fault has lasted.
         let of_faults = self.longest_fault.map_or(0.0, |seconds| seconds.max(TIMEOUTS));
         let of_input = POLL.0 * f64::from(self.records.min(POLL.1)) / f64::from(POLL.1);
-        of_faults.max(of_input) + if self.adds_partitions { METADATA_AGE } else { 0.0 }
+        let of_metadata = self.without_metadata.clamp(METADATA_AGE.0, METADATA_AGE.1);
+        of_faults.max(of_input) + if self.adds_partitions { of_metadata } else { 0.0 }
     }
 }
 

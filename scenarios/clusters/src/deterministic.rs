@@ -33,7 +33,6 @@ use tribunal_service::ending::Ending;
 use tribunal_service::fixture::Fixture;
 use tribunal_service::regression::checked;
 use tribunal_service::run::observed::Observed;
-use tribunal_service::run::sequence::Steps;
 use tribunal_service::run::servers;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_service::simulated_time::Conductor;
@@ -221,22 +220,16 @@ impl DeterministicWorld {
         drivers::refusal(plan, self.capabilities())
     }
 
-    /// Runs a hunt's trial, with all output on standard output. `sequence` is a file with faults to inject one after the other.
-    pub fn trial(&self, plan: &Plan, bugs: &[Bug], sequence: Option<&Path>) -> Observed {
+    /// Runs a hunt's trial, with all output on standard output.
+    pub fn trial(&self, plan: &Plan, bugs: &[Bug]) -> Observed {
         let how = How { bugs, ..How::default() };
-        let ran = sequence
-            .map(Steps::read)
-            .transpose()
-            .and_then(|steps| self.once(plan, &how, false, Echo::OneStream, steps));
-        let Ran { mut trial, observed, .. } = match ran {
+        let Ran { trial, observed, .. } = match self.once(plan, &how, false, Echo::OneStream) {
             Ok(ran) => ran,
             Err(why) => return Observed::unusable(why),
         };
         if let Some(why) = trial.limit {
             return Observed::unusable(why);
         }
-        // A sequence adds faults that the plan lacks.
-        trial.struck.retain(|struck| struck.fault < plan.faults.len());
         let verdict = Verdict::of(&RunOutcome::of(plan, trial, bugs), &plan.expect, true);
         let mut observed = observed.unwrap_or_default();
         observed.violations = verdict.violations;
@@ -245,27 +238,18 @@ impl DeterministicWorld {
     }
 
     /// Runs a plan at its date. If its program fails without faults, a note says whether the default date is the cause.
-    fn once(
-        &self,
-        plan: &Plan,
-        how: &How<'_>,
-        wants_answer: bool,
-        echo: Echo,
-        steps: Option<Steps>,
-    ) -> Result<Ran, String> {
+    fn once(&self, plan: &Plan, how: &How<'_>, wants_answer: bool, echo: Echo) -> Result<Ran, String> {
         let at = |date| {
             let mut plan = plan.clone();
             plan.live.serve.date = date;
             plan
         };
-        let (of_input, is_plain) =
-            (date_of_input(plan), steps.is_none() && plan.faults.is_empty() && plan.live.outages.is_empty());
+        let (of_input, is_plain) = (date_of_input(plan), plan.faults.is_empty() && plan.live.outages.is_empty());
         let dated = at(plan.live.serve.date.or(of_input));
         let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
         let (mut ran, inspector) = loop {
             let inspector = Rc::default();
-            let ran =
-                self.run_as_it_is(&dated, (how, wants_answer), echo, steps.clone(), &inspector, unfit.as_deref())?;
+            let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspector, unfit.as_deref())?;
             let Some(image) = ran.unfit_image else { break (ran, inspector) };
             unfit.get_or_insert_default().push(image);
             if echo == Echo::OneStream {
@@ -308,7 +292,6 @@ impl DeterministicWorld {
         plan: &Plan,
         (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
-        steps: Option<Steps>,
         inspector: &Rc<Inspector>,
         unfit_images: Option<&[u64]>,
     ) -> Result<Ran, String> {
@@ -344,7 +327,6 @@ impl DeterministicWorld {
                 settings,
                 (how, wants_answer),
                 echo,
-                steps,
                 inspector,
             )
         });
@@ -382,7 +364,6 @@ impl DeterministicWorld {
         settings: Settings,
         (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
-        steps: Option<Steps>,
         inspector: &Rc<Inspector>,
     ) -> Result<Ran, String> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
@@ -391,10 +372,9 @@ impl DeterministicWorld {
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let supervisor = Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone());
         let mut observed = None;
-        let conductor = |cluster: Rc<dyn ServedCluster>| {
-            let start = || {
-                Conductor::start(&supervisor, scenario.clone(), cluster, clock.tasks(), steps, echo == Echo::Streams)
-            };
+        let mut conductor = |cluster: Rc<dyn ServedCluster>| {
+            let start =
+                || Conductor::start(&supervisor, scenario.clone(), cluster, clock.tasks(), echo == Echo::Streams);
             has_program(&plan).then(start).inspect(|conductor| observed = Some(conductor.observed.clone()))
         };
         let run_loop = RunLoop::new(supervisor.clone(), clock.tasks());
@@ -520,9 +500,8 @@ impl DeterministicWorld {
     pub fn run_shown(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         // Only a hunt asks for coverage. It would run a failure twice more: for its folder, and to begin shrinking.
         if how.coverage && self.starts_brokers() {
-            let run = |own: &RunFolder| {
-                Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere, None)?.trial)
-            };
+            let run =
+                |own: &RunFolder| Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere)?.trial);
             let recorded = self.shared.found.record((plan, how), run, |first| {
                 *lock(&self.shared.signatures).entry(first.signature.clone()).and_modify(|runs| *runs += 1).or_default()
                     < HuntScope::KEPT_FAILURES
@@ -553,7 +532,7 @@ impl DeterministicWorld {
 
     fn answered(&self, plan: &Plan, how: &How<'_>, wants_answer: bool) -> Result<(Trial, Answer), ReportError> {
         let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
-        let ran = self.once(plan, how, wants_answer, echo, None);
+        let ran = self.once(plan, how, wants_answer, echo);
         let ran = ran.map_err(error_of(plan))?;
         let is_own =
             matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
@@ -630,7 +609,7 @@ impl World for DeterministicWorld {
             HuntScope { is_upgrade, ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())? };
         // On Kafka the runs without faults alone would take minutes.
         if let Some(add) = self.options.add_single_faults.filter(|_| self.brokers.is_none()) {
-            add(&mut scope, self)?;
+            add(&mut scope, self, self.options.survey_within)?;
         }
         Ok(Some(scope))
     }

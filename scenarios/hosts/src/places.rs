@@ -1,7 +1,7 @@
 //! The places of a program: its requests to other hosts and its changes of files, under names that another run meets again.
 
 use serde::{Deserialize, Serialize};
-use tribunal_contract::SortedMap;
+use tribunal_contract::{SortedMap, Span};
 use tribunal_language::internal::PlaceCall;
 use tribunal_process::{Effect, PauseAt, Socket};
 
@@ -51,7 +51,16 @@ pub enum Visit {
 
 impl SimulatedProcess {
     /// Shows `see` each place before its call has an effect. A process that it pauses goes on at SIGCONT.
-    pub fn watch_places(&self, mut see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
+    pub fn watch_places(&self, see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
+        self.watch_places_and_waits(see, |_, _| {});
+    }
+
+    /// Also shows `see_wait` the timeout of each long wait, with the socket on which its thread has just sent.
+    pub fn watch_places_and_waits(
+        &self,
+        mut see: impl FnMut(Visit) -> Option<PauseAt> + 'static,
+        mut see_wait: impl FnMut(Span, Option<Socket>) + 'static,
+    ) {
         let mut connections = SortedMap::<Socket, RequestNames>::new();
         let watcher = move |_, effect| {
             let mut request = |socket, to, bytes: &[u8]| {
@@ -68,6 +77,10 @@ impl SimulatedProcess {
                 Effect::SendOutside(socket, to, bytes) => Visit::At(request(socket, to.to_string(), &bytes)?, None),
                 Effect::Sync(path) => of_file(PlaceCall::Sync, &path)?,
                 Effect::Write(path) => of_file(PlaceCall::Write, &path)?,
+                Effect::Wait(timeout, socket) => {
+                    see_wait(timeout, socket);
+                    return None;
+                }
                 _ => return None,
             })
         };

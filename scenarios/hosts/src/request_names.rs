@@ -6,9 +6,13 @@ const READS: [&str; 11] =
     ["BEGIN", "EXISTS", "GET", "HEAD", "HGET", "HGETALL", "PING", "SELECT", "SHOW", "SISMEMBER", "START"];
 /// The commands of Redis whose arguments may be passwords.
 const LOGINS: [&str; 2] = ["AUTH", "HELLO"];
-/// MySQL's `COM_QUERY`, and `COM_STMT_EXECUTE`.
+/// MySQL's `COM_QUERY`, `COM_STMT_PREPARE`, `COM_STMT_EXECUTE` and `COM_STMT_CLOSE`.
 const QUERY: u8 = 3;
+const PREPARE: u8 = 22;
 const EXECUTE: u8 = 23;
+const CLOSE: u8 = 25;
+/// The number by which MariaDB's clients execute the statement that they have just prepared.
+const LAST_PREPARED: [u8; 4] = [255; 4];
 
 /// What the earlier sends of a connection have shown.
 #[derive(Default)]
@@ -18,6 +22,10 @@ pub(crate) struct RequestNames {
     has_names: bool,
     /// The names of PostgreSQL's prepared statements.
     prepared: SortedMap<Vec<u8>, String>,
+    /// The names of MySQL's statements, in the order in which they were prepared.
+    in_order: Vec<String>,
+    /// The server's number for the first of them. Only its replies have the numbers, which count upwards.
+    first_number: Option<u32>,
     /// In a transaction: its last change, which is empty before the first.
     transaction: Option<String>,
 }
@@ -34,11 +42,33 @@ impl RequestNames {
             [23, 3, 3, ..] => None,
             _ if self.is_postgres => return self.of_postgres(bytes),
             [_, _, 0, 0, QUERY, sql @ ..] => self.in_transaction(statement(sql)),
-            [_, _, 0, 0, EXECUTE, number, ..] => self.in_transaction(format!("EXECUTE {number}")),
+            [low, high, 0, 0, PREPARE, rest @ ..] => {
+                let length = usize::from(u16::from_le_bytes([*low, *high])).saturating_sub(1);
+                let (sql, next) = rest.split_at(length.min(rest.len()));
+                self.in_order.push(statement(sql));
+                self.has_names = true;
+                return self.name(next);
+            }
+            [5, 0, 0, 0, CLOSE, _, _, _, _, next @ ..] if self.has_names => return self.name(next),
+            [_, _, 0, 0, EXECUTE, a, b, c, d, ..] => {
+                let name = self.of_mysql([*a, *b, *c, *d]).unwrap_or_else(|| "EXECUTE".to_owned());
+                self.in_transaction(name)
+            }
             _ => of_text(&String::from_utf8_lossy(bytes)).map(|name| (name.clone(), !is_read(&name))),
         };
         self.has_names |= name.is_some();
         name.or_else(|| (!self.has_names).then(|| (String::new(), true)))
+    }
+
+    fn of_mysql(&mut self, number: [u8; 4]) -> Option<String> {
+        if number == LAST_PREPARED {
+            return self.in_order.last().cloned();
+        }
+        // A new connection counts from 1. MariaDB goes on counting if it gives the connection a thread that it has used before.
+        let number = u32::from_le_bytes(number);
+        let earliest = number.saturating_sub(self.in_order.len() as u32) + 1;
+        let first = *self.first_number.insert(earliest.max(self.first_number.unwrap_or(1)));
+        self.in_order.get(number.checked_sub(first)? as usize).cloned()
     }
 
     /// A send may have several statements, of which the last one names it.
@@ -144,6 +174,23 @@ mod tests {
             (b"order-17\n", ""),
         ] {
             assert_eq!(RequestNames::default().name(bytes).unwrap().0, name);
+        }
+    }
+
+    #[test]
+    fn a_statement_of_mysql_has_one_name_however_it_is_prepared() {
+        let packet = |command: u8, body: &[u8]| [&[body.len() as u8 + 1, 0, 0, 0, command], body].concat();
+        let [insert, delete] = ["INSERT INTO ids", "DELETE FROM ids"];
+        for first in [1_u32, 700] {
+            let mut names = RequestNames::default();
+            for number in (first..first + 300).map(u32::to_le_bytes) {
+                assert_eq!(names.name(&packet(PREPARE, insert.as_bytes())), None);
+                assert_eq!(names.name(&packet(EXECUTE, &number)).unwrap().0, insert);
+                assert_eq!(names.name(&packet(CLOSE, &number)), None);
+            }
+            let both = [packet(PREPARE, delete.as_bytes()), packet(EXECUTE, &LAST_PREPARED)].concat();
+            assert_eq!(names.name(&both).unwrap().0, delete);
+            assert_eq!(names.name(&packet(EXECUTE, &first.to_le_bytes())).unwrap().0, insert);
         }
     }
 

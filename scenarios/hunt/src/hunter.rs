@@ -50,6 +50,10 @@ const ENDS_WITHIN: Duration = Duration::from_secs(10);
 /// The number of a library's first seeds, which all get single faults. Of the later ones every fourth gets a drawn scenario, so
 /// that a short budget reaches those too.
 const SINGLES_FIRST: u64 = 32;
+/// One in so many of a library's later seeds gets a dense trial in place of a drawn scenario.
+const DENSE_EVERY: u64 = 8;
+/// A hunt without given seeds begins at a multiple of this.
+const FRESH_SEEDS_APART: u64 = 1 << 20;
 
 /// Hunts in the given scenarios, or in the whole space and the catalog if none are given. The hunt ends when the seeds
 /// or the budget are used up, or when `stop` is set.
@@ -255,9 +259,15 @@ impl<'h> Hunter<'h> {
             || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + grace)
     }
 
-    /// The single fault that a seed gets, by its distance from the first seed.
+    /// The first seed with a single fault. A range that begins where an earlier hunt has stopped goes on with its faults.
+    fn first_of_singles(&self) -> u64 {
+        let start = self.options.seeds.start;
+        start - Some(start % FRESH_SEEDS_APART).filter(|done| *done < 2 * self.singles.len() as u64).unwrap_or(0)
+    }
+
+    /// The single fault that a seed gets.
     fn single(&self, seed: u64) -> Option<&SingleFault> {
-        let number = seed - self.options.seeds.start;
+        let number = seed - self.first_of_singles();
         let later = (number + 1).saturating_sub(SINGLES_FIRST);
         self.singles.get(usize::try_from(number - later / 4).ok()?).filter(|_| later == 0 || !later.is_multiple_of(4))
     }
@@ -269,7 +279,7 @@ impl<'h> Hunter<'h> {
     }
 
     fn leave_out_singles(&mut self) {
-        let end = self.options.seeds.start.saturating_add(2 * self.singles.len() as u64);
+        let end = self.first_of_singles().saturating_add(2 * self.singles.len() as u64);
         let left = Vec::from_iter(
             (self.shard.done_until..end).filter(|seed| self.is_own(*seed) && self.single(*seed).is_some()),
         );
@@ -289,6 +299,9 @@ impl<'h> Hunter<'h> {
         let invalid = |wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}"));
         let mut draft = match self.single(seed) {
             Some(single) => Draft::new(space::roles::with_fault(single, &name).into(), seed),
+            None if !self.singles.is_empty() && (seed - self.first_of_singles()) % DENSE_EVERY == 3 => {
+                Draft::new(space::roles::dense(&self.singles, seed, &name).into(), seed)
+            }
             None => self.pool.next(seed, &name),
         };
         if draft.generator != Some(Generator::Catalog) {

@@ -112,7 +112,7 @@ impl Keys for FaultKeys {
         );
         v.key(
             "episode",
-            "Or, with --deterministic, the start of this episode of a service. Episode 0 begins with the input. Each later one begins \
+            "Or the start of this episode of a service. Episode 0 begins with the input. Each later one begins \
              when earlier faults have ended and the service has processed all input.",
             &mut self.episode,
         );
@@ -142,7 +142,7 @@ impl Keys for FaultKeys {
             "With --deterministic: an app has one more instance for a while.",
             &mut self.extra_instance,
         );
-        v.key("input", "With --deterministic: a service gets further input.", &mut self.input);
+        v.key("input", "A service gets further input.", &mut self.input);
         v.key("disk", "Operations of a disk fail.", &mut self.disk);
         v.key("slow_disk", "Syncs of a disk take longer.", &mut self.slow_disk);
         v.key("stall_disk", "Syncs of a disk do not complete.", &mut self.stall_disk);

@@ -106,6 +106,8 @@ pub enum PlaceEvent {
     Reset,
     /// The process gets SIGTERM.
     Restart,
+    /// Like a delay, but it ends early once another connection has changed the same table, key prefix or path.
+    Hold,
 }
 
 /// Something that a hunt assumes to happen to a service, unless `never` of an app rules it out.
@@ -213,6 +215,10 @@ impl PlaceFault {
         let when = format!("{} the {}", if self.applied { "after" } else { "before" }, self.call.words().0);
         match self.event {
             PlaceEvent::Delay => format!("{} delayed by {lasts:?}", if self.applied { "reply" } else { "request" }),
+            PlaceEvent::Hold => {
+                let what = if self.applied { "reply" } else { "request" };
+                format!("{what} held until another task has written, or for {lasts:?},")
+            }
             PlaceEvent::Kill => format!("process killed {when}"),
             PlaceEvent::NoReply => "request that is never answered".to_owned(),
             PlaceEvent::Pause => format!("process paused for {lasts:?} {when}"),
@@ -226,7 +232,11 @@ impl PlaceFault {
 
     /// Its `for` if that is left out.
     pub(crate) fn usual_length(&self, of_others: Span) -> Span {
-        if matches!(self.event, PlaceEvent::Delay | PlaceEvent::Pause) { of_others } else { Span::ZERO }
+        if matches!(self.event, PlaceEvent::Delay | PlaceEvent::Hold | PlaceEvent::Pause) {
+            of_others
+        } else {
+            Span::ZERO
+        }
     }
 }
 
@@ -261,7 +271,8 @@ tables! {
         v.key("nth", "The matching call that is affected, counted from 1 after the trigger.", &mut this.nth);
         v.required(
             "event",
-            "\"kill\", \"restart\" by SIGTERM, \"power-loss\" or \"pause\" of the app; at a send also \"reset\", \"delay\" or \"no-reply\".",
+            "\"kill\", \"restart\" by SIGTERM, \"power-loss\" or \"pause\" of the app; at a send also \"reset\", \"delay\", \"no-reply\", \
+             or \"hold\": a delay that ends once another connection has changed the same table, key prefix or path.",
             &mut this.event,
         );
         v.key("applied", "Whether the call takes effect first. A reset or a delay then affects the reply.", &mut this.applied);
@@ -284,8 +295,8 @@ word_value! {
         "remove" => PlaceCall::Remove, "rename" => PlaceCall::Rename, "send" => PlaceCall::Send, "sync" => PlaceCall::Sync,
         "write" => PlaceCall::Write,
     };
-    PlaceEvent, "\"kill\", \"restart\", \"power-loss\", \"pause\", \"reset\", \"delay\" or \"no-reply\"", {
+    PlaceEvent, "\"kill\", \"restart\", \"power-loss\", \"pause\", \"reset\", \"delay\", \"hold\" or \"no-reply\"", {
         "delay" => PlaceEvent::Delay, "kill" => PlaceEvent::Kill, "no-reply" => PlaceEvent::NoReply, "pause" => PlaceEvent::Pause,
-        "power-loss" => PlaceEvent::PowerLoss, "reset" => PlaceEvent::Reset, "restart" => PlaceEvent::Restart,
+        "power-loss" => PlaceEvent::PowerLoss, "reset" => PlaceEvent::Reset, "restart" => PlaceEvent::Restart, "hold" => PlaceEvent::Hold,
     };
 }

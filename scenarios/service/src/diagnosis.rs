@@ -27,6 +27,8 @@ pub struct Diagnosis {
     pub delivery: Option<usize>,
     /// The most seconds by which late records have exceeded `within`.
     pub late_by: u64,
+    /// When the first missing or repeated input was sent, in seconds since the run's zero.
+    pub harmed_at: Option<f64>,
 }
 
 /// Why output was missing, from the least harm to the most.

@@ -4,7 +4,6 @@
 //! threads have of it.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::thread::JoinHandle;
@@ -27,7 +26,6 @@ use crate::ending::Ending;
 use crate::run::context::{Context, Output};
 use crate::run::handle::Handle;
 use crate::run::observed::Observed;
-use crate::run::sequence::Steps;
 use crate::scenario::LiveScenario;
 
 /// The time between two looks at something that ends within moments.
@@ -163,16 +161,6 @@ impl LiveRun {
         self.handle
             .blocking(move |context, run| context.start_service(run, environment, one_stream))
             .unwrap_or(Ok(None))
-    }
-
-    /// For a hunt's trial: reads the faults to inject one after the other, and arms the first ones.
-    ///
-    /// # Errors
-    /// If no hunt of this build has written the file.
-    #[doc(hidden)]
-    pub fn follow(&self, file: &Path) -> Result<(), String> {
-        let asked = Steps::read(file)?;
-        self.handle.blocking(move |context, run| context.follow(run, asked)).unwrap_or(Ok(()))
     }
 
     /// What the program that started at `started` has done.

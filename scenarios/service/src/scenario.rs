@@ -271,6 +271,11 @@ impl LiveScenario {
         self.places.as_ref().is_some_and(|places| places.has(key))
     }
 
+    /// Whether the user has written `within` for a delivery.
+    pub fn has_chosen_within(&self) -> bool {
+        (0..self.live().deliveries.len()).any(|index| self.sets(&format!("delivery[{index}].within")))
+    }
+
     /// What the file forbids and only workloads could show.
     pub(crate) fn unchecked(&self) -> Vec<Property> {
         let named = self.places.iter().flat_map(|places| places.forbidden(&self.plan.expect));

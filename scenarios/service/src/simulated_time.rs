@@ -24,7 +24,6 @@ use crate::regression::untested;
 use crate::run::context::{Context, Output};
 use crate::run::handle::{Handle, Job};
 use crate::run::observed::Observed;
-use crate::run::sequence::Steps;
 use crate::run::servers;
 use crate::scenario::LiveScenario;
 use crate::waiting::planned_time;
@@ -49,7 +48,6 @@ impl Conductor {
         scenario: LiveScenario,
         cluster: Rc<dyn ServedCluster>,
         tasks: Rc<Tasks>,
-        sequence: Option<Steps>,
         tells: bool,
     ) -> Conductor {
         let (sender, jobs) = mpsc::unbounded_channel();
@@ -71,7 +69,7 @@ impl Conductor {
             }
             own.is_telling.set(tells);
             let began = clock::now();
-            let ending = async { run_with_limit(&supervisor, &own, environment?, sequence).await }
+            let ending = async { run_with_limit(&supervisor, &own, environment?).await }
                 .await
                 .unwrap_or_else(Ending::NotStarted);
             own.registry_requests.set(registry_requests(&supervisor.plan.live, &supervisor.programs.temporary));
@@ -116,12 +114,8 @@ async fn run_with_limit(
     supervisor: &Supervisor,
     context: &Context,
     environment: Environment,
-    sequence: Option<Steps>,
 ) -> Result<Ending, String> {
     let handle = &context.handle;
-    if let Some(steps) = sequence {
-        handle.with(|context, run| context.follow(run, steps)).await?;
-    }
     let plan = &supervisor.plan;
     // A service that nothing checks has no end of its own.
     let is_endless = plan.live.serve.command.is_none() && !plan.live.has_checks();

@@ -320,9 +320,6 @@ impl Capabilities {
         if matches!(fault.trigger, Trigger::Start(_)) && !self.has(StartFaults) {
             return Some(Unsupported { what: "`during_start`".to_owned(), key: "during_start".to_owned(), line });
         }
-        if matches!(fault.trigger, Trigger::Episode(_)) && !self.has(ProcessFaults) {
-            return Some(Unsupported { what: "`episode`".to_owned(), key: "episode".to_owned(), line });
-        }
         let (feature, key, _) =
             needs(&fault.action).into_iter().find(|(feature, _, is_used)| *is_used && !self.has(*feature))?;
         let what = match feature {
@@ -369,6 +366,7 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
         Action::Kafka { what: KafkaAction::UpgradeFeatures(_), .. } => vec![(FeatureLevels, None, true)],
         Action::Kafka { what: KafkaAction::Voters(..), .. } => vec![(DynamicQuorum, None, true)],
         Action::Reassign(reassign) => vec![(KafkaRequests, Some("throttle"), reassign.throttle.is_some())],
+        Action::Service { what: tribunal_language::internal::ServiceAction::Input(_), .. } => Vec::new(),
         Action::Process { .. } | Action::Service { .. } => vec![(ProcessFaults, None, true)],
         Action::Request(request) => {
             let is_of_quorum =

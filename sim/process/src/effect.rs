@@ -18,6 +18,8 @@ pub enum Effect {
     SendOutside(Socket, SocketAddrV4, Vec<u8>),
     Sync(Vec<u8>),
     Write(Vec<u8>),
+    /// A thread has begun a wait with this timeout, and cannot be paused there. The socket is that of a send just before.
+    Wait(tribunal_contract::Span, Option<Socket>),
 }
 
 /// When a tree is paused at an effect.

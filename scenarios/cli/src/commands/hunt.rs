@@ -132,7 +132,9 @@ pub(super) fn report(
 ) -> Result<(), RunError> {
     match output.message_format {
         MessageFormat::Human => {
-            print(&(hunt_text::summary(record) + &hunt_text::excused(excuses.shares(record))));
+            print(
+                &(hunt_text::summary(record, excuses.coverage().share()) + &hunt_text::excused(excuses.shares(record))),
+            );
             excuses.coverage().lines().iter().for_each(|line| print_line(format!("  {line}")));
         }
         MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: &excuses.with(record) }),

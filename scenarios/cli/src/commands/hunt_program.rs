@@ -163,7 +163,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
             let then = if args.program.single_faults {
                 String::new()
             } else {
-                format!(", then pairs, then seeds from {seed:#x}")
+                format!(", and combinations from seed {seed:#x}")
             };
             let line = format!(
                 "passes without faults in {seconds:.1} {unit} with {requests} requests; trying {faults} single faults{then}\n"
@@ -183,11 +183,18 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
             }
         }
     };
+    let began = std::time::SystemTime::now();
     let (mut record, problem) = tribunal_program_hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
     // The next start of a task does what this one could not.
     record.problem.take_if(|_| task.is_some() && INTERRUPTED.load(Ordering::Relaxed));
     bar.finish_and_clear();
-    if is_human && is_simulated && !record.findings.is_empty() {
+    // The run of a finding is cancelled at Ctrl-C, and an earlier hunt may have left a folder.
+    let has_run = runs_folder(args)
+        .join("latest/verdict.json")
+        .metadata()
+        .and_then(|file| file.modified())
+        .is_ok_and(|at| at >= began);
+    if is_human && is_simulated && has_run && record.findings.last().is_some_and(|last| last.reproduced.1 > 1) {
         print_line(format!(
             "the run of the last finding, with its output: {}",
             runs_folder(args).join("latest").display()

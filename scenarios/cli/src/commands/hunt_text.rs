@@ -64,17 +64,24 @@ pub(super) fn shrunk(shrunk: &ShrinkRecord) -> String {
 }
 
 /// The summary of a hunt.
-pub(super) fn summary(record: &HuntRecord) -> String {
+pub(super) fn summary(record: &HuntRecord, single_faults: Option<String>) -> String {
     let runs = record.runs_done();
     let wall = record.shards.values().map(|shard| shard.wall_s).fold(0.0, f64::max);
     let failed: u64 = record.shards.values().map(|shard| shard.violated).sum();
     let rate = runs as f64 / wall.max(0.001);
-    let failures = match record.failures.len() {
+    let inconclusive: u64 = record.shards.values().map(|shard| shard.inconclusive).sum();
+    let mut failures = match record.failures.len() {
+        0 if runs == 0 || inconclusive > 0 => "no verdict".to_owned(),
         0 => "nothing found".to_owned(),
         1 => format!("1 failure in {}", count(failed, "seed")),
         n => format!("{n} distinct failures in {}", count(failed, "seed")),
     };
+    let doubt = (inconclusive > 0).then(|| count(inconclusive, "inconclusive run"));
+    failures.extend(doubt.iter().chain(&single_faults).flat_map(|part| [" · ", part]));
     let mut text = format!("HUNT {wall:.0}s  {} ({rate:.0}/s)  {failures}\n", count(runs, "seed"));
+    if inconclusive > 0 {
+        text += "  an inconclusive run has ended at a limit or an error; `tribunal run` with its seed says which\n";
+    }
     for (nth, failure) in record.failures_in_order().into_iter().enumerate() {
         let seeds = thousands(failure.seeds.len() as u64);
         let letter = letter(nth);

@@ -76,6 +76,7 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     if !missing.is_empty() {
         say_error(format!("parts are missing: {}", missing.join(", ")), output);
     }
+    excuses.join_continued(&whole);
     if !complete || !missing.is_empty() {
         // Without findings, the results of some parts would read as a pass.
         if !whole.failures.is_empty()

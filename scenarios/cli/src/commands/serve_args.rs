@@ -117,9 +117,6 @@ pub(crate) struct ServeArgs {
     /// For `hunt`: the file for what this trial has observed
     #[arg(long, hide = true, requires = "scenario")]
     pub(crate) observed: Option<PathBuf>,
-    /// For `hunt`: the file with the faults that this trial injects one after the other
-    #[arg(long, hide = true, requires = "observed")]
-    pub(crate) sequence: Option<PathBuf>,
     /// For `hunt`: the folder in which trials share the images of their programs' starts
     #[arg(long, hide = true, requires = "observed")]
     pub(crate) images: Option<PathBuf>,

@@ -26,7 +26,7 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
     if let Some(path) = &args.observed {
         let world =
             world.with(|options| (options.images, options.has_early_starts) = (args.images.clone(), args.early_starts));
-        let written = std::fs::write(path, super::line(&world.trial(&plan, &bugs, args.sequence.as_deref())));
+        let written = std::fs::write(path, super::line(&world.trial(&plan, &bugs)));
         return written
             .map_or_else(|error| fail(Exit::Failed, format!("{}: {error}", path.display())), |()| Exit::AllHeld);
     }

@@ -178,9 +178,6 @@ async fn serve(
     }
     served.run().into_iter().for_each(LiveRun::start_telling);
     served.run().zip(console).into_iter().for_each(|(run, console)| run.serve(console));
-    if let Some(Err(why)) = served.run().zip(args.sequence.as_ref()).map(|(run, file)| run.follow(file)) {
-        return fail(Exit::Failed, why);
-    }
     let (began, is_trial) = (Instant::now(), args.observed.is_some());
     let run = served.run().map(|run| &run.handle).zip(script.as_ref().map(LiveScenario::live));
     let invocation = Invocation::new(&args.command, run, &environment, is_trial);

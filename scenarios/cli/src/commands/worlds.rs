@@ -261,6 +261,10 @@ fn deterministic<'w>(
     let mut options = Options::default();
     (options.client, options.requires_saved_faults) = (library, true);
     options.add_single_faults = Some(tribunal_program_hunt::add_single_faults);
+    if let Command::Hunt(hunt) = &*command {
+        options.survey_within =
+            hunt.budget.or(hunt.seeds.is_none().then_some(super::hunt::DEFAULT_BUDGET)).map(|budget| budget / 2);
+    }
     options.explains = matches!(command, Command::Replay(_) | Command::Run(_) | Command::Serve(_));
     Ok(Chosen::Deterministic(Box::new(DeterministicWorld::new(brokers, options)?)))
 }

@@ -106,7 +106,6 @@ impl DeterministicWorld {
             plan,
             (&How { bugs, until, ..How::default() }, false),
             Echo::Nowhere,
-            None,
             inspector,
             None,
         )

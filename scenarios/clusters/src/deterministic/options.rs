@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tribunal_hosts::differences::Record;
 use tribunal_language::internal::{Client, parse_seed};
@@ -9,7 +10,7 @@ use tribunal_reports::RunFolder;
 use tribunal_world::internal::{HuntScope, World};
 
 /// Adds the single faults of a library to the scope of its hunt.
-pub type AddSingleFaults = fn(&mut HuntScope, &dyn World) -> Result<(), String>;
+pub type AddSingleFaults = fn(&mut HuntScope, &dyn World, Option<Duration>) -> Result<(), String>;
 
 /// The default makes plain runs that print nothing.
 #[derive(Clone, Default)]
@@ -18,6 +19,8 @@ pub struct Options {
     /// The library for which a hunt draws its scenarios.
     pub client: Option<Client>,
     pub add_single_faults: Option<AddSingleFaults>,
+    /// The time after which that runs the library in no further role.
+    pub survey_within: Option<Duration>,
     /// Whether further runs are made to explain a run with a folder. A search has no time for those.
     pub explains: bool,
     /// Whether the run of a saved finding is inconclusive unless all its faults happen.

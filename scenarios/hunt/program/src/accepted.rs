@@ -48,6 +48,10 @@ impl Accepted {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.accept.is_empty()
+    }
+
     /// The cause and the reason of the entry that covers a finding. One that accepts lost output also accepts late and stalled
     /// output, which earlier releases gave the same cause.
     pub(crate) fn entry(&self, signature: &str) -> Option<(&str, &str)> {

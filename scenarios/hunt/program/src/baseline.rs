@@ -17,7 +17,7 @@ use crate::{Options, Problem};
 
 /// A program that takes longer runs twice without faults, and a faster one three times. In seconds.
 const SLOW: f64 = 8.0;
-/// The same for a service, whose sequences get through several faults in that time.
+/// The same for a service, whose episodes get through several faults in that time.
 const SLOW_SERVICE: f64 = 2.0;
 /// The runs that a budget must hold: two without faults, and a trial.
 const FEWEST_RUNS: u32 = 3;

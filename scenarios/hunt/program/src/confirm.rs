@@ -1,14 +1,14 @@
-//! From a failed trial to a finding: shrinking, repeats, control runs, and the saved scenario.
+//! From a failed trial to a finding: repeats, control runs, and the saved scenario.
 
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use tempfile::TempPath;
 use tribunal_host::lock;
 use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_hosts::secrets::Secrets;
-use tribunal_hunt::internal::reduce;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_reports::{RunFolder, Stack};
@@ -17,7 +17,6 @@ use tribunal_sim::stable_hash;
 
 use crate::baseline::flaky;
 use crate::explain::{consequences, remedies};
-use crate::schedule::Schedule;
 use crate::targets::{Injection, described};
 use crate::template::Simulated;
 use crate::trial::Trial;
@@ -31,8 +30,8 @@ const RUNS: u32 = 5;
 const REPEAT_FOR: Duration = Duration::from_secs(30);
 /// The control runs without faults that each repeat adds that has passed.
 const CONTROLS_PER_MISS: u32 = 4;
-/// The most faults that a signature names. Only a sequence that could not be shrunk has more.
-const NAMED: usize = 6;
+/// The most faults that a signature names. Only a trial that could not be shrunk has more.
+pub(crate) const NAMED: usize = 6;
 
 /// What the duplicates of a failure have in common.
 pub(crate) fn signature(kind: &str, schedule: &[Injection]) -> String {
@@ -81,42 +80,58 @@ impl Blame {
 }
 
 impl Hunter<'_> {
-    /// Runs a schedule, even past the budget. The inner `None` is a trial that did not fail in this way.
-    pub(crate) fn fails(&self, schedule: &[Injection], kind: &str) -> Result<Option<Option<Trial>>, Problem> {
-        let trial = self.trial(schedule, &|| self.is_too_late())?;
+    /// Runs a scenario with these faults at requests, even past the budget. The inner `None` is a trial that did not fail in this way.
+    pub(crate) fn fails(
+        &self,
+        scenario: &str,
+        schedule: &[Injection],
+        kind: &str,
+    ) -> Result<Option<Option<Trial>>, Problem> {
+        let trial = self.run(scenario, &|| self.is_too_late())?;
         let is_same = |trial: &Trial| trial.symptom() == kind && self.waiting_excuse(trial, schedule).is_none();
         Ok(trial.map(|trial| Some(trial).filter(is_same)))
     }
 
-    /// Removes each fault that the failure does not need.
-    pub(crate) fn shrink(
-        &self,
-        schedule: Schedule,
-        mut trial: Trial,
-        kind: &str,
-    ) -> Result<(Schedule, Trial), Problem> {
-        let schedule = reduce(schedule, |rest| -> Result<bool, Problem> {
-            if self.options.shrink
-                && !rest.is_empty()
-                && let Some(Some(failed)) = self.fails(rest, kind)?
-                && (failed.proves_loss() || !trial.proves_loss())
-            {
-                trial = failed;
-                return Ok(true);
-            }
-            Ok(false)
-        })?;
-        Ok((schedule, trial))
+    /// Tells of a failure at once, unless one of its kind is confirmed. If it cannot be chance, its scenario is saved until the result
+    /// is dropped, so that it outlasts a hunt that is killed while it shrinks.
+    pub(crate) fn announce(&self, trial: &Trial) -> Option<TempPath> {
+        let (symptom, why, mut state) = (trial.symptom(), trial.failure()?.1, lock(self.state));
+        if state.causes.keys().any(|(known, _)| *known == symptom)
+            || state.record.seen.iter().any(|seen| seen.starts_with(&why))
+        {
+            return None;
+        }
+        let save = || {
+            let (folder, scenario) =
+                (&self.options.regressions, self.options.template.without_secrets(&trial.scenario).0);
+            let path = folder.join(format!("unshrunk-{:08x}.toml", stable_hash(&scenario) as u32));
+            fs::create_dir_all(folder).and_then(|()| fs::write(&path, scenario)).ok()?;
+            Some((
+                format!("{why}; until it is shrunk, it is in {}", path.display()),
+                TempPath::try_from_path(path).ok()?,
+            ))
+        };
+        let (line, saved) = (trial.observed.is_repeatable || trial.proves_loss()).then(save).flatten().unzip();
+        state.record.seen.push(line.unwrap_or(why));
+        drop(state);
+        self.report("shrinking a failure");
+        saved
+    }
+
+    /// An accepted cause can be recognised only in a shrunk failure.
+    pub(crate) fn shrinks(&self) -> bool {
+        self.options.shrink || !self.more.accepted.is_empty()
     }
 
     /// Returns the number of runs that failed, and the number of runs. Ctrl-C leaves them as they are.
     ///
     /// # Errors
     /// If the program also fails without faults.
-    pub(crate) fn repeat(&self, schedule: &[Injection], kind: &str) -> Result<(u32, u32), Problem> {
+    pub(crate) fn repeat(&self, failed: &Trial, schedule: &[Injection]) -> Result<(u32, u32), Problem> {
+        let (scenario, kind) = (&failed.scenario, &failed.symptom());
         let (started, mut failed, mut runs) = (Instant::now(), 1, 1);
         while runs < RUNS && 2 * (runs - failed) < RUNS {
-            let Some(trial) = self.fails(schedule, kind)? else { break };
+            let Some(trial) = self.fails(scenario, schedule, kind)? else { break };
             (failed, runs) = (failed + u32::from(trial.is_some()), runs + 1);
             let is_late = |trial: Trial| started.elapsed() + trial.wall > REPEAT_FOR || self.is_over();
             if failed == runs && trial.is_some_and(is_late) {

@@ -75,16 +75,6 @@ impl Kind {
             Kind::Restart => "restart",
         }
     }
-
-    /// The assumed time of a turn, until one has been measured.
-    pub(crate) fn usual_seconds(self, healthy_s: f64) -> f64 {
-        match self {
-            Kind::Abort | Kind::AbortAfter | Kind::Delay | Kind::Failover => 2.5,
-            Kind::Kill | Kind::KillAfter | Kind::Restart => healthy_s.max(1.0),
-            Kind::Pause => 1.5,
-            _ => 0.5,
-        }
-    }
 }
 
 /// An entry of the record that has taken no time.
@@ -106,15 +96,15 @@ impl State {
     pub(crate) fn leave_out(&mut self, why: &str, jobs: usize) {
         let (mut seconds, (fixed_s, fixed)) = (0.0, self.fixed_trials);
         let per_trial = if fixed == 0 { self.record.healthy_s + 1.0 } else { fixed_s / f64::from(fixed) };
-        while let Some(batch) = self.queue.singles.next(1) {
-            let turns = batch.singles.iter().filter_map(|one| self.queue.singles.turn_seconds(one));
-            seconds += if batch.is_sequence { self.record.healthy_s + turns.sum::<f64>() } else { per_trial };
-            for one in batch.singles {
+        while let Some(batch) = self.queue.singles.next() {
+            seconds += per_trial;
+            for one in batch {
                 self.settle(&one.injection, attempt(std::slice::from_ref(&one.injection), Outcome::LeftOut, why));
             }
         }
-        for episode in std::mem::take(&mut self.episodes.waiting) {
-            self.settle_episode(&episode, episode.attempt(Outcome::LeftOut, why));
+        for fault in std::mem::take(&mut self.episodes.waiting).iter().filter(|one| one.is_single()) {
+            seconds += fault.cost_ms as f64 / 1e3;
+            self.settle_fault(fault, fault.attempt(Outcome::LeftOut, why));
         }
         self.record.coverage.rest_s = seconds / jobs as f64;
         for single in std::mem::take(&mut self.queue.too_slow) {

@@ -9,12 +9,11 @@ use tribunal_host::lock;
 use tribunal_reports::program_hunt::{Attempt, Finding, Outcome, ProgramHunt};
 use tribunal_sim::stable_hash;
 
-use crate::batches::IN_SEQUENCE;
 use crate::schedule::Schedule;
 use crate::singles::Single;
 use crate::targets::{Injection, described};
 use crate::trial::Trial;
-use crate::{Hunter, Options, Problem, saved_input};
+use crate::{Hunter, Options, Problem};
 
 const EARLIER: &str = "in an earlier hunt";
 
@@ -65,6 +64,19 @@ fn find(singles: &[Single], entry: &(String, String)) -> Option<(usize, Injectio
 fn schedule_of(singles: &[Single], entries: &[(String, String)]) -> Option<Schedule> {
     entries.first()?;
     entries.iter().map(|entry| Some(find(singles, entry)?.1)).collect()
+}
+
+/// The text of a saved finding for a trial, which runs in another folder.
+fn load(path: &Path) -> Option<String> {
+    let mut document: toml_edit::DocumentMut = std::fs::read_to_string(path).ok()?.parse().ok()?;
+    for index in 0.. {
+        let Some(workload) = document.get("workload").and_then(|all| all.get(index)) else { break };
+        if let Some(file) = workload.get("file").and_then(|file| file.as_str()) {
+            let file = std::path::absolute(path.with_file_name("").join(file)).ok()?;
+            document["workload"][index]["file"] = toml_edit::value(file.display().to_string());
+        }
+    }
+    Some(document.to_string())
 }
 
 impl Hunter<'_> {
@@ -130,7 +142,7 @@ impl Hunter<'_> {
         } else if trial.failure().is_none() || self.refusal_excuse(&schedule[0], &trial).is_some() {
             return Ok(Some(false));
         }
-        let result = self.attempt_of(&schedule, schedule.clone(), trial)?;
+        let result = self.attempt_of(schedule.clone(), trial)?;
         let (has_failed, state) = (result.outcome == Outcome::Failed, &mut *lock(self.state));
         match find(&state.queue.singles.waiting, &found.faults[0]).filter(|_| schedule.len() == 1) {
             Some((place, single)) => {
@@ -150,12 +162,12 @@ impl Hunter<'_> {
         }
         // `retry` has decided about a refused send, which always has the user's input and may be excused.
         let schedule = schedule_of(&lock(self.state).queue.singles.waiting, &found.faults).unwrap_or_default();
-        let scenario = saved_input::load(path).filter(|_| !schedule.iter().any(|one| one.fault.is_refusal()));
+        let scenario = load(path).filter(|_| !schedule.iter().any(|one| one.fault.is_refusal()));
         let trial = scenario.and_then(|scenario| self.run(&scenario, &|| self.is_stopped()).ok()?);
-        // A pass tells only if the faults have happened, which episodes report.
+        // A pass tells only if the faults have happened.
         let tells = |trial: &Trial| {
             trial.failure().is_some()
-                || trial.observed.episodes.len() > 1 && trial.observed.episodes.iter().all(|one| one.is_injected)
+                || trial.observed.is_repeatable && trial.observed.fault_times.iter().all(Option::is_some)
         };
         trial.filter(tells).map(|trial| trial.failure().is_some())
     }
@@ -164,15 +176,16 @@ impl Hunter<'_> {
     fn take_passes(&self, earlier: &ProgramHunt) -> usize {
         let state = &mut *lock(self.state);
         let (all, before) = (state.queue.singles.waiting.clone(), state.record.coverage.possible());
+        (state.record.dense_trials, state.record.dense_faults) = (earlier.dense_trials, earlier.dense_faults);
         for passed in earlier.attempts.iter().filter(|one| one.outcome == Outcome::Passed) {
             let note = if passed.note.is_empty() { EARLIER } else { &passed.note };
             let passed = Attempt { note: note.to_owned(), ..passed.clone() };
-            if let Some(episode) = state.episodes.take_passed(&passed.faults) {
-                state.settle_episode(&episode, passed);
+            if let Some(fault) = state.episodes.take_described(&passed.faults) {
+                state.settle_fault(&fault, passed);
             } else if let [entry] = &passed.faults[..] {
                 let Some((place, _)) = find(&state.queue.singles.waiting, entry) else { continue };
                 let single = state.queue.singles.waiting.remove(place).injection;
-                state.queue.survived.extend([EARLIER, IN_SEQUENCE].contains(&&*passed.note).then(|| single.clone()));
+                state.queue.survived.extend((passed.note == EARLIER).then(|| single.clone()));
                 // A tolerated refusal has left its note as a warning.
                 state.record.warnings.extend(earlier.warnings.iter().find(|one| **one == passed.note).cloned());
                 state.settle(&single, passed);

@@ -52,9 +52,7 @@ impl Hunter<'_> {
     /// An episode has waited that long in its run, so its late records are later still.
     pub(crate) fn excuse_recovery(&self, mut trial: Trial) -> Trial {
         let (run, given) = (&mut trial.observed, &self.options.template.scenario);
-        if has_recovered(run)
-            && !(0..given.live().deliveries.len()).any(|index| given.sets(&format!("delivery[{index}].within")))
-        {
+        if has_recovered(run) && !given.has_chosen_within() {
             run.violations.clear();
             lock(self.state).warn(SLOW_RECOVERY.to_owned());
         }

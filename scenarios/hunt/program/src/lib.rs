@@ -1,15 +1,15 @@
 //! The search for faults that break a user's program.
 //!
 //! ```text
-//!              ┌─▶ targets ─▶ faults ─▶ queue, singles ─┐                  ┌─▶ batches ──────────┐
-//! baseline ────┤                                        ├─▶ rounds, trial ─┤                     ├─▶ confirm ─▶ explain
-//!              └─▶ episodes/{places, operations} ───────┘                  └─▶ episodes/results ─┘
+//!              ┌─▶ targets, faults ─▶ queue, singles ──────┐                  ┌─▶ batches ──────────┐
+//! baseline ────┤                                           ├─▶ rounds, trial ─┤                     ├─▶ shrink ─▶ confirm
+//!              └─▶ episodes/{places, operations, dense} ───┘                  └─▶ episodes/results ─┘
 //! ```
 //!
-//! In real time a program is slow and not deterministic, so a fault is addressed by the request that it hits. Only simulated
-//! trials also have faults at a time (`below.rs`) and episodes. A failure that needs the input of a sequence is saved by `reruns.rs`,
-//! and `excuses.rs` collects the evidence for the few failures that are no findings. `library.rs` gives client libraries the same
-//! request faults. The API is for Tribunal's own crates.
+//! A command has fixed input, and takes the upper way. A service gets further input, and takes the lower one. In real time a
+//! program is slow and not deterministic, so it gets only faults at Kafka requests, and no dense trials. `excuses.rs` collects the
+//! evidence for the few failures that are no findings. `library.rs` gives client libraries the same request faults. The API is for
+//! Tribunal's own crates.
 #![doc(hidden)]
 
 mod accepted;
@@ -18,6 +18,7 @@ mod batches;
 mod below;
 mod confirm;
 mod coverage;
+mod draws;
 mod earlier;
 mod episodes;
 mod errors;
@@ -28,11 +29,10 @@ pub(crate) mod library;
 mod portable;
 mod program_files;
 mod queue;
-mod reruns;
 mod rounds;
-mod saved_input;
 mod schedule;
 mod send_errors;
+mod shrink;
 mod singles;
 mod starts;
 mod suited;
@@ -48,7 +48,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_host::lock;
 use tribunal_language::internal::Circumstance;
 use tribunal_reports::program_hunt::{Attempt, Outcome, ProgramHunt};
@@ -65,14 +65,16 @@ use self::queue::Queue;
 use self::targets::{Injection, described};
 pub use self::template::{ClusterFlags, Simulated, Template};
 use self::trial::{Course, Trial};
-use crate::schedule::Schedule;
+use crate::schedule::{Schedule, is_fair};
+use crate::shrink::Shrinker;
 
-/// Two runs without faults, a refused send, and a short sequence.
+/// Two runs without faults, a refused send, and a few episodes.
 const FEW_RUNS: f64 = 4.5;
 /// The time past the budget after which even the trials that confirm a failure are cancelled.
 const CONFIRMS_WITHIN: Duration = Duration::from_secs(90);
 /// The time past its deadline that a trial with many faults has for its checks and tear-down. A cancelled one has no results.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
+const TOO_MANY: &str = "it fails only with more than two faults at one API, which may exceed its retries or deadlines";
 const SLOW: &str = "slow: a client or the program waited out a timeout";
 
 /// What to hunt, and how.
@@ -193,8 +195,6 @@ struct State {
     accepted: SortedSet<String>,
     /// The entries of `--accept` that have covered them.
     accepted_entries: SortedSet<String>,
-    /// For each symptom, the number of failures that have become a finding, a duplicate or an accepted cause.
-    reported: SortedMap<String, usize>,
     /// The number of single faults at requests.
     possible: usize,
     /// The number of drawn trials that have a result.
@@ -205,8 +205,8 @@ struct State {
     passed_in_round: usize,
     /// The seconds and the number of the trials with fixed input.
     fixed_trials: (f64, u32),
-    /// The simulated seconds after which a sequence of this round begins no more turns.
-    sequence_s: f64,
+    /// What each kind of trial has cost so far.
+    costs: rounds::Costs,
     /// The time of the runs that have saved and explained findings.
     saving: Duration,
 }
@@ -262,9 +262,11 @@ pub fn hunt_with(
         () => "the budget was used up",
     };
     let is_stopped_early = is_interrupted() || options.fail_fast && !record.findings.is_empty();
-    let has_tried_all = state.queue.singles.waiting.is_empty();
-    let (tried, untried) =
-        (state.record.coverage.possible(), state.queue.singles.waiting.len() + state.episodes.waiting.len());
+    let has_tried_all = state.queue.singles.waiting.is_empty() && state.episodes.waiting.is_empty();
+    let (tried, untried) = (
+        state.record.coverage.possible(),
+        state.queue.singles.waiting.len() + state.episodes.waiting.iter().filter(|one| one.is_single()).count(),
+    );
     state.leave_out(why, options.jobs);
     if options.is_simulated() {
         // The seconds of simulated trials say little about the time that they take.
@@ -272,7 +274,8 @@ pub fn hunt_with(
     }
     let State { record, problem, accepted_entries, .. } = state;
     let is_empty_part = options.part.1 > 1 && record.attempts.is_empty() && !is_interrupted();
-    if record.count(Outcome::Passed) + record.count(Outcome::Failed) == 0 && !is_empty_part {
+    if record.count(Outcome::Passed) + record.count(Outcome::Failed) == 0 && record.dense_faults == 0 && !is_empty_part
+    {
         let why = if has_tried_all && !is_interrupted() { "no request could be hit" } else { why };
         problem
             .get_or_insert(Problem::Unhealthy(format!("no fault was tested: {why}; check --budget and --skip-client")));
@@ -307,11 +310,6 @@ impl Hunter<'_> {
             state.record.traffic =
                 classes.iter().map(|class| (class.selector.to_string(), class.occurrences.len())).collect();
             state.record.warnings.clone_from(&self.baseline.warnings);
-            // Only a delivery or a commit shows that a service has recovered.
-            let shows_progress = !self.options.template.scenario.live().deliveries.is_empty()
-                || classes.iter().any(|class| class.selector.api.ends_with("OffsetCommit"));
-            state.queue.singles.can_feed = self.options.can_feed() && shows_progress;
-            state.queue.singles.healthy_s = self.baseline.seconds;
             let budget = self.options.budget.filter(|_| !self.options.is_simulated());
             state.queue.singles.is_short_of_time =
                 budget.is_some_and(|all| all.as_secs_f64() < FEW_RUNS * self.baseline.seconds);
@@ -319,7 +317,7 @@ impl Hunter<'_> {
             let is_client = |app: &str| !self.options.is_simulated() || self.baseline.run.survey.clients.contains(app);
             let stops = [Circumstance::Pause, Circumstance::Restart].into_iter();
             state.queue.never = stops.filter(|what| self.options.rules_out(*what, is_client)).collect();
-            self.list_episodes(state, true);
+            self.list_faults(state, true);
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }
@@ -327,6 +325,7 @@ impl Hunter<'_> {
         if let Some(Err(problem)) = earlier.map(|earlier| self.continue_from(earlier)) {
             lock(self.state).problem = Some(problem);
         }
+        self.move_requests_to_episodes(&mut lock(self.state));
         self.report("");
         let jobs = self.jobs();
         if let Err(problem) = tribunal_hunt::internal::search(&mut self, jobs, &mut ()) {
@@ -415,16 +414,6 @@ impl Hunter<'_> {
         self.report(&format!("{fault} at {request}{}", if faults > 1 { ", and more" } else { "" }));
     }
 
-    /// Tells of a failure at once, unless one of its kind is confirmed.
-    fn announce(&self, trial: &Trial) {
-        let (symptom, why, mut state) = (trial.symptom(), trial.failure().unwrap_or_default().1, lock(self.state));
-        if state.causes.keys().all(|(known, _)| *known != symptom) && !state.record.seen.contains(&why) {
-            state.record.seen.push(why);
-        }
-        drop(state);
-        self.report("");
-    }
-
     fn trial(&self, schedule: &[Injection], is_cancelled: &dyn Fn() -> bool) -> Tried {
         self.run(&self.scenario(schedule), is_cancelled)
     }
@@ -452,20 +441,19 @@ impl Hunter<'_> {
             }))
     }
 
-    /// Returns whether the program has failed.
-    fn try_combination(&self, schedule: &[Injection]) -> Result<bool, Problem> {
-        self.report_trial(&schedule[0], schedule.len());
-        self.settle_combination(schedule, self.trial(schedule, &|| self.is_over()))
-    }
-
-    fn settle_combination(&self, schedule: &[Injection], trial: Tried) -> Result<bool, Problem> {
-        let Some(trial) = trial? else { return Ok(false) };
-        let (injected, has_failed) = (trial.injected(schedule), trial.failure().is_some());
-        let result = match has_failed {
+    fn settle_combination(&self, schedule: &[Injection], trial: Tried, is_dense: bool) -> Result<(), Problem> {
+        let Some(trial) = trial? else { return Ok(()) };
+        let injected = trial.injected(schedule);
+        lock(self.state).record.dense_faults += if is_dense { injected.len() as u64 } else { 0 };
+        let result = match trial.failure().is_some() {
             true if injected.is_empty() => return Err(flaky(&trial)),
             true => {
-                self.announce(&trial);
-                self.attempt_of(schedule, injected, trial)?
+                let _saved = self.announce(&trial);
+                self.attempt_of(injected, trial)?
+            }
+            false if is_dense => {
+                self.learn_requests(&injected, &trial);
+                return Ok(());
             }
             false if injected != schedule => {
                 trial.timed(attempt(schedule, Outcome::NotInjected, "a request did not come in this run"))
@@ -473,19 +461,39 @@ impl Hunter<'_> {
             false => trial.timed(attempt(schedule, Outcome::Passed, if self.is_slow(&trial) { SLOW } else { "" })),
         };
         lock(self.state).record.attempts.push(result);
-        Ok(has_failed)
+        Ok(())
     }
 
-    /// The result of a schedule whose trial has failed.
-    fn attempt_of(&self, schedule: &[Injection], injected: Schedule, trial: Trial) -> Result<Attempt, Problem> {
-        let timed = trial.timed(attempt(schedule, Outcome::Failed, ""));
-        let symptom = trial.symptom();
-        let (outcome, note) = match self.waiting_excuse(&trial, &injected) {
-            Some(excuse) => (Outcome::Waiting, excuse),
-            None => self.investigate(injected, trial)?,
+    /// The faults that a failed trial with fixed input needs, with their result. The likeliest of `injected` is first.
+    fn attempt_of(&self, injected: Schedule, trial: Trial) -> Result<Attempt, Problem> {
+        // A fault does not count the requests that an earlier one has hit.
+        let in_order = |faults: &[Injection]| {
+            let mut faults = faults.to_vec();
+            faults.stable_sort_by_key(|one| one.nth);
+            faults
         };
-        *lock(self.state).reported.entry(symptom).or_default() += usize::from(outcome == Outcome::Failed);
-        if let [single] = schedule
+        let scenario_of = |faults: &[Injection]| self.scenario(&in_order(faults));
+        let was_excused = self.waiting_excuse(&trial, &injected).is_some();
+        let is_excused =
+            |again: &Trial, faults: &[Injection]| !was_excused && self.waiting_excuse(again, faults).is_some();
+        let guess = injected.iter().find(|one| was_excused && one.fault.is_long()).unwrap_or(&injected[0]).clone();
+        let mut shrinker = Shrinker::new(self, injected, trial, &scenario_of);
+        shrinker.is_excused = &is_excused;
+        if shrinker.faults.len() > 1 && (self.shrinks() || was_excused || !is_fair(&shrinker.faults)) {
+            self.report("shrinking a failure");
+            shrinker.shrink(&[vec![guess]])?;
+        }
+        let (schedule, trial) = (in_order(&shrinker.faults), shrinker.trial);
+        let timed = trial.timed(attempt(&schedule, Outcome::Failed, ""));
+        let (outcome, note) = match self.waiting_excuse(&trial, &schedule) {
+            Some(excuse) => (Outcome::Waiting, excuse),
+            None if !is_fair(&schedule) && trial.observed.violations.is_empty() => {
+                lock(self.state).queue.overloads += 1;
+                (Outcome::Unconfirmed, format!("{TOO_MANY}: {}", trial.failure().unwrap_or_default().1))
+            }
+            None => self.investigate(&schedule, trial)?,
+        };
+        if let [single] = &schedule[..]
             && outcome != Outcome::Unconfirmed
         {
             let state = &mut *lock(self.state);
@@ -520,31 +528,30 @@ impl Hunter<'_> {
     }
 
     /// Decides whether a failed trial is a finding, a duplicate or chance.
-    fn investigate(&self, schedule: Schedule, trial: Trial) -> Result<(Outcome, String), Problem> {
+    fn investigate(&self, schedule: &[Injection], mut trial: Trial) -> Result<(Outcome, String), Problem> {
         self.report("confirming a failure");
         let kind = trial.symptom();
-        let (schedule, mut trial) = self.shrink(schedule, trial, &kind)?;
-        if let Some(note) = self.known_cause(&trial, &schedule) {
+        if let Some(note) = self.known_cause(&trial, schedule) {
             return Ok((Outcome::Failed, note));
         }
         // What a service does with a refused record does not depend on timing, so repeats would only use up the budget.
         let is_certain = trial.observed.is_repeatable || trial.proves_loss() && schedule[0].fault.is_refusal();
-        let (failed, runs) = if is_certain { (1, 1) } else { self.repeat(&schedule, &kind)? };
+        let (failed, runs) = if is_certain { (1, 1) } else { self.repeat(&trial, schedule)? };
         if 2 * failed <= runs && !trial.proves_loss() {
             return Ok((
                 Outcome::Unconfirmed,
                 format!("reproduced {failed} of {runs}: {}", trial.failure().unwrap_or_default().1),
             ));
         }
-        let mut scenario = self.scenario(&schedule);
+        let mut scenario = self.scenario(schedule);
         if trial.observed.is_repeatable && trial.scenario != scenario {
             // Even a fault that met no request may have changed the order of events.
-            trial = self.fails(&schedule, &kind)?.flatten().unwrap_or(trial);
+            trial = self.fails(&scenario, schedule, &kind)?.flatten().unwrap_or(trial);
             scenario.clone_from(&trial.scenario);
         }
         Ok((
             Outcome::Failed,
-            self.add_finding(Blame::of_requests(&schedule, &trial), &scenario, &trial, (failed, runs))?,
+            self.add_finding(Blame::of_requests(schedule, &trial), &scenario, &trial, (failed, runs))?,
         ))
     }
 }

@@ -27,11 +27,19 @@ const FIRST_OF_ROLE: u32 = 6;
 /// With at most so many requests, hardly any follows a fault.
 const FEW: usize = 4;
 
-/// Runs each role of the scope's library once, and lists the faults of its requests.
-pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World) -> Result<(), String> {
+/// Runs each role of the scope's library once, and lists the faults of its requests. No role begins after the time `within`.
+pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World, within: Option<Duration>) -> Result<(), String> {
     let Some(library) = &mut scope.library else { return Ok(()) };
     let (mut ranked, mut roles_with) = (Vec::new(), SortedMap::new());
-    for (role, client) in roles(library) {
+    let (all, began) = (roles(library), Instant::now());
+    let count = all.len();
+    for (done, (role, client)) in all.into_iter().enumerate() {
+        if done > 0 && within.is_some_and(|limit| began.elapsed() > limit) {
+            eprintln!(
+                "note: only {done} of the library's {count} roles get single faults, because their runs without faults took half as long as the budget; raise --budget"
+            );
+            break;
+        }
         let (role, first) = (Arc::new(role), ranked.len());
         for class in classes(&role, world)? {
             for (rank, fault) in faults(&class.example) {

@@ -101,6 +101,7 @@ struct Search<'s> {
     hunter: &'s Hunter<'s>,
     scenario: &'s str,
     symptom: String,
+    course: Course<'s>,
     seed: u64,
     until: Instant,
 }
@@ -124,7 +125,7 @@ impl Search<'_> {
             self.hunter.options,
             &crate::starts::Starts::default(),
             &scenario.to_string(),
-            Course::Whole,
+            self.course,
             &is_over,
         ) {
             Ok(Some(trial)) => Ok(Some(trial)),
@@ -199,7 +200,8 @@ impl Hunter<'_> {
         let end =
             self.options.budget.map(|budget| self.started + (budget + CONFIRMS_WITHIN).saturating_sub(2 * trial.wall));
         let until = end.map_or(until, |end| end.min(until));
-        let search = Search { hunter: self, scenario, symptom: trial.symptom(), seed, until };
+        let search =
+            Search { hunter: self, scenario, symptom: trial.symptom(), course: trial.quickest_course(), seed, until };
         let earlier = lock(self.state).surroundings.clone();
         let set = SortedSet::from_iter(inherited_variables().filter_map(|(name, _)| name.into_string().ok()));
         let variables = earlier.as_ref().map_or_else(

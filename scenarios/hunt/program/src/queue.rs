@@ -3,18 +3,21 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use tribunal_contract::SortedSet;
+use tribunal_contract::{SortedSet, StableSort};
 use tribunal_language::internal::Circumstance;
 use tribunal_sim::stable_hash;
 
+use crate::draws::Draws;
 use crate::faults::{Fault, Scope};
 use crate::schedule::{RESEMBLES, SIDE_TOPIC, Schedule, is_fair};
-use crate::singles::{Single, Singles, step};
+use crate::singles::{Single, Singles};
 use crate::suited::suited;
 use crate::targets::{Class, Injection, Selector};
 
 /// What each further occurrence adds to a fault's rank: first, middle, last.
 const PER_OCCURRENCE: u32 = 20;
+/// The number of draws for a dense trial.
+const DENSE: u32 = 48;
 /// The number of survived faults whose pairs are enumerated.
 const PAIRED: usize = 12;
 /// The number of seeds in a row without a new schedule that ends the hunt.
@@ -42,6 +45,8 @@ pub(crate) struct Queue {
     pub(crate) known: SortedSet<Schedule>,
     /// The single faults that the program has survived.
     pub(crate) survived: Vec<Injection>,
+    /// The number of dense trials that had more faults than the retries and deadlines of the program allow. Each halves the later ones.
+    pub(crate) overloads: u32,
 }
 
 impl Queue {
@@ -81,13 +86,19 @@ impl Queue {
                         continue;
                     }
                     let injection = Injection { selector: selector.clone(), nth, fault };
-                    let (rank, step) = (rank + round * PER_OCCURRENCE, step(class, classes, fault, round));
+                    let rank = rank + round * PER_OCCURRENCE;
                     let is_too_slow =
                         matches!(fault, Fault::SlowResponse(ms) if u128::from(ms) > self.max_delay.as_millis());
                     match (after, is_too_slow) {
                         ([], true) => self.too_slow.push(injection),
                         ([], false) => {
-                            let single = Single { injection, rank, step, has_missed: false, is_postponed: false };
+                            let single = Single {
+                                injection,
+                                rank,
+                                has_missed: false,
+                                is_postponed: false,
+                                needs_own_trial: false,
+                            };
                             self.singles.waiting.push(single);
                         }
                         (_, true) => {}
@@ -126,6 +137,33 @@ impl Queue {
             self.draw()?;
         }
         None
+    }
+
+    /// Many short faults of a few kinds, at any requests of the classes. `None` if there are no two.
+    pub(crate) fn dense(&self, classes: &[Class], seed: u64) -> Option<Schedule> {
+        let (mut draws, mut schedule) = (Draws::new((seed, self.part)), Schedule::new());
+        let family = *draws.pick(&[None, Some("failed request"), Some("unknown outcome")])?;
+        for _ in 0..DENSE.checked_shr(self.overloads).unwrap_or(0) {
+            let class = draws.pick(classes)?;
+            let mut faults = suited(&class.example, Scope { is_simulated: true, ..Scope::default() });
+            faults.retain(|(_, fault)| {
+                !fault.is_long()
+                    && family.is_none_or(|family| family == fault.family())
+                    && !self.singles.postponed.contains(&(class.selector.clone(), fault.family()))
+            });
+            let (Some(&(_, fault)), Some(&nth)) = (draws.pick(&faults), draws.pick(&class.occurrences)) else {
+                continue;
+            };
+            let new = Injection { selector: class.selector.clone(), nth, fault };
+            let fits = |old: &Injection| {
+                (&old.selector.api, old.nth) != (&new.selector.api, nth) && is_fair(&[old.clone(), new.clone()])
+            };
+            if schedule.iter().all(fits) && !self.skipped_clients.contains(&class.example.client) {
+                schedule.push(new);
+            }
+        }
+        schedule.stable_sort_by_key(|one| one.nth);
+        (schedule.len() > 1).then_some(schedule)
     }
 
     /// Two faults at one request hit it and its retry.
@@ -197,8 +235,8 @@ mod tests {
     fn batches_hold_each_fault_once_and_pairs_follow() {
         let mut queue = queue((1, 1));
         let (all, mut trials) = (singles(&queue), 0);
-        while let Some(batch) = queue.singles.next(1) {
-            let schedule = Vec::from_iter(batch.singles.into_iter().map(|one| one.injection));
+        while let Some(batch) = queue.singles.next() {
+            let schedule = Vec::from_iter(batch.into_iter().map(|one| one.injection));
             assert!(is_fair(&schedule) && schedule.windows(2).all(|pair| pair[0].nth != pair[1].nth));
             queue.survived.extend(schedule);
             trials += 1;
@@ -220,9 +258,8 @@ mod tests {
         observed.requests.extend(["first", "second"].map(commit));
         let (scope, checked_topics) = (Scope { apps: true, ..Scope::default() }, ["out".to_owned()].into());
         let mut queue = Queue { part: (1, 1), scope, checked_topics, ..Queue::default() };
-        queue.singles.can_feed = true;
         queue.learn(&StableNames::of(&[], &[]).classes(&observed), &[]);
-        let order = Vec::from_iter(queue.singles.next(1).unwrap().singles.into_iter().map(|one| one.injection));
+        let order = Vec::from_iter(std::iter::from_fn(|| queue.singles.next()).map(|batch| batch[0].injection.clone()));
         let topics = Vec::from_iter(order.iter().filter_map(|one| one.selector.topic.as_deref()));
         assert!(topics.contains(&"status") && topics.is_sorted(), "{topics:?}");
         let kills = order[..6].iter().filter(|one| one.fault == Fault::Kill { applied: false });

@@ -1,65 +1,108 @@
-//! The rounds of a hunt in a program: which generator gets a trial, and what becomes of its result.
+//! The rounds of a hunt in a program: which kind of trial comes next, and what becomes of its result.
 
 use tribunal_host::lock;
 use tribunal_hunt::internal::Search;
-use tribunal_service::run::sequence::Fate;
 
 use crate::episodes::Episode;
 use crate::schedule::Schedule;
-use crate::singles::Batch;
+use crate::singles::{Single, schedule};
 use crate::trial::{Course, Trial};
 use crate::{Hunter, Problem, State};
 
-/// The trials of the first simulated round, and the most. Early rounds are short, because their results decide most.
-const TRIALS: (usize, usize) = (8, 128);
-/// The trials with request faults in a simulated round, as long as there are sequences. Those return most of their faults.
-const SEQUENCES: usize = 4;
-/// The simulated seconds of the first sequences, and the most. Short ones give results within a short budget, and long ones start
-/// the service less often.
-const SEQUENCES_LAST: (f64, f64) = (60.0, 480.0);
-/// One in so many trials has request faults, as long as episodes wait too.
-const REQUESTS_EVERY: usize = 4;
+/// The trials of the first simulated rounds, and the most. Early rounds are short, because their results decide most.
+const TRIALS: (usize, usize) = (4, 128);
+/// The dense trials that come before any other.
+const DENSE_FIRST: u64 = 2;
+/// The shares of the cost for dense trials, for single faults in episodes, and for those with fixed input.
+const SHARES: Costs = Costs { dense: 4, episodes: 10, fixed: 1 };
+/// The same for a program without episodes.
+const SHARES_OF_COMMAND: Costs = Costs { dense: 1, episodes: 1, fixed: 6 };
+/// A trial costs as much as so many further milliseconds of an episode.
+const START_MS: u64 = 20_000;
+
+/// Estimates in simulated milliseconds. Measured times would give each machine another hunt.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Costs {
+    dense: u64,
+    episodes: u64,
+    fixed: u64,
+}
 
 pub(crate) enum Draft {
     Combination(Schedule),
+    DenseEpisodes(Vec<Episode>),
+    DenseRequests(Schedule),
     Episodes(Vec<Episode>),
-    Requests(Batch),
+    Requests(Vec<Single>),
+}
+
+impl Draft {
+    fn is_dense(&self) -> bool {
+        matches!(self, Draft::DenseEpisodes(_) | Draft::DenseRequests(_))
+    }
+}
+
+impl Costs {
+    fn add(&mut self, draft: &Draft) {
+        let (sum, episodes) = match draft {
+            Draft::Combination(_) | Draft::Requests(_) => (&mut self.fixed, &[][..]),
+            Draft::DenseEpisodes(episodes) => (&mut self.dense, &episodes[..]),
+            Draft::DenseRequests(_) => (&mut self.dense, &[][..]),
+            Draft::Episodes(episodes) => (&mut self.episodes, &episodes[..]),
+        };
+        *sum += START_MS + episodes.iter().map(Episode::cost_ms).sum::<u64>();
+    }
 }
 
 impl Hunter<'_> {
-    fn draw_singles(&self, state: &mut State, size: usize) -> Vec<Draft> {
-        // `--min-coverage` counts request faults, so they come first until it is met.
-        let is_short = state.record.coverage.of_requests().0 * 100
-            < state.possible * usize::from(self.more.min_coverage)
-            && !state.queue.singles.waiting.is_empty();
-        let shares = if self.options.is_simulated() { SEQUENCES } else { size };
-        let (mut drafts, mut batches, mut has_sequence) = (Vec::new(), 0, false);
-        while drafts.len() < size {
-            let mut requests = || {
-                (batches < shares || !has_sequence).then_some(())?;
-                let batch = state.queue.singles.next(shares.saturating_sub(batches).max(1))?;
-                (batches, has_sequence) = (batches + 1, has_sequence || batch.is_sequence);
-                Some(Draft::Requests(batch))
-            };
-            let mut episodes = || (!is_short).then(|| state.episodes.next_trial())?.map(Draft::Episodes);
-            let draft = match (state.taken + drafts.len()) % REQUESTS_EVERY {
-                2 => requests().or_else(episodes),
-                _ => episodes().or_else(requests),
-            };
-            let Some(draft) = draft else { break };
-            drafts.push(draft);
+    fn draw_dense(&self, state: &State, number: u64) -> Option<Draft> {
+        let seed = self.options.seeds.start.checked_add(number).filter(|seed| self.options.seeds.contains(seed))?;
+        match () {
+            () if !self.options.is_simulated() || self.more.single_faults => None,
+            () if state.episodes.pool.is_empty() => {
+                state.queue.dense(&self.baseline.classes, seed).map(Draft::DenseRequests)
+            }
+            () => self.dense_episodes(&state.episodes, number, seed).map(Draft::DenseEpisodes),
         }
-        drafts
+    }
+
+    /// The kind of trial that is furthest behind its share. `dense` is the number of dense trials before it.
+    fn draw_one(&self, state: &mut State, costs: Costs, dense: u64, may_combine: bool) -> Option<Draft> {
+        // `--min-coverage` counts request faults, so they come first until it is met.
+        let is_short =
+            state.record.coverage.of_requests().0 * 100 < state.possible * usize::from(self.more.min_coverage);
+        let episodes = |state: &mut State| self.single_episodes(&mut state.episodes, is_short).map(Draft::Episodes);
+        let fixed = |state: &mut State| {
+            let singles = state.queue.singles.next().map(Draft::Requests);
+            singles.or_else(|| may_combine.then(|| state.queue.next())?.map(Draft::Combination))
+        };
+        let shares = if state.episodes.pool.is_empty() { SHARES_OF_COMMAND } else { SHARES };
+        let of_dense = match () {
+            () if is_short && !may_combine => u64::MAX,
+            () if dense < DENSE_FIRST => 0,
+            () => costs.dense / shares.dense,
+        };
+        let of_fixed = costs.fixed / shares.fixed + u64::from(state.queue.singles.is_short_of_time);
+        let mut kinds: [(u64, Drawer<'_>); 3] = [
+            (of_dense, &|state| self.draw_dense(state, dense)),
+            (of_fixed, &fixed),
+            (costs.episodes / shares.episodes, &episodes),
+        ];
+        tribunal_contract::StableSort::stable_sort_by_key(&mut kinds[..], |(spent, _)| *spent);
+        kinds.into_iter().find_map(|(_, draw)| draw(state))
     }
 
     fn put_draft_back(&self, draft: Draft) {
         match draft {
             Draft::Combination(schedule) => lock(self.state).queue.waiting.push((0, schedule)),
-            Draft::Episodes(episodes) => lock(self.state).episodes.put_back(episodes),
-            Draft::Requests(batch) => self.put_back(batch.singles),
+            Draft::DenseEpisodes(_) | Draft::DenseRequests(_) => {}
+            Draft::Episodes(episodes) => lock(self.state).episodes.put_back(&episodes),
+            Draft::Requests(singles) => self.put_back(singles),
         }
     }
 }
+
+type Drawer<'d> = &'d dyn Fn(&mut State) -> Option<Draft>;
 
 impl Search for Hunter<'_> {
     type Draft = Draft;
@@ -73,49 +116,49 @@ impl Search for Hunter<'_> {
 
     fn draw(&mut self) -> Vec<Draft> {
         let state = &mut *lock(self.state);
-        let size = if self.options.is_simulated() { state.taken.clamp(TRIALS.0, TRIALS.1) } else { self.options.jobs };
-        state.sequence_s = state.sequence_s.clamp(SEQUENCES_LAST.0, SEQUENCES_LAST.1);
+        let size =
+            if self.options.is_simulated() { (state.taken / 2).clamp(TRIALS.0, TRIALS.1) } else { self.options.jobs };
         state.trials_before = state.record.trials;
-        let singles = self.draw_singles(state, size);
-        if !singles.is_empty() || self.more.single_faults {
-            return singles;
+        let may_combine =
+            !self.more.single_faults && state.queue.singles.waiting.is_empty() && state.episodes.waiting.is_empty();
+        if may_combine {
+            // Combinations must not make up for the time in which they were not due.
+            state.costs.fixed = state.costs.fixed.max(state.costs.dense / SHARES.dense);
         }
-        let combination = |number: usize| {
-            let mut episodes = || state.episodes.next_combinations().map(Draft::Episodes);
-            let mut requests = || state.queue.next().map(Draft::Combination);
-            if number.is_multiple_of(2) { episodes().or_else(requests) } else { requests().or_else(episodes) }
-        };
-        (0..size).map_while(combination).collect()
+        let (mut drafts, mut costs, mut dense) = (Vec::new(), state.costs, state.record.dense_trials);
+        while drafts.len() < size
+            && let Some(draft) = self.draw_one(state, costs, dense, may_combine)
+        {
+            costs.add(&draft);
+            dense += u64::from(draft.is_dense());
+            drafts.push(draft);
+        }
+        drafts
     }
 
     fn run(&self, draft: &Draft, is_void: &(dyn Fn() -> bool + Sync)) -> Option<Self::Ran> {
-        let is_cancelled = || Hunter::is_over(self) || is_void();
+        let with_fixed_input = |schedule: &[_]| {
+            self.report_trial(&schedule[0], schedule.len());
+            self.trial(schedule, &|| Hunter::is_over(self) || is_void())
+        };
         let tried = match draft {
-            Draft::Combination(schedule) => {
-                self.report_trial(&schedule[0], schedule.len());
-                self.trial(schedule, &is_cancelled)
-            }
-            Draft::Episodes(episodes) => {
-                self.report(&format!("{} at {}", episodes[0].fault, episodes[0].place));
+            Draft::Combination(schedule) | Draft::DenseRequests(schedule) => with_fixed_input(schedule),
+            Draft::DenseEpisodes(episodes) | Draft::Episodes(episodes) => {
+                self.report(&episodes[0].activity());
                 let grace = self.ends_within(self.options.budget.unwrap_or_default());
                 let course = Course::EpisodesUntil(&|| Hunter::is_over(self));
                 self.run_course(&self.with_episodes(episodes), course, &|| self.is_past(grace) || is_void())
             }
-            Draft::Requests(batch) => {
-                self.report_trial(&batch.singles[0].injection, batch.singles.len());
-                self.run_batch(batch, false, is_void)
-            }
+            Draft::Requests(singles) => with_fixed_input(&schedule(singles)),
         };
         if let Ok(Some(trial)) = &tried
             && trial.failure().is_none()
         {
-            lock(self.state).passed_in_round += match (draft, &trial.observed.turns) {
-                (Draft::Combination(_), _) => 1,
-                (Draft::Episodes(episodes), _) => episodes.len().min(trial.observed.episodes.len()),
-                (Draft::Requests(_), Some(turns)) => {
-                    turns.fates.iter().filter(|fate| matches!(fate, Fate::Hit(_))).count()
-                }
-                (Draft::Requests(batch), None) => batch.singles.len(),
+            lock(self.state).passed_in_round += match draft {
+                Draft::Combination(_) => 1,
+                Draft::DenseEpisodes(_) | Draft::DenseRequests(_) => 0,
+                Draft::Episodes(episodes) => crate::episodes::count_injected(episodes, trial),
+                Draft::Requests(singles) => singles.len(),
             };
         }
         tried.transpose()
@@ -133,22 +176,29 @@ impl Search for Hunter<'_> {
         // How many void trials have run depends on the number of jobs.
         (state.record.trials, state.taken) = (state.trials_before + ran.len(), state.taken + ran.len());
         state.passed_in_round = 0;
+        for (draft, _) in &ran {
+            state.costs.add(draft);
+            state.record.dense_trials += u64::from(draft.is_dense());
+        }
         drop(state);
-        let has_sequence = ran.iter().any(|(draft, _)| matches!(draft, Draft::Requests(batch) if batch.is_sequence));
         let mut result = Ok(());
         for (draft, trial) in ran {
             if result.is_err() || self.options.fail_fast && !lock(self.state).record.findings.is_empty() {
                 self.put_draft_back(draft);
                 continue;
             }
+            let (trial, is_dense) = (trial.transpose(), draft.is_dense());
             result = match draft {
-                Draft::Combination(schedule) => self.settle_combination(&schedule, trial.transpose()).map(drop),
-                Draft::Episodes(episodes) => self.settle_episodes(episodes, trial.transpose()),
-                Draft::Requests(batch) => self.settle_batch(batch.singles, trial.transpose(), false).map(drop),
+                Draft::Combination(schedule) | Draft::DenseRequests(schedule) => {
+                    self.settle_combination(&schedule, trial, is_dense)
+                }
+                Draft::DenseEpisodes(episodes) | Draft::Episodes(episodes) => {
+                    self.settle_episodes(&episodes, trial, is_dense)
+                }
+                Draft::Requests(singles) => self.settle_batch(singles, trial),
             };
             self.report("");
         }
-        lock(self.state).sequence_s *= if has_sequence { 2.0 } else { 1.0 };
         result
     }
 }

@@ -1,9 +1,9 @@
 //! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
 
+use std::fs;
 use std::fs::File;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
 use tribunal_hosts::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of, quoted, tail};
 use tribunal_hosts::process::{Process, Watchdog, scratch};
@@ -11,9 +11,8 @@ use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Attempt;
 use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
-use tribunal_service::run::episodes::stop_file;
+use tribunal_service::run::episodes::{brief_file, stop_file};
 use tribunal_service::run::observed::Observed;
-use tribunal_service::run::sequence::Steps;
 
 use crate::faults::Fault;
 use crate::send_errors::send_errors;
@@ -30,7 +29,7 @@ pub(crate) const OF_DELIVERY: &str = " of delivery ";
 
 #[derive(Clone)]
 pub(crate) struct Trial {
-    /// The text of its scenario, without the faults of a sequence.
+    /// The text of its scenario.
     pub(crate) scenario: String,
     pub(crate) observed: Observed,
     /// The part of the program's output, or of its verifier's, that tells of a failure.
@@ -48,7 +47,8 @@ pub(crate) enum Course<'c> {
     Whole,
     /// Once this holds, the present episode is its last.
     EpisodesUntil(&'c dyn Fn() -> bool),
-    Sequence(&'c Steps),
+    /// It waits only briefly for missing records, so a whole trial must confirm its failure.
+    Brief,
 }
 
 impl Trial {
@@ -67,12 +67,10 @@ impl Trial {
         fs::write(&file, scenario)?;
         let mut serve = Command::new(&options.tribunal);
         serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
-        if let Course::Sequence(steps) = course {
-            let file = folder.path().join("sequence.json");
-            fs::write(&file, serde_json::to_vec(steps).map_err(io::Error::from)?)?;
-            serve.arg("--sequence").arg(file);
+        if matches!(course, Course::Brief) {
+            fs::write(brief_file(folder.path(), std::process::id()), "")?;
         }
-        starts.add_flags(&mut serve, matches!(course, Course::Whole));
+        starts.add_flags(&mut serve, matches!(course, Course::Brief | Course::Whole));
         // A killed program cannot remove its temporary files.
         serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.path());
         let mut serve =
@@ -161,6 +159,12 @@ impl Trial {
             Some(Absence::Stalled) => format!("{kind}{STALLED}"),
             Some(Absence::Lost) | None => kind,
         }
+    }
+
+    /// The quickest course in which another trial can fail in the same way.
+    pub(crate) fn quickest_course(&self) -> Course<'static> {
+        let is_missing = self.observed.diagnosis.of_deliveries > Some(Absence::Late);
+        if is_missing && self.observed.is_repeatable { Course::Brief } else { Course::Whole }
     }
 
     /// The faults of its schedule that met their requests. They are the last ones of the file.

@@ -106,8 +106,8 @@ impl Options {
         deliveries.flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters)).cloned().collect()
     }
 
-    /// Whether the check between two turns of a sequence sees all that the final check sees of the service.
-    pub(crate) fn checks_each_turn(&self) -> bool {
+    /// Whether the check between two episodes sees all that the final check sees of the service.
+    pub(crate) fn checks_each_episode(&self) -> bool {
         let live = self.template.scenario.live();
         !live.deliveries.is_empty() && live.apps.iter().all(|app| app.verify.is_none())
     }

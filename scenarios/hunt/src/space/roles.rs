@@ -1,7 +1,8 @@
 //! The roles of a client library, as small scenarios without faults. Each request that it sends in one gets single faults.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Scenario, Source};
+use tribunal_language::internal::{Action, RequestFault, Scenario, Source};
+use tribunal_protocol::ApiKey;
 use tribunal_world::internal::{HuntedLibrary, SingleFault};
 
 use super::{expect, libraries, themes};
@@ -87,5 +88,30 @@ pub(crate) fn with_fault(SingleFault { role, request }: &SingleFault, name: &str
     let mut scenario = Scenario { name: name.to_owned(), ..(**role).clone() };
     let at = if request.lasts > Some(Span::ZERO) { BURSTS[1] } else { 0 };
     themes::add(&mut scenario, at, Action::Request(request.clone()));
+    scenario
+}
+
+/// A role with many of its single faults, at a few of its APIs.
+pub(crate) fn dense(singles: &[SingleFault], seed: u64, name: &str) -> Scenario {
+    const FAULTS: usize = 12;
+    let draws = &mut super::draws::Draws::new(seed, "dense");
+    let role = &singles[draws.below(singles.len() as u64) as usize].role;
+    let mut scenario = Scenario { name: name.to_owned(), ..(**role).clone() };
+    let of_role = singles.iter().filter(|one| one.role.name == role.name).map(|one| &one.request);
+    let mut short = Vec::from_iter(of_role.filter(|one| {
+        one.times == 1
+            && (one.close || one.error.is_some_and(|error| error.is_retriable()))
+            && libraries::is_fair(&Action::Request((*one).clone()), role)
+    }));
+    if short.is_empty() {
+        return scenario;
+    }
+    // The other APIs are sent only at the start, or after these have failed.
+    let apis = [(); 3].map(|()| draws.pick(&short).api);
+    short.retain(|one| apis.contains(&one.api) || matches!(one.api.ours(), Some(ApiKey::Fetch | ApiKey::Produce)));
+    for _ in 0..FAULTS {
+        let request = RequestFault { nth: 1, ..draws.pick(&short).clone() };
+        themes::add(&mut scenario, draws.below(BURSTS[5]), Action::Request(request));
+    }
     scenario
 }

@@ -37,7 +37,8 @@ pub(super) fn check(cx: &mut Context, path: &str, action: &ServiceAction, lasts:
             if fault.nth == 0 {
                 cx.error_at(&at("nth"), "`nth` is counted from 1", "");
             }
-            let needs_peer = matches!(fault.event, PlaceEvent::Delay | PlaceEvent::NoReply | PlaceEvent::Reset);
+            let needs_peer =
+                matches!(fault.event, PlaceEvent::Delay | PlaceEvent::Hold | PlaceEvent::NoReply | PlaceEvent::Reset);
             if fault.call != PlaceCall::Send && needs_peer {
                 cx.error_at(&at("event"), "this event is for a send", "`disk` and `stall_disk` disturb files");
             }
@@ -45,7 +46,7 @@ pub(super) fn check(cx: &mut Context, path: &str, action: &ServiceAction, lasts:
                 cx.error_at(&at("text"), "`text` is for a send", "name the file in `to`");
             }
             match fault.event {
-                PlaceEvent::Delay | PlaceEvent::Pause => positive(cx, &length, lasts),
+                PlaceEvent::Delay | PlaceEvent::Hold | PlaceEvent::Pause => positive(cx, &length, lasts),
                 PlaceEvent::NoReply if lasts > Span::ZERO => {
                     cx.error_at(&length, "this reply never comes", "leave `for` out, or use the event \"delay\"");
                 }

@@ -179,9 +179,9 @@ impl LiveRun {
         self.0.start_service(environment, one_stream)
     }
 
-    /// See [`real_time::LiveRun::follow`].
+    /// Took only a file that a hunt of the same build had written. Hunts write none now, so this refuses every file.
     pub fn follow(&self, file: &Path) -> Result<(), String> {
-        self.0.follow(file)
+        Err(foreign_sequence(file))
     }
 
     /// See [`real_time::LiveRun::observed`].
@@ -236,4 +236,8 @@ impl ReplayChecks {
     pub fn conclude(self, into: Option<(&RunFolder, Origin)>) -> Result<(Verdict, Option<VerdictRecord>), ReportError> {
         self.0.conclude(into)
     }
+}
+
+pub(super) fn foreign_sequence(file: &Path) -> String {
+    format!("{}: no hunt of this build has written it; write its faults as episodes", file.display())
 }

@@ -118,7 +118,10 @@ impl DeterministicWorld {
     }
 
     pub fn trial(&self, plan: &Plan, bugs: &[Bug], sequence: Option<&Path>) -> Observed {
-        self.for_next_run().trial(plan, bugs, sequence)
+        match sequence {
+            Some(file) => Observed::unusable(super::run::foreign_sequence(file)),
+            None => self.for_next_run().trial(plan, bugs),
+        }
     }
 
     pub fn inspect(

@@ -6,6 +6,7 @@ mod outputs;
 mod overtime;
 mod reader;
 mod schemas;
+mod standstill;
 mod supervision;
 pub mod verify;
 
@@ -16,18 +17,19 @@ use tribunal_hosts::clock;
 use tribunal_hosts::clock::sleep;
 use tribunal_language::internal::Workload;
 use tribunal_language::live::{App, Delivery, Guarantee};
+use tribunal_model::ProgramProperty;
 use tribunal_model::delivery::Compared;
 use tribunal_server::GroupView;
 use tribunal_world::external::Control;
 
 use self::outputs::Outputs;
 use self::reader::Reader;
+use self::standstill::StandstillCheck;
 use self::verify::Settled;
 use crate::commands::Environment;
 use crate::run::context::Context;
 use crate::run::handle::Handle;
 use crate::run::inputs::CommandInputs;
-use crate::run::sequence::{Health, Next, Sequence};
 use crate::run::{episodes, expiry, further_input};
 use crate::waiting::{POLL, is_overdue, waiting, within};
 
@@ -35,10 +37,8 @@ use crate::waiting::{POLL, is_overdue, waiting, within};
 const QUIET: Duration = Duration::from_millis(300);
 /// The same for a service that may drop records, or has no group whose commits tell that it is done.
 const QUIET_UNSURE: Duration = Duration::from_secs(2);
-/// A run that goes on so much longer than `within` without progress is waiting out a timeout.
-const HELD_UP: Duration = Duration::from_secs(5);
-/// The same in a simulated run, where waiting out a session costs little.
-const HELD_UP_SIMULATED: Duration = Duration::from_secs(90);
+/// The time beyond `within` for which a brief run waits, once all input is committed.
+const BRIEF_RECOVERY: Duration = Duration::from_secs(5);
 /// The records and bytes that the delivery check keeps in memory at most.
 const LIMIT: (usize, usize) = (1_000_000, 1 << 30);
 
@@ -48,6 +48,9 @@ pub struct Service {
     deliveries: Vec<Delivery>,
     has_input: bool,
     has_episodes: bool,
+    has_chosen_within: bool,
+    /// Whether a hunt is shrinking a failure, and will confirm the result with a run that waits in full.
+    is_brief: bool,
     /// The time without progress after which the checks conclude. `None` without checks.
     within: Option<Duration>,
     /// The apps that have a verifier.
@@ -83,6 +86,8 @@ impl Context {
             deliveries,
             has_input,
             has_episodes: episodes::has_episodes(run.plan()),
+            has_chosen_within: self.scenario.has_chosen_within(),
+            is_brief: episodes::brief_file(&std::env::temp_dir(), std::os::unix::process::parent_id()).exists(),
             within: within(live),
             verified,
             inputs,
@@ -104,7 +109,6 @@ impl Service {
         let begin = self.cluster.with(|context, run| {
             context.warn(run, context.late_starts());
             context.inputs.borrow_mut().start(&context.scenario.live().deliveries);
-            context.sequence.borrow_mut().iter_mut().for_each(Sequence::note_first_input);
             run.feed();
             context.begin_episode(run, 0);
         });
@@ -114,24 +118,13 @@ impl Service {
         }
     }
 
-    /// Lets a hunt's sequence of faults go on, if the run has one.
-    async fn advance(&self, health: Health, is_held_up: bool) -> Next {
-        let next = self.cluster.with(move |context, run| {
-            context.sequence.borrow_mut().as_mut().map(|sequence| {
-                match is_held_up && health != Health::Violated && sequence.give_up() {
-                    true => Next::Abandon,
-                    false => sequence.advance(health, context, run),
-                }
-            })
-        });
-        next.await.unwrap_or(Next::Conclude)
-    }
-
     /// When a request was last hit, unless a fault never ends. `within` is the time to recover from that: franz-go waits 5 s
     /// after each of three errors in a row.
     async fn last_injection(&self) -> Option<Instant> {
         let last = self.cluster.with(|context, _| {
-            let all_end = context.scenario.plan.request_faults().all(|(_, fault)| fault.times != 0);
+            let all_end = context.scenario.plan.request_faults().all(|(_, fault)| {
+                fault.times != 0 || fault.lasts.is_some() && episodes::has_episodes(&context.scenario.plan)
+            });
             context.cluster.log().read(|all| all.iter().rfind(|one| one.injected).map(|one| one.at)).filter(|_| all_end)
         });
         last.await
@@ -174,7 +167,9 @@ impl Service {
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let schemas = self.cluster.with(|context, _| schemas::Schemas::of(&context.scenario.plan)).await?;
         let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
-        let (mut offsets, held_up) = (Vec::new(), if clock::is_simulated() { HELD_UP_SIMULATED } else { HELD_UP });
+        let mut offsets = Vec::new();
+        let is_strict = self.has_episodes && clock::is_simulated() && self.has_chosen_within;
+        let mut standstills = is_strict.then(|| StandstillCheck::new(within, clock::now()));
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
         let (mut awaits_stage, mut given, mut most_members) = (false, CommandInputs::default(), 0_usize);
         loop {
@@ -218,6 +213,9 @@ impl Service {
             if self.has_episodes {
                 let is_healed;
                 (recovery, is_healed) = self.cluster.with(|context, run| (context.recovery(), run.is_healed())).await;
+                if self.is_brief && is_done && !groups.is_empty() {
+                    recovery = recovery.min(BRIEF_RECOVERY);
+                }
                 progressed = if is_healed && is_fed { progressed } else { looked };
                 if is_active && !awaits_stage || has_moved {
                     outputs.postpone(is_active || is_done);
@@ -225,17 +223,27 @@ impl Service {
             }
             let is_last_look =
                 self.has_episodes && !awaits_stage && looked.saturating_duration_since(quiet) >= within + recovery;
-            let has_news = has_moved
-                | if is_last_look { outputs.have_changed_by_now().await } else { outputs.have_changed().await };
-            if let silence = looked.saturating_duration_since(quiet)
-                && has_news
-                && silence > within
-                && !recovery.is_zero()
-            {
-                self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
+            let mut is_due = standstills.as_ref().is_some_and(|check| check.is_due(looked));
+            if let Some(check) = &mut standstills {
+                let is_held_up = self
+                    .cluster
+                    .with(move |context, run| context.is_held_up(run) || is_due && context.is_stage_starting());
+                if is_held_up.await || is_waiting {
+                    check.note_disturbance(looked);
+                }
+                self.last_injection().await.into_iter().for_each(|at| check.note_disturbance(at));
+                is_due = check.is_due(looked);
             }
+            let has_news = has_moved
+                | if is_last_look || is_due {
+                    outputs.have_changed_by_now().await
+                } else {
+                    outputs.have_changed().await
+                };
+            let (silence, mut has_progressed) = (looked.saturating_duration_since(quiet), committed != offsets);
             if has_news || compared.len() < self.deliveries.len() {
                 let missing: usize = compared.iter().map(|one: &Compared| one.missing).sum();
+                let before = arrived(&compared);
                 compared = outputs.compare(&reader, &given);
                 // Duplicates are no progress: a service that repeats itself for ever must end too.
                 if has_new_input
@@ -245,31 +253,28 @@ impl Service {
                     progressed = clock::now();
                     self.cluster.with(|context, _| context.app_failures.set(0)).await;
                 }
+                has_progressed |= arrived(&compared) > before;
                 (offsets, quiet, last_news) = (committed, clock::now(), clock::now());
+            }
+            standstills
+                .iter_mut()
+                .for_each(|check| check.note_look(looked, has_progressed, overtime::lacking(&compared)));
+            let is_late = standstills.as_ref().is_some_and(|check| check.first.is_some());
+            if has_news && silence > within && !recovery.is_zero() && !is_late {
+                self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
             }
             // Without a delivery, only commits tell that the input is processed.
             let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);
             let is_processed = has_all || (may_drop && is_done);
             let injected = self.last_injection().await;
             disturbed = if is_busy { looked } else { disturbed.max(injected.unwrap_or(disturbed)) };
-            let is_held_up = looked.saturating_duration_since(progressed.max(disturbed)) > within + held_up;
-            let health = match () {
-                () if is_busy || !is_fed || !is_read || !is_processed => Health::Working,
-                () if compared.iter().any(|one| one.violated().next().is_some()) => Health::Violated,
-                () => Health::Idle,
-            };
-            let next = self.advance(health, is_held_up && self.verified.is_empty()).await;
-            if next == Next::Abandon {
-                return Ok(None);
-            }
-            let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
-            if is_busy || is_active || awaits_input || (is_waiting && (self.has_episodes || !(has_all && is_done))) {
+            if is_busy || is_active || (is_waiting && (self.has_episodes || !(has_all && is_done))) {
                 quiet = clock::now();
             }
             if !(has_all && is_done) {
                 quiet = quiet.max(injected.unwrap_or(quiet));
             }
-            let enough = match is_done && next == Next::Conclude {
+            let enough = match is_done {
                 true if compared.is_empty() && groups.is_empty() => within,
                 true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,
                 true if has_all || may_drop => QUIET_UNSURE,
@@ -291,6 +296,7 @@ impl Service {
             if is_over
                 && self.has_episodes
                 && has_caught_up
+                && !is_late
                 && compared.iter().all(|one| one.violated().next().is_none())
             {
                 let calm = looked.saturating_duration_since(disturbed);
@@ -302,19 +308,23 @@ impl Service {
                 && self.cluster.with(|context, _| context.is_stage_starting()).await;
             if is_over && !awaits_stage {
                 let (groups, overdue) = (groups.into_iter().cloned().collect(), overtime::lacking(&compared));
-                return Ok(Some(Settled { reader, given, groups, is_read, overdue }));
+                let standstill = standstills.and_then(|check| check.first);
+                return Ok(Some(Settled { reader, given, groups, is_read, overdue, standstill }));
             }
             let changed = injected.map_or(last_news, |at| at.max(last_news));
-            let usual = if next == Next::Continue {
-                POLL / 3
-            } else if is_active || !recovery.is_zero() {
-                3 * POLL
-            } else {
-                POLL
-            };
+            let usual = if clock::is_simulated() && is_active || !recovery.is_zero() { 3 * POLL } else { POLL };
             sleep(clock::interval(usual, changed)).await;
         }
     }
+}
+
+/// The number of inputs that must arrive, and have.
+fn arrived(compared: &[Compared]) -> usize {
+    let of_one = |one: &Compared| {
+        let check = one.checks.iter().find(|check| check.property == ProgramProperty::AtLeastOnce)?;
+        (check.cases as usize).checked_sub(one.missing)
+    };
+    compared.iter().filter_map(of_one).sum()
 }
 
 fn topics_of(group: &GroupView) -> SortedSet<&str> {

@@ -1,6 +1,7 @@
 //! Reads the committed records of topics.
 
 use std::net::SocketAddr;
+use std::time::Instant;
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::ResponseBody;
@@ -23,6 +24,8 @@ pub(super) type Topic = SortedMap<i32, Vec<Record>>;
 pub(super) struct Reader {
     topics: SortedMap<String, Topic>,
     positions: SortedMap<(String, i32), i64>,
+    /// The end and the time of each read of a partition.
+    reads: SortedMap<(String, i32), Vec<(i64, Instant)>>,
     /// The number of records so far.
     pub(super) records: usize,
     /// The size of their keys and values.
@@ -45,6 +48,12 @@ impl Reader {
     pub(super) fn undecoded(&self, name: &str) -> &Topic {
         static EMPTY: Topic = Topic::new();
         self.topics.get(name).unwrap_or(&EMPTY)
+    }
+
+    /// When a record was first seen. `None` for the first read, whose records may be much older.
+    pub(super) fn seen_at(&self, topic: &str, (partition, offset): (i32, i64)) -> Option<Instant> {
+        let mut pairs = self.reads.get(&(topic.to_owned(), partition))?.windows(2);
+        pairs.find(|two| (two[0].0..two[1].0).contains(&offset)).map(|two| two[1].1)
     }
 
     /// Reads what is new. Returns whether every partition has been read to its log end.
@@ -118,6 +127,9 @@ impl Reader {
             self.records += 1;
             self.bytes += record.key.iter().chain(&record.value).map(|bytes| bytes.len()).sum::<usize>();
             kept.push(record);
+        }
+        if next > *position {
+            self.reads.entry((topic.clone(), partition)).or_default().push((next, tribunal_hosts::clock::now()));
         }
         *position = next;
         Some(next)

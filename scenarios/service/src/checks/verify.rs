@@ -2,7 +2,7 @@
 
 use std::io;
 use std::io::{BufWriter, Write};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,6 +13,7 @@ use tribunal_hosts::excerpt::headline;
 use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::Action;
 use tribunal_language::live::App;
+use tribunal_model::delivery::Compared;
 use tribunal_model::{ProgramCheck, ProgramProperty};
 use tribunal_process::TEMPORARY;
 use tribunal_server::GroupView;
@@ -42,6 +43,19 @@ pub struct Settled {
     pub(super) is_read: bool,
     /// For each delivery, the inputs that were missing at the end of `within`.
     pub(super) overdue: Vec<usize>,
+    pub(super) standstill: Option<super::standstill::Standstill>,
+}
+
+impl Settled {
+    /// When the first input of a violation was sent.
+    fn first_harmed(&self, from: &str, compared: &Compared) -> Option<Instant> {
+        let lacks = compared.violated().any(|property| property == ProgramProperty::AtLeastOnce);
+        let times = if lacks { &compared.absent } else { &compared.repeated }.iter().map(|input| match from {
+            "" => self.given.given_at(input.place.1),
+            _ => self.reader.seen_at(from, input.place),
+        });
+        times.min().unwrap_or(self.standstill.as_ref().map(|standstill| standstill.began))
+    }
 }
 
 impl Service {
@@ -50,7 +64,11 @@ impl Service {
     /// # Errors
     /// If a `to_command` fails, or a verifier gives no answer. That says nothing about the service.
     pub async fn verify(&self, mut settled: Settled) -> Result<(), String> {
-        let overtime = self.supervised(self.await_missing(&mut settled)).await;
+        let mut overtime = self.supervised(self.await_missing(&mut settled)).await;
+        if let Some(standstill) = settled.standstill.as_ref().filter(|_| overtime.late.is_empty()) {
+            (overtime.late, overtime.needed) =
+                (standstill.waiting.clone(), Duration::from_secs(standstill.length.as_secs() + 1));
+        }
         let has_verifier = !self.verified.is_empty();
         let log = self.cluster.with(move |context, run| {
             // A verifier may read topics. No fault applies to its requests, in this run or in a later trial.
@@ -110,6 +128,10 @@ impl Service {
                 }
             });
             diagnosis.delivery = compared.iter().position(|one| one.violated().next().is_some());
+            let harmed_at = diagnosis.delivery.and_then(|index| {
+                settled.first_harmed(&context.scenario.live().deliveries[index].from, &compared[index])
+            });
+            diagnosis.harmed_at = harmed_at.map(|at| run.elapsed().as_secs_f64() - clock::since(at).as_secs_f64());
             let remedies = diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}"));
             let (explanation, results) =
                 (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());

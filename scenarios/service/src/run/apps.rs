@@ -164,6 +164,7 @@ impl Apps {
                     }
                 };
                 self.has_any_failed |= failure.is_some();
+                self.places.borrow_mut().see_exit(&instance.app.name);
                 instance.process = None;
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
                 ended.push(Ended {
@@ -181,7 +182,11 @@ impl Apps {
                         })?;
                     if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
                         let (places, name) = (self.places.clone(), name.clone());
-                        simulated.watch_places(move |visit| places.borrow_mut().see(&name, visit));
+                        let (of_waits, app) = (places.clone(), instance.app.name.clone());
+                        simulated.watch_places_and_waits(
+                            move |visit| places.borrow_mut().see(&name, visit),
+                            move |timeout, socket| of_waits.borrow_mut().see_wait(&app, timeout, socket),
+                        );
                     }
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     instance.starts += 1;
@@ -205,11 +210,6 @@ impl Apps {
     /// Whether no process is paused, stopping or about to start.
     pub(crate) fn are_steady(&self) -> bool {
         self.instances.iter().all(|instance| matches!(instance.state, State::Running | State::Down { until: None }))
-    }
-
-    /// Whether a process has ended, and will start again.
-    pub(crate) fn is_any_about_to_start(&self) -> bool {
-        self.instances.iter().any(|instance| matches!(instance.state, State::Down { until: Some(_) }))
     }
 
     /// Whether every process but those of servers has ended for good.

@@ -20,7 +20,6 @@ use super::episodes::Episodes;
 use super::handle::{Handle, Job};
 use super::inputs::CommandInputs;
 use super::request_events::Event;
-use super::sequence::Sequence;
 use crate::cluster::ServedCluster;
 use crate::diagnosis::Diagnosis;
 use crate::ending::Ending;
@@ -43,8 +42,6 @@ pub struct Context {
     pub failure: watch::Sender<Option<String>>,
     /// `None` without a scenario file, or if requests are not read.
     pub(crate) history: Option<RefCell<LiveHistory>>,
-    /// The faults that a hunt has the run inject one after the other.
-    pub(crate) sequence: RefCell<Option<Sequence>>,
     pub(crate) episodes: RefCell<Episodes>,
     /// The last lines that were said, the newest first.
     pub(crate) events: RefCell<VecDeque<String>>,
@@ -91,7 +88,6 @@ impl Context {
             jobs,
             failure,
             history,
-            sequence: RefCell::default(),
             episodes: RefCell::default(),
             events,
             apps,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::duration;
-use tribunal_language::internal::{Action, Fault, Plan, ServiceAction, Trigger};
+use tribunal_language::internal::{Action, Fault, PlaceEvent, Plan, ServiceAction, Trigger};
 use tribunal_model::program_excuses::Recovery;
 use tribunal_protocol::ApiKey;
 use tribunal_world::external::{Control, Signal};
@@ -24,10 +24,14 @@ const PATIENCE: Duration = Duration::from_secs(6);
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
 /// A service is stuck if each member has rejoined its group so often, over at least this time, without a fault or any progress.
 const REJOINS: (usize, Duration) = (4, Duration::from_secs(80));
+/// The time after which all brokers and the input's own producers know of a new partition.
+const METADATA_SPREADS: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct Episodes {
     begun: Vec<Begun>,
+    /// When each of them began.
+    starts: Vec<Instant>,
     pub(crate) fed: Fed,
     /// Whether a further wait is pointless. It would also be slow, because the service repeats its work.
     pub(crate) is_stuck: bool,
@@ -55,6 +59,11 @@ pub fn stop_file(temporary: &Path, pid: u32) -> PathBuf {
     temporary.join(format!("tribunal-last-episode-{pid}"))
 }
 
+/// The file by which the hunt with this process id tells its trial to wait only briefly for missing records.
+pub fn brief_file(temporary: &Path, pid: u32) -> PathBuf {
+    temporary.join(format!("tribunal-brief-{pid}"))
+}
+
 fn faults_of(plan: &Plan, number: u32) -> impl Iterator<Item = (usize, &Fault)> {
     plan.faults.iter().enumerate().filter(move |(_, fault)| fault.trigger == Trigger::Episode(number))
 }
@@ -66,9 +75,12 @@ impl Context {
 
     pub(crate) fn begin_episode(&self, run: &mut Control<'_, '_>, number: u32) {
         self.episodes.borrow_mut().begun.push(Begun { number, began: run.elapsed().as_secs_f64(), ..Begun::default() });
-        self.apps.borrow().places.borrow_mut().episode = Some(number);
+        self.episodes.borrow_mut().starts.push(clock::now());
+        self.apps.borrow().places.borrow_mut().input_began.get_or_insert((clock::now(), run.elapsed()));
         if has_episodes(&self.scenario.plan) {
-            self.apps.borrow_mut().reset_backoff();
+            if clock::is_simulated() {
+                self.apps.borrow_mut().reset_backoff();
+            }
             self.app_failures.set(0);
         }
         faults_of(&self.scenario.plan, number).for_each(|(index, _)| run.trigger(index));
@@ -107,20 +119,58 @@ impl Context {
         })
     }
 
+    pub(crate) fn injected_at(&self, run: &Control<'_, '_>, fault: usize) -> Option<f64> {
+        run.injected_at(fault).filter(|_| !self.without_effect.borrow().contains(&fault)).map(|at| at.as_secs_f64())
+    }
+
+    /// Whether a fault or a start explains that the service makes no progress now. After a new partition or a request that is never
+    /// answered, only a timer of the client ends the wait.
+    pub(crate) fn is_held_up(&self, run: &Control<'_, '_>) -> bool {
+        let is_input = |index: &usize| {
+            matches!(run.plan().faults[*index].action, Action::Service { what: ServiceAction::Input(_), .. })
+        };
+        let awaits_timer = faults_of(&self.scenario.plan, self.episode()).any(|(_, fault)| match &fault.action {
+            Action::AlterTopic(alter) => alter.partitions.is_some(),
+            Action::Service { what: ServiceAction::Place(place), .. } => place.event == PlaceEvent::NoReply,
+            _ => false,
+        });
+        awaits_timer
+            || !run.lasting().iter().all(is_input)
+            || !self.apps.borrow().are_steady()
+            || self.is_app_starting()
+    }
+
+    /// The time from an instant until a client has asked for a topic's metadata, or until now.
+    fn without_metadata(&self, topic: &String, since: Instant) -> Duration {
+        let asked = self.cluster.log().read(|all| {
+            let later = &all[all.partition_point(|one| one.at <= since + METADATA_SPREADS)..];
+            later.iter().find(|one| one.api == ApiKey::Metadata && one.topics.contains(topic)).map(|one| one.at)
+        });
+        asked.unwrap_or_else(clock::now).saturating_duration_since(since)
+    }
+
     pub(crate) fn begun_episodes(&self, run: &Control<'_, '_>) -> Vec<Begun> {
         let all = self.episodes.borrow().begun.clone().into_iter();
         all.map(|one| Begun { is_injected: self.is_injected(run, one.number), ..one }).collect()
     }
 
     /// The time beyond `within` that the present episode allows. Without a delivery, nothing has shown that the service has
-    /// recovered from the earlier ones.
+    /// recovered from the earlier ones. In real time such waits would use up a hunt's budget.
     pub(crate) fn recovery(&self) -> Duration {
+        if !clock::is_simulated() {
+            return Duration::ZERO;
+        }
         let (plan, episodes) = (&self.scenario.plan, self.episodes.borrow());
-        let of_episode = |begun: &Begun| {
+        let of_episode = |(begun, start): (&Begun, &Instant)| {
             let mut recovery = Recovery::default();
             for (_, fault) in faults_of(plan, begun.number) {
                 match &fault.action {
-                    Action::AlterTopic(alter) => recovery.adds_partitions |= alter.partitions.is_some(),
+                    Action::AlterTopic(alter) if alter.partitions.is_some() => {
+                        let waited = self.without_metadata(&alter.topic, *start + duration(fault.after)).as_secs_f64();
+                        (recovery.adds_partitions, recovery.without_metadata) =
+                            (true, waited.max(recovery.without_metadata));
+                    }
+                    Action::AlterTopic(_) => {}
                     Action::Service { what: ServiceAction::Input(input), .. } => recovery.records += input.records,
                     action => {
                         recovery.longest_fault =
@@ -132,7 +182,7 @@ impl Context {
         };
         // A client may still back off from the episode before, if it had nothing to do at the end of that.
         let counted = if plan.live.deliveries.is_empty() { usize::MAX } else { 2 };
-        episodes.begun.iter().rev().take(counted).map(of_episode).max().unwrap_or_default()
+        episodes.begun.iter().zip(&episodes.starts).rev().take(counted).map(of_episode).max().unwrap_or_default()
     }
 
     /// Whether the groups have only rebalanced since this time.

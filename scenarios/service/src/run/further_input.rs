@@ -42,7 +42,7 @@ fn has_odd_key(key: Option<&[u8]>) -> bool {
 }
 
 pub(crate) async fn perform(run: Handle, index: usize, input: Input) {
-    while run.with(|context, _| context.apps.borrow().places.borrow().episode.is_none()).await {
+    while run.with(|context, _| context.apps.borrow().places.borrow().input_began.is_none()).await {
         clock::sleep(POLL).await;
     }
     let length = input.length();

@@ -1,5 +1,7 @@
 //! The input of a service that reads no topic. Each run of a delivery's `from_command` gives it one numbered input.
 
+use std::time::Instant;
+
 use tribunal_contract::SortedMap;
 use tribunal_language::live::Delivery;
 
@@ -12,6 +14,8 @@ pub(crate) struct CommandInputs {
     /// For each command: the number of inputs that the service has yet to accept, and its runs.
     commands: SortedMap<Vec<String>, (u64, Vec<Given>)>,
     last_id: i64,
+    /// When each run began.
+    began: Vec<Instant>,
     /// The number of runs under way, and whether there may be several.
     running: u32,
     pub(crate) may_overlap: bool,
@@ -51,12 +55,17 @@ impl CommandInputs {
         self.commands.values().flat_map(|(_, given)| given)
     }
 
+    pub(crate) fn given_at(&self, id: i64) -> Option<Instant> {
+        self.began.get(usize::try_from(id - 1).ok()?).copied()
+    }
+
     /// The next command to run, with the identity of its input.
     pub(crate) fn begin(&mut self) -> Option<(Vec<String>, i64)> {
         (self.running == 0 || self.may_overlap).then_some(())?;
         let (words, (due, given)) =
             self.commands.iter_mut().filter(|(_, (due, _))| *due > 0).max_by_key(|(_, (due, _))| *due)?;
         (*due, self.running, self.last_id) = (*due - 1, self.running + 1, self.last_id + 1);
+        self.began.push(tribunal_hosts::clock::now());
         given.push(Given { id: self.last_id, is_accepted: false });
         Some((words.clone(), self.last_id))
     }

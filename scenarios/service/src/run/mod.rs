@@ -6,7 +6,6 @@
 //! | the processes of apps and databases, and when they are ready | `apps.rs`, `servers.rs`, `readiness.rs` |
 //! | input | `inputs.rs`, `further_input.rs` |
 //! | faults at a request, a send or a write | `request_events.rs`, `places.rs`, `expiry.rs` |
-//! | many faults in one trial | `sequence.rs`, `episodes.rs` |
 //! | the faults and the restarts of a recording | `recording.rs` |
 //! | what a trial hands to its hunt | `observed.rs` |
 
@@ -22,5 +21,4 @@ pub mod places;
 pub(crate) mod readiness;
 pub mod recording;
 pub(crate) mod request_events;
-pub mod sequence;
 pub mod servers;

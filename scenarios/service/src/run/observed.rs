@@ -14,7 +14,6 @@ use tribunal_world::external::Control;
 use super::context::Context;
 use super::episodes::Begun;
 use super::places::Survey;
-use super::sequence::Turns;
 use crate::diagnosis::Diagnosis;
 use crate::ending::Ending;
 
@@ -28,8 +27,8 @@ pub struct Observed {
     /// The violated properties, each with a sentence.
     pub violations: Vec<(String, String)>,
     pub seconds: f64,
-    /// What has become of the faults of a sequence.
-    pub turns: Option<Turns>,
+    /// For each fault of the file, the seconds since the run's zero at which it had its effect.
+    pub fault_times: Vec<Option<f64>>,
     /// The topics with one replica.
     pub unreplicated: Vec<String>,
     pub requests: Vec<Request>,
@@ -88,14 +87,12 @@ pub struct Request {
 
 impl Context {
     pub fn observed(&self, run: &mut Control<'_, '_>, started: Instant, ending: Ending) -> Observed {
-        let faults = self.scenario.plan.faults.iter().enumerate();
-        let mut aimed = Vec::from_iter(faults.filter(|(_, fault)| {
-            matches!(fault.action, Action::Request(_) | Action::Process { .. } | Action::Clock(_))
-        }));
-        aimed.stable_sort_by_key(|(_, fault)| fault.line);
-        let met = aimed.iter().map(|(index, fault)| match fault.action {
-            Action::Request(_) => self.has_taken_effect(*index),
-            _ => run.has_injected(*index),
+        let mut faults = Vec::from_iter(self.scenario.plan.faults.iter().enumerate());
+        faults.stable_sort_by_key(|(_, fault)| fault.line);
+        let met = faults.iter().filter_map(|(index, fault)| match fault.action {
+            Action::Request(_) => Some(self.has_taken_effect(*index)),
+            Action::Process { .. } | Action::Clock(_) => Some(run.has_injected(*index)),
+            _ => None,
         });
         let mut observed = Observed::of(&self.cluster.log(), started, ending, met.collect());
         observed.requests.truncate(self.verified_from.get().unwrap_or(usize::MAX));
@@ -105,7 +102,7 @@ impl Context {
             }
         }
         Observed {
-            turns: self.sequence.borrow_mut().as_mut().map(|sequence| sequence.turns(self)),
+            fault_times: faults.iter().map(|(index, _)| self.injected_at(run, *index)).collect(),
             unreplicated: run.unreplicated_topics(),
             registry_requests: self.registry_requests.get(),
             diagnosis: self.diagnosis.borrow().clone(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tribunal_contract::{SortedMap, Span};
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::{Hosts, Mark, Place, Programs, Role, Visit, clock};
@@ -19,6 +19,8 @@ use crate::app_faults::means;
 const TAKES_EFFECT: Span = Span::from_millis(100);
 /// The most places of one app. More would come from names that contain data.
 const MOST_PLACES: usize = 48;
+/// A longer timeout stands for none.
+const LONGEST_TIMEOUT_MS: u64 = 120_000;
 /// The number of places before a fault, and after it, that explain a finding.
 const STEPS: (usize, usize) = (2, 4);
 
@@ -33,21 +35,30 @@ pub struct Survey {
     pub steps: Vec<String>,
     /// Whether the app has reached another place after that fault.
     pub has_continued: bool,
+    /// For each app, the milliseconds of the timeouts and sleeps that its threads have waited with, each with its count.
+    pub timeouts: BTreeMap<String, BTreeMap<u64, u32>>,
+    /// The time and the app of each process that has ended. Times are seconds since the run's zero.
+    pub exits: Vec<(f64, String)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SeenPlace {
     pub place: Place,
     pub count: u32,
-    /// The episode in which it first appeared.
-    pub episode: u32,
+    pub first_at: f64,
+    /// The longest timeout with which a thread has waited right after this send.
+    pub timeout_ms: Option<u64>,
 }
 
 #[derive(Default)]
 pub(crate) struct Places {
     pub(crate) survey: Survey,
-    /// `None` before the input begins.
-    pub(crate) episode: Option<u32>,
+    /// When the input has begun, on the clock and since the run's zero.
+    pub(crate) input_began: Option<(Instant, Span)>,
+    /// The last send on each socket, by its index among the places of its app.
+    sent: SortedMap<Socket, usize>,
+    /// The calls that a `hold` keeps waiting, each with the sender that ends it.
+    held: Vec<(Place, Option<Socket>, oneshot::Sender<()>)>,
     /// By the index of the fault.
     armed: SortedMap<usize, Armed>,
     /// The last places of each instance.
@@ -68,6 +79,8 @@ struct Armed {
 pub(crate) struct Hit {
     instance: String,
     socket: Option<Socket>,
+    /// Completes when another connection has changed what a held call is about.
+    overtaken: oneshot::Receiver<()>,
 }
 
 impl Places {
@@ -77,29 +90,56 @@ impl Places {
             self.survey.clients.insert(app.to_owned());
             return None;
         };
-        self.count(app, &place);
+        let index = self.count(app, &place);
+        self.sent.extend(socket.zip(index));
         let hit = self.armed.values_mut().filter(|armed| armed.matches(instance, &place, socket)).find_map(|armed| {
             armed.matched += 1;
             let is_first = armed.matched == armed.fault.nth;
             (is_first || armed.repeats && armed.matched > armed.fault.nth).then_some(())?;
-            armed.hits.send(Hit { instance: instance.to_owned(), socket }).ok()?;
+            let (overtake, overtaken) = oneshot::channel();
+            armed.hits.send(Hit { instance: instance.to_owned(), socket, overtaken }).ok()?;
+            self.held.extend((armed.fault.event == PlaceEvent::Hold).then(|| (place.clone(), socket, overtake)));
             Some((is_first, if armed.fault.applied && socket.is_none() { PauseAt::After } else { PauseAt::Before }))
         });
+        if hit.is_none() && place.is_lasting {
+            let passed =
+                self.held.extract_if(.., |(held, own, _)| *own != socket && resource(held) == resource(&place));
+            passed.for_each(|(.., overtake)| _ = overtake.send(()));
+        }
         self.note_step((app, instance), place, hit.is_some_and(|(is_first, _)| is_first));
         hit.map(|(_, pause)| pause)
     }
 
-    fn count(&mut self, app: &str, place: &Place) {
-        let Some(episode) = self.episode else { return };
-        let known = self.survey.places.entry(app.to_owned()).or_default();
-        match known
-            .iter()
-            .position(|one| (one.place.call, &one.place.to, &one.place.text) == (place.call, &place.to, &place.text))
-        {
-            Some(index) => known[index].count += 1,
-            None if known.len() < MOST_PLACES => known.push(SeenPlace { place: place.clone(), count: 1, episode }),
-            None => {}
+    /// The seconds since the run's zero. `None` before the input begins.
+    fn now(&self) -> Option<f64> {
+        self.input_began.map(|(at, elapsed)| elapsed.as_secs_f64() + clock::since(at).as_secs_f64())
+    }
+
+    pub(crate) fn see_exit(&mut self, app: &str) {
+        self.survey.exits.extend(self.now().map(|now| (now, app.to_owned())));
+    }
+
+    pub(crate) fn see_wait(&mut self, app: &str, timeout: Span, sent: Option<Socket>) {
+        let Some(ms) = round_ms(timeout) else { return };
+        *self.survey.timeouts.entry(app.to_owned()).or_default().entry(ms).or_default() += 1;
+        let index = sent.and_then(|socket| self.sent.remove(&socket));
+        if let Some(seen) = index.and_then(|index| self.survey.places.get_mut(app)?.get_mut(index)) {
+            seen.timeout_ms = seen.timeout_ms.max(Some(ms));
         }
+    }
+
+    /// Returns its index among the places of its app.
+    fn count(&mut self, app: &str, place: &Place) -> Option<usize> {
+        let first_at = self.now()?;
+        let known = self.survey.places.entry(app.to_owned()).or_default();
+        let is_same =
+            |one: &SeenPlace| (one.place.call, &one.place.to, &one.place.text) == (place.call, &place.to, &place.text);
+        let index = known.iter().position(is_same).unwrap_or(known.len());
+        if index == known.len() && index < MOST_PLACES {
+            known.push(SeenPlace { place: place.clone(), count: 0, first_at, timeout_ms: None });
+        }
+        known.get_mut(index)?.count += 1;
+        Some(index)
     }
 
     fn note_step(&mut self, (app, instance): (&str, &str), place: Place, is_hit: bool) {
@@ -133,6 +173,23 @@ impl Places {
     }
 }
 
+/// The peer of a send, with the table, key prefix or path that ends its name.
+fn resource(place: &Place) -> (&str, Option<&str>) {
+    (&place.to, place.text.rsplit_once(' ').map(|(_, last)| last))
+}
+
+/// The milliseconds of a timeout that somebody has written, such as 2,500. What is left of an earlier one is rarely so round.
+fn round_ms(timeout: Span) -> Option<u64> {
+    let ms = timeout.as_millis();
+    let unit = match ms {
+        ..1_000 => 100,
+        1_000..10_000 => 500,
+        _ => 1_000,
+    };
+    let round = (ms + unit / 2) / unit * unit;
+    (round.abs_diff(ms) <= 2 && round <= LONGEST_TIMEOUT_MS).then_some(round)
+}
+
 impl Armed {
     fn matches(&self, instance: &str, place: &Place, socket: Option<Socket>) -> bool {
         let PlaceFault { of, call, to, text, event, .. } = &self.fault;
@@ -140,7 +197,8 @@ impl Armed {
             && *call == place.call
             && to.as_ref().is_none_or(|to| *to == place.to)
             && text.as_ref().is_none_or(|text| *text == place.text)
-            && (socket.is_some() || !matches!(event, PlaceEvent::Delay | PlaceEvent::NoReply | PlaceEvent::Reset))
+            && (socket.is_some()
+                || !matches!(event, PlaceEvent::Delay | PlaceEvent::Hold | PlaceEvent::NoReply | PlaceEvent::Reset))
     }
 }
 
@@ -170,23 +228,26 @@ pub(crate) async fn perform(
 
 impl Hit {
     async fn suffer(self, run: Handle, event: PlaceEvent, applied: bool, lasts: Duration) {
-        let (Hit { instance, socket }, applied) = (self, applied || event == PlaceEvent::NoReply);
+        let (Hit { instance, socket, overtaken }, applied) = (self, applied || event == PlaceEvent::NoReply);
         let resume = || {
             let instance = instance.clone();
             run.with(move |context, _| context.apps.borrow_mut().resume(&instance))
         };
         let held = socket
-            .filter(|_| applied || event == PlaceEvent::Delay)
+            .filter(|_| applied || matches!(event, PlaceEvent::Delay | PlaceEvent::Hold))
             .and_then(|socket| change(|hosts, _| hosts.hold(socket, applied))?);
         if held.is_some() {
             resume().await;
+            if event == PlaceEvent::Hold {
+                clock::timeout(lasts, overtaken).await;
+            }
             clock::sleep(if event == PlaceEvent::Delay { lasts } else { duration(TAKES_EFFECT) }).await;
         }
         let signal = match event {
             PlaceEvent::Kill | PlaceEvent::PowerLoss => Some(Signal::Kill),
             PlaceEvent::Pause => Some(Signal::Pause),
             PlaceEvent::Restart => Some(Signal::Terminate),
-            PlaceEvent::Delay | PlaceEvent::NoReply | PlaceEvent::Reset => None,
+            PlaceEvent::Delay | PlaceEvent::Hold | PlaceEvent::NoReply | PlaceEvent::Reset => None,
         };
         if let Some(signal) = signal {
             let instance = instance.clone();

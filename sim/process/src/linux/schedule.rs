@@ -429,6 +429,7 @@ impl Processes {
         let (id, until) = (self.current, until.map(whole));
         self.scheduler.timers.extend(until.map(|at| (at, Timer::Wait(id))));
         self.thread().waits = Some(until);
+        self.show_wait(until);
         Err(Halt::Waits)
     }
 

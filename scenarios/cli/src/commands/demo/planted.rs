@@ -37,7 +37,7 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
         check_determinism: false,
     };
     let hunted = hunt(&[], &options, world, &AtomicBool::new(false), &mut Tell)?;
-    print(&indented(&hunt_text::summary(&hunted.record)));
+    print(&indented(&hunt_text::summary(&hunted.record, None)));
     let Some(failure) = hunted.failures.first() else {
         say_error("the hunt found nothing in 10,000 seeds", HUMAN);
         return Ok(Exit::NotReproduced);

@@ -1,25 +1,34 @@
-//! The generators for a simulated service. Each of their faults is an episode with further input, and a trial has many.
+//! The faults of a service. A trial has several episodes, each with further input and with one fault or many.
 //!
 //! | for | open |
 //! |---|---|
-//! | what the run without faults shows, and the input of an episode | `profile.rs` |
-//! | faults at sends, writes and Kafka requests | `places.rs` |
+//! | what the run without faults shows, and the input of a fault | `profile.rs` |
+//! | faults at sends and writes, and at Kafka requests | `places.rs`, `requests.rs` |
 //! | deploys, outages, faults of the cluster, and unusual input | `operations.rs` |
-//! | their order, and combinations | `queue.rs` |
-//! | trials, shrinking and findings | `results.rs` |
+//! | which faults there are, also at places that appear later | `listing.rs` |
+//! | trials with many random faults | `dense.rs` |
+//! | the order of single faults, and which share an episode | `queue.rs` |
+//! | what a trial has covered, and what its failure needs | `results.rs`, `failures.rs` |
 
+mod dense;
+mod failures;
+mod listing;
 mod operations;
 mod places;
 mod profile;
 mod queue;
+mod requests;
 mod results;
 
 use toml_edit::{DocumentMut, Table, Value, value};
 use tribunal_language::internal::Circumstance;
-use tribunal_reports::program_hunt::{Attempt, Outcome};
+use tribunal_reports::program_hunt::{Attempt, FaultCoverage, Outcome};
 use tribunal_world::internal::Remedy;
 
+use self::places::AtPlace;
 pub(crate) use self::queue::EpisodeQueue;
+pub(crate) use self::results::count_injected;
+use crate::singles::Single;
 use crate::targets::Injection;
 
 /// The families that request faults have too.
@@ -30,12 +39,13 @@ const FAILED_REQUEST: &str = "failed request";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Generator {
     Cluster,
-    /// Two episodes at once. They are no single faults.
+    /// What only dense trials have, or what needs another fault first. These are no single faults.
     Combinations,
     Input,
     Operations,
     #[default]
     Places,
+    Requests,
 }
 
 impl Generator {
@@ -46,6 +56,7 @@ impl Generator {
             Generator::Input => "input",
             Generator::Operations => "operations",
             Generator::Places => "places",
+            Generator::Requests => FaultCoverage::REQUESTS,
         }
     }
 }
@@ -63,6 +74,26 @@ enum Position {
     Last,
 }
 
+/// Single faults of one class can share an episode, and a dense trial draws from a few classes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    /// It has an episode to itself.
+    #[default]
+    Alone,
+    /// It lasts as long as a dense episode.
+    Background,
+    Delay,
+    Error,
+    /// A call or a request keeps failing.
+    LastingError,
+    Outage,
+    /// A pause, or a rebalance.
+    Pause,
+    /// An error at a request that a client sends only when it starts.
+    StartUp,
+    Stop,
+}
+
 /// A `[[fault]]` of an episode.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Step {
@@ -74,8 +105,20 @@ struct Step {
 /// The family of a fault, and what it happens to if a service has several such parts.
 type Suspect = (&'static str, Option<String>);
 
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Episode {
+/// One thing that happens to a service. It may take several `[[fault]]` tables.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ServiceFault {
+    /// Its index among the listed faults. `None` if a dense trial has changed it.
+    id: Option<usize>,
+    class: Class,
+    /// The app or the request that it holds up, and for about how long.
+    holds_up: String,
+    pub(crate) cost_ms: u64,
+    /// Its time in its episode.
+    at_ms: u64,
+    at_place: Option<AtPlace>,
+    /// The same fault for a trial with fixed input.
+    single: Option<Single>,
     generator: Generator,
     /// Its row in the coverage.
     kind: &'static str,
@@ -90,8 +133,8 @@ pub(crate) struct Episode {
     assumes: Vec<(Circumstance, Option<String>)>,
     steps: Vec<Step>,
     input: Vec<Step>,
-    /// The episodes that it combines.
-    parts: Vec<Episode>,
+    /// The faults that it combines.
+    parts: Vec<ServiceFault>,
     /// Its fault, if that is at a Kafka request.
     request: Option<Injection>,
     /// A remedy that fits if the failure is the one that this fault is known for.
@@ -105,18 +148,18 @@ pub(crate) struct Episode {
     setbacks: u32,
 }
 
-impl Episode {
-    fn step(mut self, after_ms: u64, keys: String) -> Episode {
+impl ServiceFault {
+    fn step(mut self, after_ms: u64, keys: String) -> ServiceFault {
         self.steps.push(Step { after_ms, keys });
         self
     }
 
-    fn assuming(mut self, what: Circumstance, app: Option<&str>) -> Episode {
+    fn assuming(mut self, what: Circumstance, app: Option<&str>) -> ServiceFault {
         self.assumes.push((what, app.map(str::to_owned)));
         self
     }
 
-    fn is_single(&self) -> bool {
+    pub(crate) fn is_single(&self) -> bool {
         self.generator != Generator::Combinations
     }
 
@@ -124,10 +167,10 @@ impl Episode {
         self.assumes.iter().any(|(own, _)| *own == what)
     }
 
-    /// This episode so many milliseconds into another one, whose input it gets.
-    fn during(self, other: &Episode, later_ms: u64) -> Episode {
+    /// This fault so many milliseconds into another one, whose input it gets.
+    fn during(self, other: &ServiceFault, later_ms: u64) -> ServiceFault {
         let moved = self.steps.iter().map(|step| Step { after_ms: step.after_ms + later_ms, ..step.clone() });
-        Episode {
+        ServiceFault {
             fault: format!("{} at {}, and then {}", other.fault, other.place, self.fault),
             suspects: [&self.suspects[..], &other.suspects].concat(),
             assumes: [&self.assumes[..], &other.assumes].concat(),
@@ -135,33 +178,85 @@ impl Episode {
             input: other.input.clone(),
             parts: vec![other.clone(), self.clone()],
             remedy: None,
+            class: Class::Alone,
+            cost_ms: other.cost_ms.max(later_ms + self.cost_ms),
             position: other.position,
             ..self
         }
     }
 
     fn described(&self) -> Vec<(String, String)> {
-        match self.generator {
-            Generator::Combinations => self.parts.iter().flat_map(Episode::described).collect(),
-            _ => vec![(self.place.clone(), self.fault.clone())],
+        vec![(self.place.clone(), self.fault.clone())]
+    }
+
+    /// Its entry in the record, by which a later hunt finds it again.
+    pub(crate) fn attempt(&self, outcome: Outcome, note: &str) -> Attempt {
+        match &self.single {
+            Some(single) => crate::coverage::attempt(std::slice::from_ref(&single.injection), outcome, note),
+            None => Attempt { faults: self.described(), ..crate::coverage::attempt(&[], outcome, note) },
         }
     }
 
-    pub(crate) fn attempt(&self, outcome: Outcome, note: &str) -> Attempt {
-        Attempt { faults: self.described(), ..crate::coverage::attempt(&[], outcome, note) }
+    /// Whether it moves partitions, so that records are delivered again although no process ends.
+    fn rebalances(&self) -> bool {
+        self.suspects.iter().any(|(family, _)| ["rebalance", "second instance"].contains(family))
     }
 
-    fn tables(&self, number: u32) -> Vec<Table> {
-        let mut tables = Vec::from_iter(self.steps.iter().chain(&self.input).map(|step| {
-            let keys: DocumentMut = step.keys.parse().expect("a generator writes TOML");
-            let after = (step.after_ms > 0).then(|| ("after", value(format!("{}ms", step.after_ms))));
-            let trigger = [("episode", value(i64::from(number)))].into_iter().chain(after);
-            Table::from_iter(trigger.chain(keys.iter().map(|(key, item)| (key, item.clone()))))
-        }));
+    fn tables(&self, episode: u32) -> Vec<Table> {
+        let episode = (self.class != Class::StartUp).then_some(episode);
+        let mut tables =
+            Vec::from_iter(self.steps.iter().chain(&self.input).map(|step| step.table(episode, self.at_ms)));
         let heading = format!("{} at {}", self.fault, self.place).replace(char::is_control, " ");
         tables.iter_mut().take(1).for_each(|first| first.decor_mut().set_prefix(format!("\n# {heading}\n")));
         tables
     }
+}
+
+impl Step {
+    /// Without an episode it is armed before the apps start.
+    fn table(&self, episode: Option<u32>, later_ms: u64) -> Table {
+        let keys: DocumentMut = self.keys.parse().expect("a generator writes TOML");
+        let trigger = episode.map_or(("at", value("0s")), |number| ("episode", value(i64::from(number))));
+        let after = Some(self.after_ms + later_ms).filter(|ms| *ms > 0).map(|ms| ("after", value(format!("{ms}ms"))));
+        Table::from_iter([trigger].into_iter().chain(after).chain(keys.iter().map(|(key, item)| (key, item.clone()))))
+    }
+}
+
+/// Faults after which the service must catch up, and is checked.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Episode {
+    position: Position,
+    faults: Vec<ServiceFault>,
+    /// The steady input of faults that have none of their own.
+    input: Vec<Step>,
+}
+
+impl Episode {
+    fn of(fault: ServiceFault) -> Episode {
+        Episode { position: fault.position, faults: vec![fault], input: Vec::new() }
+    }
+
+    /// Its estimated length. A long wait counts only in part, because an idle service costs little.
+    pub(crate) fn cost_ms(&self) -> u64 {
+        const BUSY_MS: u64 = 12_000;
+        const CHECK_MS: u64 = 3_000;
+        const RESTART_MS: u64 = 3_000;
+        let length = self.faults.iter().map(|one| one.at_ms + one.cost_ms).max().unwrap_or(0);
+        CHECK_MS + length.min(BUSY_MS) + length.saturating_sub(BUSY_MS) / 4 + self.restarts() * RESTART_MS
+    }
+
+    fn restarts(&self) -> u64 {
+        self.faults.iter().filter(|one| one.suspects.iter().any(|(family, _)| *family == RESTART)).count() as u64
+    }
+
+    pub(crate) fn activity(&self) -> String {
+        format!("{} at {}, and more", self.faults[0].fault, self.faults[0].place)
+    }
+}
+
+/// Each episode of a trial after its number.
+fn numbered(episodes: &[Episode]) -> impl Iterator<Item = (u32, &Episode)> {
+    (u32::from(episodes.first().is_some_and(|first| first.position != Position::First))..).zip(episodes)
 }
 
 /// An app or an instance as the target of a fault.

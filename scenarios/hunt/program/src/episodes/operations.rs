@@ -6,7 +6,9 @@ use tribunal_language::live::{App, Server};
 use tribunal_world::internal::Remedy;
 
 use super::profile::{BUSY, Profile};
-use super::{Episode, FAILED_REQUEST, Generator, Position, RESTART, Step, Suspect, UNKNOWN_OUTCOME, target};
+use super::{
+    Class, FAILED_REQUEST, Generator, Position, RESTART, ServiceFault, Step, Suspect, UNKNOWN_OUTCOME, target,
+};
 
 /// The seconds of an outage, with its rank. The first outlasts a session and a few retries, and the last every default timeout.
 const OUTAGES: [(u64, u32); 3] = [(50, 4), (3, 40), (330, 60)];
@@ -18,7 +20,7 @@ const BURSTS: [(u32, u32); 2] = [(1_000, 33), (2_500, 70)];
 const BACKLOG: u32 = 600;
 
 impl Profile<'_> {
-    pub(super) fn operations(&self) -> Vec<Episode> {
+    pub(super) fn operations(&self) -> Vec<ServiceFault> {
         let mut all = Vec::new();
         for app in &self.plan.live.apps {
             if app.server.is_none() && !self.is_downstream(app) {
@@ -35,6 +37,28 @@ impl Profile<'_> {
         [all, self.more_partitions(), self.of_cluster(), self.of_input()].concat()
     }
 
+    /// Short outages, and what goes on during a whole dense episode of so many seconds.
+    pub(super) fn dense_operations(&self, seconds: u64) -> Vec<ServiceFault> {
+        let mut all = Vec::new();
+        for app in &self.plan.live.apps {
+            let of_class = |class, one| ServiceFault { class, holds_up: app.name.clone(), ..one };
+            if !self.callers(app).is_empty() {
+                all.extend([1, 3].map(|down| of_class(Class::Outage, self.outage(app, down, 0))));
+            }
+            if self.is_client(app) {
+                all.push(of_class(Class::Outage, self.cut_off(app, 2, 0)));
+                all.push(of_class(Class::Background, self.extra_instance(app, seconds + 4)));
+            }
+        }
+        if self.can_have(InputKind::HotKey) {
+            let keys =
+                format!("input = {{ records = {}, batch = 2, every = \"500ms\", kind = \"hot-key\" }}", 4 * seconds);
+            let hot = self.only(("hot key", 0), "many records of one key", vec![Step { after_ms: 50, keys }]);
+            all.push(ServiceFault { class: Class::Background, ..hot }.assuming(Circumstance::HotKey, None));
+        }
+        all
+    }
+
     fn operation(
         &self,
         app: &App,
@@ -42,18 +66,18 @@ impl Profile<'_> {
         fault: String,
         seconds: u64,
         suspect: Suspect,
-    ) -> Episode {
+    ) -> ServiceFault {
         let place = format!("app {}", app.name);
-        Episode {
+        ServiceFault {
             subject: place.clone(),
             place,
             fault,
             suspects: vec![suspect],
-            ..self.episode(Generator::Operations, kind, rank, seconds)
+            ..self.blank(Generator::Operations, kind, rank, seconds)
         }
     }
 
-    fn stop(&self, app: &App, named: (&'static str, u32), is_clean: bool, seconds: u64) -> Episode {
+    fn stop(&self, app: &App, named: (&'static str, u32), is_clean: bool, seconds: u64) -> ServiceFault {
         let (action, signal) = if is_clean { ("shutdown", "SIGTERM") } else { ("crash", "SIGKILL") };
         self.operation(
             app,
@@ -70,15 +94,15 @@ impl Profile<'_> {
     }
 
     /// Adds a burst just before the fault.
-    fn busy(&self, mut episode: Episode, records: u32) -> Episode {
+    fn busy(&self, mut planned: ServiceFault, records: u32) -> ServiceFault {
         if !self.plan.live.apps.iter().flat_map(|app| app.never.iter().flatten()).any(|one| *one == Circumstance::Burst)
         {
-            episode.input.extend(self.burst(self.lead_ms().saturating_sub(20), records));
+            planned.input.extend(self.burst(self.lead_ms().saturating_sub(20), records));
         }
-        episode
+        planned
     }
 
-    fn of_app(&self, app: &App) -> Vec<Episode> {
+    fn of_app(&self, app: &App) -> Vec<ServiceFault> {
         let mut all = vec![
             self.busy(self.stop(app, ("deploy", 9), true, 1), BUSY),
             self.busy(self.stop(app, ("outage with a backlog", 13), false, 130), 2 * BUSY),
@@ -91,7 +115,7 @@ impl Profile<'_> {
                 .assuming(Circumstance::Burst, None);
             down.fault += &format!(" with a backlog of {BACKLOG} records");
             down.suspects.push(("burst", None));
-            all.push(Episode { input: self.burst(1_000, BACKLOG), position: Position::Late, ..down });
+            all.push(ServiceFault { input: self.burst(1_000, BACKLOG), position: Position::Late, ..down });
         }
         if app.instances > 1 {
             let last = target(&format!("{}/{}", app.name, app.instances - 1));
@@ -105,14 +129,14 @@ impl Profile<'_> {
             let fewer =
                 fewer.step(self.lead_ms(), format!("shutdown = {{ broker = {last} }}\nrestart_after = \"10s\""));
             all.push(
-                Episode { input: self.input(0, 2 * BUSY, 2, 250), ..fewer }
+                ServiceFault { input: self.input(0, 2 * BUSY, 2, 250), ..fewer }
                     .assuming(Circumstance::Restart, Some(&app.name)),
             );
         }
         all
     }
 
-    pub(super) fn extra_instance(&self, app: &App, seconds: u64) -> Episode {
+    pub(super) fn extra_instance(&self, app: &App, seconds: u64) -> ServiceFault {
         self.operation(
             app,
             ("one more instance", 19),
@@ -125,16 +149,16 @@ impl Profile<'_> {
     }
 
     /// Records keep coming through both rebalances, each of which may wait 3 s for a heartbeat.
-    pub(super) fn scaled(&self, app: &App, seconds: u64) -> Episode {
+    pub(super) fn scaled(&self, app: &App, seconds: u64) -> ServiceFault {
         let every_ms = (seconds + 4) * 1_000 / u64::from(BUSY);
-        Episode { input: self.input(0, 2 * BUSY, 2, every_ms), ..self.extra_instance(app, seconds) }
+        ServiceFault { input: self.input(0, 2 * BUSY, 2, every_ms), ..self.extra_instance(app, seconds) }
     }
 
-    fn of_client(&self, app: &App) -> Vec<Episode> {
+    fn of_client(&self, app: &App) -> Vec<ServiceFault> {
         let mut scaled = self.scaled(app, 9);
         scaled.suspects.extend([RESTART, "rebalance"].map(|family| self.suspect(family, app)));
         let roll = format!("rolling_restart = {{ of = {}, every = \"2s\" }}", target(&app.name));
-        let deploy = Episode {
+        let deploy = ServiceFault {
             kind: "rolling deploy",
             fault: "rolling deploy whose new instance starts first".into(),
             rank: 26,
@@ -142,35 +166,32 @@ impl Profile<'_> {
         };
         // An app that asks a database for work goes on sending while it is cut off, and is usually declared last.
         let rank = if self.own_apps().filter(|one| self.is_client(one)).last() == Some(app) { 12 } else { 15 };
-        let cut = |seconds: u64| {
-            let fault = format!("no connection to the brokers for {seconds} s");
-            let keys =
-                format!("partition = {{ groups = [[{}], [\"all\"]] }}\nheal_after = \"{seconds}s\"", target(&app.name));
-            let episode = self.operation(
-                app,
-                ("brokers unreachable", rank),
-                fault,
-                seconds,
-                self.suspect("network trouble", app),
-            );
-            Episode { generator: Generator::Cluster, ..episode }.step(self.lead_ms(), keys)
-        };
+        let cut = |seconds| self.cut_off(app, seconds, rank);
         let mut all =
             vec![scaled, deploy.step(5_000, roll).assuming(Circumstance::Restart, Some(&app.name)), cut(OUTAGES[0].0)];
         all.extend(self.stops_during(app, &cut(10), 28));
         all
     }
 
+    fn cut_off(&self, app: &App, seconds: u64, rank: u32) -> ServiceFault {
+        let fault = format!("no connection to the brokers for {seconds} s");
+        let keys =
+            format!("partition = {{ groups = [[{}], [\"all\"]] }}\nheal_after = \"{seconds}s\"", target(&app.name));
+        let planned =
+            self.operation(app, ("brokers unreachable", rank), fault, seconds, self.suspect("network trouble", app));
+        ServiceFault { generator: Generator::Cluster, ..planned }.step(self.lead_ms(), keys)
+    }
+
     /// The app is stopped with work that it cannot finish.
-    fn stops_during(&self, app: &App, outage: &Episode, rank: u32) -> [Episode; 2] {
+    fn stops_during(&self, app: &App, outage: &ServiceFault, rank: u32) -> [ServiceFault; 2] {
         [("kill in an outage", false), ("deploy in an outage", true)]
             .map(|(kind, is_clean)| self.stop(app, (kind, rank), is_clean, 4).during(outage, INTO_OUTAGE_MS))
     }
 
     /// An app that keeps everything in memory would forget the output at a restart, so only its connections fail.
-    fn outage(&self, peer: &App, seconds: u64, rank: u32) -> Episode {
+    fn outage(&self, peer: &App, seconds: u64, rank: u32) -> ServiceFault {
         let can_restart = peer.server.is_some() || self.is_client(peer) || !self.places(peer).is_empty();
-        let mut episode = match can_restart && !peer.never.iter().flatten().any(|one| *one == Circumstance::Restart) {
+        let mut planned = match can_restart && !peer.never.iter().flatten().any(|one| *one == Circumstance::Restart) {
             // By default Redis saves only when it shuts down.
             true => self.stop(peer, ("outage of a dependency", rank), peer.server == Some(Server::Redis), seconds),
             false => {
@@ -181,29 +202,35 @@ impl Profile<'_> {
                     seconds,
                     self.suspect(RESTART, peer),
                 );
-                self.callers(peer).iter().fold(resets, |episode, caller| {
+                self.callers(peer).iter().fold(resets, |planned, caller| {
                     let (of, to) = (target(&caller.name), Value::from(&peer.name));
-                    episode.step(
+                    planned.step(
                         self.lead_ms(),
                         format!("place = {{ of = {of}, to = {to}, event = \"reset\" }}\nfor = \"{seconds}s\""),
                     )
                 })
             }
         };
-        episode.suspects =
+        planned.suspects =
             ["outage", FAILED_REQUEST, UNKNOWN_OUTCOME].map(|family| (family, Some(peer.name.clone()))).into();
-        episode.assuming(Circumstance::Unavailable, Some(&peer.name))
+        planned.assuming(Circumstance::Unavailable, Some(&peer.name))
     }
 
-    fn of_dependency(&self, peer: &App) -> Vec<Episode> {
+    fn of_dependency(&self, peer: &App) -> Vec<ServiceFault> {
         let mut all = Vec::from_iter(OUTAGES.map(|(seconds, rank)| self.outage(peer, seconds, rank)));
-        let on_links = |episode: Episode, keys: &dyn Fn(String) -> String| {
+        let short = self.outage(peer, 3, 30);
+        all.push(ServiceFault {
+            kind: "second outage",
+            input: self.steady(14),
+            ..short.clone().during(&short, 10_000)
+        });
+        let on_links = |planned: ServiceFault, keys: &dyn Fn(String) -> String| {
             let links = self
                 .callers(peer)
                 .into_iter()
                 .map(|caller| format!("between = [{}, {}]", target(&caller.name), target(&peer.name)));
             links
-                .fold(episode, |episode, link| episode.step(0, keys(link)))
+                .fold(planned, |planned, link| planned.step(0, keys(link)))
                 .assuming(Circumstance::Unavailable, Some(&peer.name))
         };
         for (latency, rank) in [("20ms..400ms", 21), ("1s..3s", 42)] {
@@ -233,38 +260,38 @@ impl Profile<'_> {
         all
     }
 
-    pub(super) fn as_power_loss(&self, mut episode: Episode, app: &App) -> Episode {
-        episode
+    pub(super) fn as_power_loss(&self, mut planned: ServiceFault, app: &App) -> ServiceFault {
+        planned
             .suspects
             .extend([RESTART, "outage", FAILED_REQUEST, UNKNOWN_OUTCOME].map(|family| self.suspect(family, app)));
-        episode.remedy = (app.server.is_none() && !self.syncs(app)).then_some(Remedy::SyncBeforeCommit);
-        episode.assuming(Circumstance::Restart, Some(&app.name))
+        planned.remedy = (app.server.is_none() && !self.syncs(app)).then_some(Remedy::SyncBeforeCommit);
+        planned.assuming(Circumstance::Restart, Some(&app.name))
     }
 
     /// Its connections are reset too. A peer would otherwise keep its locks, or wait for a reply, until TCP's keep-alive of 2 h.
-    fn power_loss(&self, app: &App) -> Option<Episode> {
+    fn power_loss(&self, app: &App) -> Option<ServiceFault> {
         let is_database = matches!(app.server, Some(Server::MariaDb | Server::Postgres));
         let apps = if is_database { vec![app] } else { self.on_machine_of(app) };
         (is_database || self.can_lose_power(app) && apps.first() == Some(&app)).then_some(())?;
-        let mut episode =
+        let mut planned =
             self.operation(app, ("power loss", 23), "power loss".into(), 0, self.suspect("power loss", app));
         // Even a timer has committed by then.
         let at = if self.can_feed { 6_050 } else { self.lead_ms() };
-        episode.input = self.input(0, 40, 1, 200);
+        planned.input = self.input(0, 40, 1, 200);
         for one in apps {
-            episode = episode.step(
+            planned = planned.step(
                 at,
                 format!("crash = {{ broker = {}, power = \"lost\" }}\nrestart_after = \"1s\"", target(&one.name)),
             );
             for other in [self.callers(one), self.peers(one)].concat() {
-                episode = episode.step(
+                planned = planned.step(
                     at + 500,
                     format!("reset = {{ between = [{}, {}] }}", target(&other.name), target(&one.name)),
                 );
             }
-            episode = episode.assuming(Circumstance::PowerLoss, Some(&one.name));
+            planned = planned.assuming(Circumstance::PowerLoss, Some(&one.name));
         }
-        Some(self.as_power_loss(episode, app))
+        Some(self.as_power_loss(planned, app))
     }
 
     fn elsewhere(
@@ -274,22 +301,22 @@ impl Profile<'_> {
         place: &str,
         fault: &str,
         seconds: u64,
-    ) -> Episode {
-        Episode {
+    ) -> ServiceFault {
+        ServiceFault {
             place: place.into(),
             subject: place.into(),
             fault: fault.into(),
             suspects: vec![(kind, None)],
-            ..self.episode(generator, kind, rank, seconds)
+            ..self.blank(generator, kind, rank, seconds)
         }
     }
 
     /// All input topics grow together, because a join needs equal numbers.
-    fn more_partitions(&self) -> Vec<Episode> {
-        let mut episode =
+    fn more_partitions(&self) -> Vec<ServiceFault> {
+        let mut planned =
             self.elsewhere(Generator::Operations, ("more partitions", 18), "the input", "one more partition", 0);
         for topic in self.plan.topics.iter().filter(|topic| self.producers().any(|own| own.topic == topic.name)) {
-            episode = episode.step(
+            planned = planned.step(
                 0,
                 format!(
                     "alter_topic = {{ topic = {}, partitions = {} }}",
@@ -298,16 +325,16 @@ impl Profile<'_> {
                 ),
             );
         }
-        (episode.input, episode.position) = (vec![unusual(500, 6, 2, "last-partition")], Position::Last);
-        let is_possible = !episode.steps.is_empty()
+        (planned.input, planned.position) = (vec![unusual(500, 6, 2, "last-partition")], Position::Last);
+        let is_possible = !planned.steps.is_empty()
             && self.can_have(InputKind::LastPartition)
             && self.producers().all(|own| own.partition.is_none());
-        Vec::from_iter(is_possible.then(|| episode.assuming(Circumstance::MorePartitions, None)))
+        Vec::from_iter(is_possible.then(|| planned.assuming(Circumstance::MorePartitions, None)))
     }
 
-    fn of_cluster(&self) -> Vec<Episode> {
+    fn of_cluster(&self) -> Vec<ServiceFault> {
         let of_brokers = |named, fault: &str, seconds, family, keys: String| {
-            Episode {
+            ServiceFault {
                 suspects: vec![(family, None)],
                 ..self.elsewhere(Generator::Cluster, named, "the brokers", fault, seconds)
             }
@@ -319,7 +346,7 @@ impl Profile<'_> {
             .filter(|api| self.baseline.classes.iter().any(|class| class.selector.api == *api))
         {
             let keys = format!("request = {{ api = \"{api}\", throttle = \"3s\", times = 3 }}");
-            all.push(Episode {
+            all.push(ServiceFault {
                 delay_ms: 3_000,
                 ..of_brokers(("throttle", 44), &format!("{api} throttled three times for 3 s"), 9, "throttle", keys)
             });
@@ -328,12 +355,12 @@ impl Profile<'_> {
         if self.producers().all(Producer::is_idempotent) {
             let reset = "reset = { between = [\"clients\", \"all\"] }".to_owned();
             let idle = of_brokers(("idle connections closed", 38), "idle connections reset", 0, FAILED_REQUEST, reset);
-            all.push(Episode { input: self.input(1_000, 6, 3, 200), ..idle });
+            all.push(ServiceFault { input: self.input(1_000, 6, 3, 200), ..idle });
             if self.plan.cluster.brokers.min(self.plan.cluster.controllers) >= 3 {
                 let (seconds, roll) =
                     (6 * u64::from(self.plan.cluster.nodes()), "rolling_restart = { every = \"6s\" }".to_owned());
                 let rolling = of_brokers(("rolling restart", 34), "rolling restart", seconds, "failover", roll);
-                all.push(Episode { input: self.input(0, BUSY, 1, seconds * 1_000 / u64::from(BUSY)), ..rolling });
+                all.push(ServiceFault { input: self.input(0, BUSY, 1, seconds * 1_000 / u64::from(BUSY)), ..rolling });
                 for topic in &self.plan.topics {
                     let keys = format!(
                         "crash = {{ broker = {} }}\nrestart_after = \"15s\"",
@@ -352,12 +379,12 @@ impl Profile<'_> {
         all
     }
 
-    /// An episode with nothing but this input.
-    pub(super) fn only(&self, named: (&'static str, u32), what: &str, input: Vec<Step>) -> Episode {
-        Episode { input, ..self.elsewhere(Generator::Input, named, "the input", what, 0) }
+    /// A fault that is nothing but this input.
+    pub(super) fn only(&self, named: (&'static str, u32), what: &str, input: Vec<Step>) -> ServiceFault {
+        ServiceFault { input, ..self.elsewhere(Generator::Input, named, "the input", what, 0) }
     }
 
-    fn of_input(&self) -> Vec<Episode> {
+    fn of_input(&self) -> Vec<ServiceFault> {
         let mut all = Vec::new();
         for (records, rank) in
             BURSTS.into_iter().take(if self.plan.workloads.is_empty() { 1 } else { 2 }).filter(|_| self.can_feed)
@@ -369,7 +396,7 @@ impl Profile<'_> {
                 (format!("burst of {records} records"), rank)
             };
             all.push(
-                Episode { position: Position::Late, ..self.only(("burst", rank), &what, self.burst(0, records)) }
+                ServiceFault { position: Position::Late, ..self.only(("burst", rank), &what, self.burst(0, records)) }
                     .assuming(Circumstance::Burst, None),
             );
         }
@@ -385,9 +412,9 @@ impl Profile<'_> {
             ),
         ];
         for (kind, word, named, what, assumed) in kinds.into_iter().filter(|(kind, ..)| self.can_have(*kind)) {
-            let mut episode = self.only(named, what, vec![unusual(0, 40, 20, word)]).assuming(assumed, None);
-            episode.remedy = (kind != InputKind::HotKey).then_some(Remedy::SkipOddRecord);
-            all.push(episode);
+            let mut planned = self.only(named, what, vec![unusual(0, 40, 20, word)]).assuming(assumed, None);
+            planned.remedy = (kind != InputKind::HotKey).then_some(Remedy::SkipOddRecord);
+            all.push(planned);
         }
         all
     }

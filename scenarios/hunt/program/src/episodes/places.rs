@@ -1,23 +1,18 @@
-//! Faults at the places of a busy service: its sends to other apps, its changes of files, and its Kafka requests.
+//! Faults at the places of a busy service: its sends to other apps, and its changes of files.
 
 use toml_edit::Value;
 use tribunal_contract::Span;
-use tribunal_language::internal::PlaceEvent::{Delay, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
+use tribunal_language::internal::PlaceEvent::{Delay, Hold, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
 use tribunal_language::internal::{Circumstance, PlaceCall, PlaceEvent, PlaceFault, Target};
 use tribunal_language::live::App;
 use tribunal_service::run::places::SeenPlace;
 use tribunal_world::internal::Remedy;
 
 use super::profile::{BUSY, Profile, STEADY};
-use super::{Episode, FAILED_REQUEST, Generator, Position, RESTART, UNKNOWN_OUTCOME, target};
-use crate::coverage::Kind;
-use crate::faults::Fault;
-use crate::queue::Queue;
-use crate::suited::suited;
-use crate::targets::{Class, Injection, described};
+use super::{Class, FAILED_REQUEST, Generator, Position, RESTART, ServiceFault, UNKNOWN_OUTCOME, target};
 
-/// The seconds of a delay. Most clients that have a timeout give up within 30 s.
-const DELAY: u64 = 35;
+/// The delay of a change whose timeout is unknown, and that of any other call. Most clients give up within 30 s.
+const DELAY_MS: (u64, u64) = (35_000, 3_000);
 /// The event, whether the call takes effect first, and the rank.
 const AT_SENDS: [(PlaceEvent, bool, u32); 9] = [
     (Kill, true, 1),
@@ -34,17 +29,30 @@ const AT_FILES: [(PlaceEvent, bool, u32); 5] =
     [(Kill, false, 3), (Kill, true, 6), (Pause, false, 32), (PowerLoss, true, 30), (Restart, false, 45)];
 /// What a place adds to a rank if it changes nothing for good, and if it is one of a downstream app.
 const UNLIKELY: u32 = 30;
-/// The highest rank of a request fault that is also tried while the service is busy.
-const LIKELY: u32 = 23;
-/// The time after which a further instance has joined its group and has done some work.
-const JOINED_MS: u64 = 8_000;
+/// The time for which a call keeps failing. It outlasts a few retries with a back-off.
+pub(super) const KEEPS_FAILING_MS: u64 = 20_000;
+/// The time from the end of a process until its successor works, and the same if that must join a group.
+pub(super) const RESTART_MS: (u64, u64) = (1_000, 4_500);
+/// The time that a retry is expected to take.
+pub(super) const RETRY_MS: u64 = 700;
+
+/// The keys of a fault at a place.
+#[derive(Clone, Debug)]
+pub(super) struct AtPlace {
+    pub(super) app: String,
+    pub(super) seen: SeenPlace,
+    pub(super) event: PlaceEvent,
+    pub(super) applied: bool,
+    pub(super) nth: u32,
+    pub(super) length_ms: u64,
+}
 
 impl Profile<'_> {
-    pub(super) fn at_places(&self) -> Vec<Episode> {
+    pub(super) fn at_places(&self) -> Vec<ServiceFault> {
         self.own_apps().flat_map(|app| self.places(app).iter().flat_map(move |seen| self.at_place(app, seen))).collect()
     }
 
-    fn at_place(&self, app: &App, seen: &SeenPlace) -> Vec<Episode> {
+    pub(super) fn at_place(&self, app: &App, seen: &SeenPlace) -> Vec<ServiceFault> {
         let (place, mut all) = (&seen.place, Vec::new());
         let (is_send, peer) = (place.call == PlaceCall::Send, self.app(&place.to));
         let later = UNLIKELY * (u32::from(!place.is_lasting) + u32::from(self.is_downstream(app)));
@@ -52,9 +60,15 @@ impl Profile<'_> {
         // Calls of one name may be several steps of one piece of work.
         let steps =
             seen.count.div_ceil(self.records()).clamp(if place.text.is_empty() { 2 } else { 1 }, 4).min(seen.count);
+        // A short timeout may be that of a loop that polls, or of another task.
+        let timeout = self.timeouts_at(app, seen).into_iter().filter(|ms| *ms >= 2_000).min();
+        let delay_ms = timeout.map_or(if place.is_lasting { DELAY_MS.0 } else { DELAY_MS.1 }, just_above);
+        let at = |event, applied, nth, length_ms| {
+            self.fault_at(app, AtPlace { app: app.name.clone(), seen: seen.clone(), event, applied, nth, length_ms })
+        };
         for &(event, applied, rank) in if is_send { &AT_SENDS[..] } else { &AT_FILES } {
             let is_possible = match event {
-                Delay | Reset => peer.is_some() && (place.is_lasting || applied == (event == Delay)),
+                Delay | Hold | Reset => peer.is_some() && (place.is_lasting || applied == (event == Delay)),
                 Kill => place.is_lasting || applied,
                 // A database answers unless its host is gone, and its clients have no timeout by default.
                 NoReply => peer.is_some_and(|peer| peer.server.is_none()),
@@ -70,60 +84,85 @@ impl Profile<'_> {
             for step in (0..if matches!(event, Kill | Reset) { steps } else { 1 }).filter(|_| is_possible) {
                 // A pause within a transaction keeps its locks, and may still follow a check whose result it outdates.
                 let later = if event == Pause { later / 3 } else { later };
-                all.push(Episode {
-                    rank: rank + later + 4 * step,
-                    ..self.fault_at(app, seen, (event, applied), first + step)
-                });
+                let length_ms = match event {
+                    Delay => delay_ms,
+                    Pause => self.past_session() * 1_000,
+                    _ => 0,
+                };
+                all.push(ServiceFault { rank: rank + later + 4 * step, ..at(event, applied, first + step, length_ms) });
             }
         }
-        if self.can_feed && place.is_lasting {
-            let kill = self.fault_at(app, seen, (Kill, true), first);
-            all.push(self.with_backlog(Episode { rank: 22 + later, ..kill }));
+        if is_send && peer.is_some() && place.is_lasting {
+            all.push(ServiceFault { rank: 10 + later, ..at(Reset, false, first, KEEPS_FAILING_MS) });
+        }
+        if self.can_feed && place.is_lasting && !self.is_for_first_record(app, seen) {
+            let kill = at(Kill, true, first, 0);
+            all.push(self.with_backlog(ServiceFault { rank: 22 + later, ..kill }));
         }
         all
     }
 
-    fn with_backlog(&self, episode: Episode) -> Episode {
-        Episode {
+    pub(super) fn with_backlog(&self, planned: ServiceFault) -> ServiceFault {
+        ServiceFault {
             kind: "fault in a burst",
-            place: format!("{} in a burst", episode.place),
+            class: Class::Alone,
+            place: format!("{} in a burst", planned.place),
             input: self.burst(0, 2 * BUSY),
-            ..episode
+            ..planned
         }
         .assuming(Circumstance::Burst, None)
     }
 
-    pub(super) fn fault_at(
-        &self,
-        app: &App,
-        SeenPlace { place, count, .. }: &SeenPlace,
-        (event, applied): (PlaceEvent, bool),
-        nth: u32,
-    ) -> Episode {
-        let of_peer = |family| (family, Some(place.to.clone()));
-        let (word, kind, seconds, suspect, assumed) = match event {
-            Delay => (
-                "delay",
-                if applied { "late reply" } else { "late request" },
-                DELAY,
-                of_peer(UNKNOWN_OUTCOME),
-                Circumstance::Unavailable,
-            ),
-            Kill => (
-                "kill",
-                if applied { "kill after a call" } else { "kill before a call" },
-                0,
-                self.suspect(RESTART, app),
-                Circumstance::Restart,
-            ),
-            NoReply => ("no-reply", "no reply", 0, of_peer(UNKNOWN_OUTCOME), Circumstance::NoReply),
-            Pause => {
-                ("pause", "pause at a call", self.past_session(), self.suspect("rebalance", app), Circumstance::Pause)
+    /// Whether each process has made this call only once, although there were several records.
+    fn is_for_first_record(&self, app: &App, seen: &SeenPlace) -> bool {
+        seen.count <= app.instances
+            && self.records() > seen.count
+            && self.places(app).iter().any(|own| own.place == seen.place)
+    }
+
+    /// What dense trials have at a place besides its single faults.
+    pub(super) fn dense_at_place(&self, app: &App, seen: &SeenPlace) -> Vec<ServiceFault> {
+        let at = |event, applied| {
+            self.fault_at(
+                app,
+                AtPlace { app: app.name.clone(), seen: seen.clone(), event, applied, nth: 1, length_ms: DELAY_MS.1 },
+            )
+        };
+        let mut all = vec![at(Pause, false)];
+        if seen.place.call == PlaceCall::Send && self.app(&seen.place.to).is_some() {
+            // A read is held after it has seen the old state, and a change before others can see it.
+            all.push(at(Hold, !seen.place.is_lasting));
+            all.push(at(if seen.place.is_lasting { Delay } else { Reset }, false));
+        }
+        all
+    }
+
+    pub(super) fn fault_at(&self, app: &App, at: AtPlace) -> ServiceFault {
+        let AtPlace { seen: SeenPlace { ref place, ref count, .. }, event, applied, nth, length_ms, .. } = at;
+        let (seconds, of_peer) = (length_ms / 1_000, |family| (family, Some(place.to.clone())));
+        let (word, kind, class, suspect) = match event {
+            Delay if applied => ("delay", "late reply", Class::Delay, of_peer(UNKNOWN_OUTCOME)),
+            Delay => ("delay", "late request", Class::Delay, of_peer(UNKNOWN_OUTCOME)),
+            Hold => ("hold", "held call", Class::Delay, of_peer(UNKNOWN_OUTCOME)),
+            Kill if applied => ("kill", "kill after a call", Class::Stop, self.suspect(RESTART, app)),
+            Kill => ("kill", "kill before a call", Class::Stop, self.suspect(RESTART, app)),
+            NoReply => ("no-reply", "no reply", Class::Alone, of_peer(UNKNOWN_OUTCOME)),
+            Pause => ("pause", "pause at a call", Class::Pause, self.suspect("rebalance", app)),
+            PowerLoss => ("power-loss", "power loss", Class::Alone, self.suspect("power loss", app)),
+            Reset if length_ms > 0 => {
+                ("reset", "call that keeps failing", Class::LastingError, of_peer(FAILED_REQUEST))
             }
-            PowerLoss => ("power-loss", "power loss", 0, self.suspect("power loss", app), Circumstance::PowerLoss),
-            Reset if applied => ("reset", "lost reply", 0, of_peer(UNKNOWN_OUTCOME), Circumstance::Unavailable),
-            Reset => ("reset", "reset", 0, of_peer(FAILED_REQUEST), Circumstance::Unavailable),
-            Restart => ("restart", "SIGTERM at a call", 0, self.suspect(RESTART, app), Circumstance::Restart),
+            Reset if applied => ("reset", "lost reply", Class::Error, of_peer(UNKNOWN_OUTCOME)),
+            Reset => ("reset", "reset", Class::Error, of_peer(FAILED_REQUEST)),
+            Restart => ("restart", "SIGTERM at a call", Class::Stop, self.suspect(RESTART, app)),
+        };
+        let (assumed, recovery_ms) = match event {
+            Delay | Hold => (Circumstance::Unavailable, 200),
+            Kill | Restart => (Circumstance::Restart, if self.is_client(app) { RESTART_MS.1 } else { RESTART_MS.0 }),
+            NoReply => (Circumstance::NoReply, at.seen.timeout_ms.unwrap_or(DELAY_MS.0)),
+            Pause => (Circumstance::Pause, 200),
+            PowerLoss => (Circumstance::PowerLoss, RESTART_MS.1),
+            Reset => (Circumstance::Unavailable, RETRY_MS),
         };
         let (to, text) = (Some(place.to.clone()), Some(place.text.clone()).filter(|text| !text.is_empty()));
         let fault = PlaceFault { of: Target::App(app.name.clone()), call: place.call, to, text, nth, event, applied };
@@ -133,117 +172,59 @@ impl Profile<'_> {
             target(&app.name),
             Value::from(&place.to),
             fault.text.as_ref().map(|text| format!(", text = {}", Value::from(text))).unwrap_or_default(),
-            if seconds > 0 { format!("\nfor = \"{seconds}s\"") } else { String::new() },
+            if length_ms > 0 { format!("\nfor = \"{length_ms}ms\"") } else { String::new() },
         );
-        let is_of_peer = matches!(event, Delay | NoReply | Reset);
-        let mut episode = Episode {
+        let is_of_peer = matches!(event, Delay | Hold | NoReply | Reset);
+        let mut planned = ServiceFault {
             place: fault.place(),
-            fault: fault.effect(Span::from_secs(seconds)),
+            fault: fault.effect(Span::from_millis(length_ms)),
             subject: format!("{}'s {place}", app.name),
             suspects: vec![suspect],
-            delay_ms: if event == Delay { seconds * 1_000 } else { 0 },
-            ..self.episode(Generator::Places, kind, 0, seconds)
+            delay_ms: if class == Class::Delay { length_ms } else { 0 },
+            class,
+            holds_up: app.name.clone(),
+            cost_ms: length_ms + recovery_ms,
+            at_place: Some(at.clone()),
+            ..self.blank(Generator::Places, kind, 0, seconds)
         }
         .step(0, keys)
         .assuming(assumed, Some(if is_of_peer { &place.to } else { &app.name }));
         // A rare place needs more records.
         if let lacking @ 1.. = (nth * self.records()).div_ceil(*count).min(4 * BUSY).saturating_sub(STEADY) {
-            episode.input.extend(self.input(1_000, lacking, 3, 200));
+            planned.input.extend(self.input(1_000, lacking, 3, 200));
+        }
+        if self.is_for_first_record(app, &at.seen) {
+            (planned.position, planned.input) = (Position::First, self.steady(seconds));
         }
         match event {
-            Delay | Reset => {
-                episode.suspects.extend([of_peer(FAILED_REQUEST), of_peer(UNKNOWN_OUTCOME)]);
-                Episode {
+            Delay | Hold | Reset => {
+                planned.suspects.extend([of_peer(FAILED_REQUEST), of_peer(UNKNOWN_OUTCOME)]);
+                ServiceFault {
                     remedy: (place.is_lasting && (applied || event == Delay)).then_some(Remedy::SendWithKey),
-                    ..episode
+                    ..planned
                 }
             }
-            NoReply => Episode { remedy: Some(Remedy::SetTimeout), ..episode }
+            NoReply => ServiceFault { remedy: Some(Remedy::SetTimeout), ..planned }
                 .assuming(Circumstance::Unavailable, Some(&place.to)),
             Pause
-                if app.instances == 1
+                if seconds >= self.past_session()
+                    && app.instances == 1
                     && !app.never.iter().flatten().any(|one| *one == Circumstance::SecondInstance) =>
             {
                 let extra = self.extra_instance(app, seconds + 4);
-                Episode {
-                    fault: format!("{}, while another instance starts,", episode.fault),
-                    ..episode.during(&extra, 0)
+                ServiceFault {
+                    fault: format!("{}, while another instance starts,", planned.fault),
+                    position: planned.position,
+                    ..planned.during(&extra, 0)
                 }
             }
-            PowerLoss => self.as_power_loss(episode, app),
-            _ => episode,
+            PowerLoss => self.as_power_loss(planned, app),
+            _ => planned,
         }
     }
+}
 
-    /// The likeliest request faults again. A sequence injects them into a service that has nothing else to do.
-    pub(super) fn at_requests(&self, queue: &Queue) -> Vec<Episode> {
-        let (classes, mut all) = (&self.baseline.classes, Vec::new());
-        let is_steady = |class: &&Class| {
-            ["EndTxn", "Fetch", "OffsetCommit", "Produce", "TxnOffsetCommit"].contains(&&*class.selector.api)
-                && !queue.skipped_clients.contains(&class.example.client)
-                && classes
-                    .iter()
-                    .find(|first| first.selector == class.selector)
-                    .is_some_and(|first| std::ptr::eq(first, *class))
-        };
-        for class in classes.iter().filter(is_steady).filter(|_| self.can_feed) {
-            let suits = |(rank, fault): &(u32, Fault)| {
-                *rank <= LIKELY
-                    && !fault.is_refusal()
-                    && fault.assumes().is_none_or(|what| !queue.never.contains(&what))
-            };
-            let (is_rare, middle) = (class.occurrences.len() <= 2, class.occurrences[class.occurrences.len() / 2]);
-            for (rank, fault) in suited(&class.example, queue.scope).into_iter().filter(suits) {
-                let at = |nth, rank| self.at_request(Injection { selector: class.selector.clone(), nth, fault }, rank);
-                // The next commit of a timer may be 5 s away.
-                let input = if is_rare && class.selector.api == "OffsetCommit" {
-                    self.input(0, BUSY, 1, 100)
-                } else {
-                    self.steady(0)
-                };
-                let steady = at(2 - u32::from(is_rare), rank * 3 / 2);
-                all.push(Episode { place: format!("{} of further input", steady.place), input, ..steady });
-                // The partitions then go to a process that has been running, with whatever it remembers.
-                for app in
-                    self.own_apps().filter(|app| fault == Fault::Pause && app.instances == 1 && self.is_client(app))
-                {
-                    let pause = Episode { kind: "pause beside another instance", ..at(1, rank + 3) };
-                    all.push(pause.during(&self.scaled(app, 18), JOINED_MS));
-                }
-                if matches!(fault, Fault::Kill { .. } | Fault::Rebalance) {
-                    all.push(self.with_backlog(at(
-                        if fault == (Fault::Kill { applied: true }) { 1 } else { 2 - u32::from(is_rare) },
-                        8 + rank,
-                    )));
-                    // Only before the first commit does `auto.offset.reset` decide where a new process begins.
-                    let own =
-                        at(if fault == (Fault::Kill { applied: false }) { class.occurrences[0] } else { middle }, rank);
-                    all.push(Episode {
-                        kind: "fault at the own input",
-                        place: format!("{} of the own input", own.place),
-                        input: Vec::new(),
-                        position: Position::First,
-                        ..own
-                    });
-                }
-            }
-        }
-        all
-    }
-
-    fn at_request(&self, injection: Injection, rank: u32) -> Episode {
-        let ((place, fault), keys) =
-            (described(std::slice::from_ref(&injection)).remove(0), format!("request = {}", injection.request()));
-        let (own, subject) = (injection.fault, injection.selector.subject());
-        Episode {
-            place,
-            fault,
-            subject,
-            suspects: vec![(own.family(), None)],
-            request: Some(injection),
-            delay_ms: if let Fault::SlowResponse(ms) = own { ms.into() } else { 0 },
-            ..self.episode(Generator::Places, Kind::of(own).name(), rank, 0)
-        }
-        .step(0, keys)
-    }
+/// A delay after which a timeout has expired, and the first retry has been sent.
+pub(super) fn just_above(timeout_ms: u64) -> u64 {
+    timeout_ms + (timeout_ms / 2).min(2_500)
 }

@@ -1,16 +1,18 @@
 //! What the run without faults shows of a service, and the input that its episodes get.
 
+use std::time::Duration;
+
 use tribunal_contract::SortedSet;
 use tribunal_hosts::Place;
+use tribunal_hosts::clock::duration;
 use tribunal_language::internal::{InputKind, PlaceCall, Plan, Producer, Workload};
 use tribunal_language::live::App;
 use tribunal_service::app_faults::obstacle;
 use tribunal_service::run::inputs::INPUTS;
 use tribunal_service::run::places::SeenPlace;
 
-use super::{Episode, Generator, Position, Step, Suspect};
+use super::{Generator, Position, ServiceFault, Step, Suspect};
 use crate::baseline::Baseline;
-use crate::saved_input::due_times;
 
 /// The records of steady input. They come in threes, so that a fault can meet the middle of a batch.
 pub(super) const STEADY: u32 = 15;
@@ -109,6 +111,21 @@ impl Profile<'_> {
         joins.filter_map(|join| u64::try_from(join.timeout_ms?).ok()).max().map_or(45, |ms| (ms / 1_000).min(60)) + 10
     }
 
+    pub(super) fn has_jvm(&self) -> bool {
+        self.baseline.run.files.iter().any(|file| file.ends_with("libjvm.so"))
+    }
+
+    /// The timeouts that expire if a send is late: its own, and those of the calls to its app. A shorter wait is a turn of an event loop.
+    pub(super) fn timeouts_at(&self, app: &App, seen: &SeenPlace) -> Vec<u64> {
+        let calls = self.own_apps().flat_map(|caller| self.places(caller)).filter(|call| call.place.to == app.name);
+        calls.chain([seen]).filter_map(|call| call.timeout_ms).filter(|ms| *ms >= 1_000).collect()
+    }
+
+    /// Batches of three records for this time.
+    pub(super) fn steady_for(&self, length_ms: u64, every_ms: u64) -> Vec<Step> {
+        self.input(0, 3 * (length_ms / every_ms + 1) as u32, 3, every_ms)
+    }
+
     /// The time of a fault within its episode.
     pub(super) fn lead_ms(&self) -> u64 {
         let middle = |own: &Producer| {
@@ -144,9 +161,36 @@ impl Profile<'_> {
         self.input(after_ms, records, records, 0)
     }
 
-    /// An episode without steps, under steady input.
-    pub(super) fn episode(&self, generator: Generator, kind: &'static str, rank: u32, seconds: u64) -> Episode {
+    /// A fault without steps, under steady input.
+    pub(super) fn blank(&self, generator: Generator, kind: &'static str, rank: u32, seconds: u64) -> ServiceFault {
         let position = if self.can_feed { Position::Any } else { Position::First };
-        Episode { generator, kind, rank, position, input: self.steady(seconds), ..Episode::default() }
+        ServiceFault {
+            generator,
+            kind,
+            rank,
+            position,
+            input: self.steady(seconds),
+            cost_ms: (seconds + 1) * 1_000,
+            ..ServiceFault::default()
+        }
+    }
+}
+
+/// When each of the scenario's own records is due, after the producer's `start`.
+fn due_times(producer: &Producer) -> Vec<Duration> {
+    let Producer { records, lasts, .. } = producer;
+    match (&producer.at, producer.rate) {
+        (Some(times), _) => times.iter().copied().map(duration).collect(),
+        (None, Some(rate)) => {
+            let all = (0..).map(|record| duration(rate.per) * record / rate.count);
+            match producer.file {
+                Some(_) => all.take(records.len()).collect(),
+                None => all.take_while(|at| *at < duration(lasts.unwrap_or_default())).collect(),
+            }
+        }
+        (None, None) => records
+            .iter()
+            .map(|one| Duration::from_millis(one.timestamp_ms.abs_diff(records[0].timestamp_ms)))
+            .collect(),
     }
 }

@@ -1,146 +1,200 @@
-//! The order of episodes, which of them share a trial, and their combinations.
-
-use std::ops::Range;
+//! The order of a service's single faults, and which of them share an episode.
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_hosts::Place;
-use tribunal_language::internal::Circumstance;
-use tribunal_sim::stable_hash;
 
-use super::{Episode, Generator, Position, RESTART, Suspect};
+use super::profile::Profile;
+use super::{Class, Episode, Generator, Position, ServiceFault, Step, Suspect};
+use crate::targets::Selector;
 
-/// What an episode adds to its rank for each earlier one of its kind, so that every kind comes early.
+/// What a fault with an episode of its own adds to its rank for each earlier one of its kind, so that every kind comes early.
 const PER_REPEAT: u32 = 10;
-/// The same for a kill at a place, where each place can have a mistake of its own.
-const PER_KILL: u32 = 5;
+/// What the other faults add for each earlier episode of their class.
+const PER_EPISODE: u32 = 3;
 /// Beyond this rank, a kind that has not been tried is worth more than a repeat. Only a third of its further rank counts.
 const LIKELIEST: u32 = 15;
-/// What an episode adds if it is like one that has failed, and for each setback.
-const POSTPONED: u32 = 200;
-const PER_SETBACK: u32 = 15;
-/// The times into an episode at which a combination adds its second fault.
-const OFFSETS_MS: [u64; 6] = [0, 300, 1_000, 3_000, 5_000, 9_000];
-/// The number of seeds in a row without a new combination after which there are none.
-const BARREN_SEEDS: usize = 200;
+/// What a fault adds if it is like one that has failed, and for each setback.
+const POSTPONED: u32 = 1_000;
+const PER_SETBACK: u32 = 5;
+/// The number of setbacks after which a fault has an episode to itself.
+pub(super) const ALONE_AFTER: u32 = 3;
+/// A fault that takes longer brings its own input, because steady input would only pile up.
+const SHORT_MS: u64 = 4_000;
+/// A fault that takes longer comes later.
+const LONG_MS: u64 = 15_000;
+/// The times after which an episode of short faults, and of others, begins no further one.
+const LAST_FAULT_MS: (u64, u64) = (12_000, 45_000);
+/// The time between two batches of steady input.
+const EVERY_MS: u64 = 300;
+
+/// How much a trial holds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Limits {
+    pub(super) faults_per_episode: usize,
+    pub(super) restarts: u64,
+    pub(super) cost_ms: u64,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct EpisodeQueue {
-    pub(crate) waiting: Vec<Episode>,
-    /// The number of single episodes, with those that have a result.
+    pub(crate) waiting: Vec<ServiceFault>,
+    /// The number of single faults that are not at requests, with those that have a result.
     pub(crate) listed: usize,
     pub(crate) postponed: SortedSet<Suspect>,
+    /// What dense trials draw from.
+    pub(crate) pool: Vec<ServiceFault>,
+    /// Every listed fault, by its id.
+    pub(super) all: Vec<ServiceFault>,
+    pub(super) settled: SortedSet<usize>,
     pub(super) can_feed: bool,
-    /// The most episodes in a trial.
-    pub(super) per_trial: usize,
-    pub(super) seeds: Range<u64>,
-    /// The single episodes that have passed. One that has reached something new is here several times.
-    pub(super) survived: Vec<Episode>,
-    /// The places of each app, and the responses to each API, that any trial has had.
+    pub(super) limits: Limits,
+    /// The further input with which the service has passed.
+    pub(super) survived: SortedSet<Vec<Step>>,
+    /// The places of each app, the requests and the timeouts that any trial has had.
     pub(super) places: SortedSet<(String, Place)>,
-    pub(super) responses: SortedSet<(String, Option<String>)>,
-    combined: SortedSet<Vec<(String, String)>>,
-    /// The combinations that were drawn and have no result.
-    combinations: Vec<Episode>,
+    pub(super) requests: SortedSet<Selector>,
+    pub(super) timeouts_ms: SortedSet<u64>,
+    /// The places that have had a fault.
+    pub(super) touched: SortedSet<String>,
+    /// The number of faults that dense trials have drawn for each place.
+    pub(super) drawn: SortedMap<(String, Class), u64>,
+    /// The number of shared episodes so far.
+    shared: SortedMap<Class, u32>,
 }
 
 impl EpisodeQueue {
-    pub(super) fn add(&mut self, mut new: Vec<Episode>) {
+    pub(super) fn add(&mut self, mut new: Vec<ServiceFault>) {
         let mut earlier = SortedMap::new();
         new.stable_sort_by_key(|one| one.rank);
-        for one in &mut new {
-            let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
-            let is_kill =
-                one.generator == Generator::Places && one.position == Position::Any && one.suspects[0].0 == RESTART;
-            if *count == 0 {
-                one.rank -= one.rank.saturating_sub(LIKELIEST) * 2 / 3;
+        for mut one in new {
+            if self.is_alone(&one) {
+                let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
+                if *count == 0 {
+                    one.rank -= one.rank.saturating_sub(LIKELIEST) * 2 / 3;
+                }
+                (one.rank, *count) = (one.rank + *count * PER_REPEAT, *count + 1);
+            } else if one.cost_ms <= LONG_MS {
+                // It takes only a small part of an episode.
+                one.rank /= 6;
             }
-            (one.rank, *count) = (one.rank + *count * if is_kill { PER_KILL } else { PER_REPEAT }, *count + 1);
-        }
-        self.listed += new.len();
-        self.waiting.extend(new);
-    }
-
-    pub(crate) fn put_back(&mut self, episodes: Vec<Episode>) {
-        for one in episodes {
-            if one.generator == Generator::Combinations { self.combinations.push(one) } else { self.waiting.push(one) }
+            one.id = Some(self.all.len());
+            self.listed += usize::from(one.is_single() && one.single.is_none());
+            self.all.push(one.clone());
+            self.waiting.push(one);
         }
     }
 
-    /// The episode that an earlier hunt has passed with this description.
-    pub(crate) fn take_passed(&mut self, faults: &[(String, String)]) -> Option<Episode> {
-        self.combined.insert(faults.to_vec());
-        let episode = self.waiting.remove(self.waiting.iter().position(|one| one.described() == faults)?);
-        self.survived.push(episode.clone());
-        Some(episode)
+    /// Lets the listed faults of these episodes wait again, unless they have a result.
+    pub(crate) fn put_back(&mut self, episodes: &[Episode]) {
+        let ids = episodes.iter().flat_map(|episode| &episode.faults).filter_map(|one| one.id);
+        self.waiting.extend(ids.filter(|id| !self.settled.contains(id)).map(|id| self.all[id].clone()));
     }
 
-    fn is_postponed(&self, episode: &Episode) -> bool {
-        episode.suspects.iter().any(|suspect| self.postponed.contains(suspect))
+    /// The fault that an earlier hunt has described in this way.
+    pub(crate) fn take_described(&mut self, faults: &[(String, String)]) -> Option<ServiceFault> {
+        Some(self.waiting.remove(self.waiting.iter().position(|one| one.described() == faults)?))
     }
 
-    pub(crate) fn next_trial(&mut self) -> Option<Vec<Episode>> {
-        let mut waiting = std::mem::take(&mut self.waiting);
-        waiting.stable_sort_by_key(|one| {
-            one.rank + one.setbacks * PER_SETBACK + u32::from(self.is_postponed(one)) * POSTPONED
-        });
-        // The first trial is short, so that even a short budget has results.
-        let most = if waiting.len() == self.listed { self.per_trial / 2 } else { self.per_trial };
-        let trial = self.take_from(&mut waiting, most);
+    pub(super) fn is_postponed(&self, fault: &ServiceFault) -> bool {
+        fault.suspects.iter().any(|suspect| self.postponed.contains(suspect))
+    }
+
+    /// The failure of a postponed fault is then known to be a duplicate without a further trial.
+    fn is_alone(&self, fault: &ServiceFault) -> bool {
+        fault.class == Class::Alone
+            || fault.position != Position::Any && fault.class != Class::StartUp
+            || fault.setbacks >= ALONE_AFTER
+            || self.is_postponed(fault)
+    }
+
+    fn rank(&self, fault: &ServiceFault) -> u32 {
+        let is_untouched = !self.touched.contains(&fault.subject);
+        let own = match self.is_alone(fault) {
+            true => fault.rank,
+            false if matches!(fault.class, Class::Error | Class::Stop) && fault.setbacks == 0 && is_untouched => 0,
+            false => 1 + fault.rank + self.shared.get(&fault.class).unwrap_or(&0) * PER_EPISODE,
+        };
+        own + fault.setbacks * PER_SETBACK + u32::from(self.is_postponed(fault)) * POSTPONED
+    }
+
+    pub(super) fn next_trial(&mut self, profile: &Profile<'_>, requests_first: bool) -> Option<Vec<Episode>> {
+        let (mut waiting, mut trial) = (std::mem::take(&mut self.waiting), Vec::<Episode>::new());
+        let sum = |trial: &[Episode], of: fn(&Episode) -> u64| trial.iter().map(of).sum::<u64>();
+        while sum(&trial, Episode::cost_ms) < self.limits.cost_ms
+            && sum(&trial, Episode::restarts) < self.limits.restarts
+        {
+            let mut ranked =
+                Vec::from_iter(waiting.drain(..).map(|one| {
+                    ((requests_first && one.generator != Generator::Requests, self.rank(&one), one.id), one)
+                }));
+            ranked.stable_sort_by_key(|(rank, _)| *rank);
+            waiting.extend(ranked.into_iter().map(|(_, one)| one));
+            // A fault that keeps breaking a check ends up with a trial to itself.
+            let fits = |one: &ServiceFault| {
+                trial.iter().all(|taken| {
+                    (one.position == Position::Any || one.position != taken.position)
+                        && self.is_postponed(one) == self.is_postponed(&taken.faults[0])
+                        && one.setbacks.max(taken.faults[0].setbacks) <= ALONE_AFTER
+                })
+            };
+            // Each trial has one start, which should not go unused.
+            let uses_start = |one: &ServiceFault| {
+                one.position == Position::First && trial.len() == 1 && (!requests_first || one.single.is_some())
+            };
+            let next =
+                waiting.iter().position(|one| uses_start(one) && fits(one)).or_else(|| waiting.iter().position(fits));
+            let Some(next) = next else { break };
+            trial.push(if self.is_alone(&waiting[next]) {
+                Episode::of(waiting.remove(next))
+            } else {
+                self.shared_episode(profile, &mut waiting, next)
+            });
+        }
         self.waiting = waiting;
-        trial
+        // A verifier runs only at the end, and a restart could repair what an earlier episode has broken.
+        let has_verifier = profile.plan.live.apps.iter().any(|app| app.verify.is_some());
+        trial.stable_sort_by_key(|one| (one.position, has_verifier && one.restarts() == 0));
+        (!trial.is_empty()).then_some(trial)
     }
 
-    /// Each setback halves the trials of an episode, so that one which breaks a check ends up alone.
-    fn take_from(&self, waiting: &mut Vec<Episode>, mut most: usize) -> Option<Vec<Episode>> {
-        let (is_postponed, mut taken) = (self.is_postponed(waiting.first()?), Vec::new());
-        let mut trial = Vec::from_iter(waiting.extract_if(.., |one| {
-            let limit = most.min(self.per_trial >> one.setbacks.min(8)).max(1);
-            let fits = taken.len() < limit
-                && self.is_postponed(one) == is_postponed
-                && (one.position == Position::Any || !taken.contains(&one.position));
+    /// The faults that are like this waiting one. Those of one app or request follow each other.
+    fn shared_episode(&mut self, profile: &Profile<'_>, waiting: &mut Vec<ServiceFault>, first: usize) -> Episode {
+        let like = waiting[first].clone();
+        let redelivers = matches!(like.class, Class::Pause | Class::Stop);
+        let is_short = |one: &ServiceFault| one.cost_ms <= SHORT_MS;
+        let most =
+            if like.class == Class::Stop { self.limits.restarts as usize } else { self.limits.faults_per_episode };
+        let last_ms = if is_short(&like) { LAST_FAULT_MS.0 } else { LAST_FAULT_MS.1 };
+        let (mut free_at, mut count) = (SortedMap::new(), 0);
+        let taken = waiting.extract_if(first.., |one| {
+            let at_ms: &mut u64 = free_at.entry(one.holds_up.clone()).or_default();
+            let fits = count < (most >> like.setbacks).max(1)
+                && one.class == like.class
+                && !self.is_alone(one)
+                && match like.class {
+                    Class::StartUp => *at_ms == 0 && (count == 0 || is_short(one)),
+                    // A restart of another app could hide the harm.
+                    _ => {
+                        *at_ms <= last_ms
+                            && is_short(one) == is_short(&like)
+                            && (one.cost_ms > LONG_MS) == (like.cost_ms > LONG_MS)
+                            && (!redelivers || one.holds_up == like.holds_up)
+                    }
+                };
             if fits {
-                taken.push(one.position);
-                most = limit;
+                (one.at_ms, *at_ms, count) = (*at_ms, *at_ms + one.cost_ms, count + 1);
             }
             fits
-        }));
-        trial.stable_sort_by_key(|one| one.position);
-        Some(trial)
-    }
-
-    pub(crate) fn next_combinations(&mut self) -> Option<Vec<Episode>> {
-        let mut drawn = std::mem::take(&mut self.combinations);
-        while drawn.len() < self.per_trial
-            && let Some(one) = (0..BARREN_SEEDS).find_map(|_| self.draw())
-        {
-            drawn.push(one);
+        });
+        let mut episode = Episode { position: like.position, faults: taken.collect(), input: Vec::new() };
+        if like.class != Class::StartUp && is_short(&like) && episode.faults.len() > 1 {
+            episode.faults.iter_mut().for_each(|one| one.input.clear());
+            // Faults of different apps hold each other up, so the last ones are late.
+            let sum: u64 = free_at.values().sum();
+            let longest = free_at.into_values().max().unwrap_or(0);
+            episode.input = profile.steady_for(longest + (sum - longest) / 3, EVERY_MS);
         }
-        let trial = self.take_from(&mut drawn, self.per_trial);
-        self.combinations = drawn;
-        trial
-    }
-
-    /// A fault at a place during an operation or unusual input. The service has survived each alone.
-    fn draw(&mut self) -> Option<Episode> {
-        let seed = self.seeds.next()?;
-        let pick = |is_place: bool| {
-            let fits = |one: &&Episode| {
-                (one.generator == Generator::Places) == is_place
-                    && one.position == if self.can_feed { Position::Any } else { Position::First }
-                    && one.parts.is_empty()
-                    && !one.has(Circumstance::PowerLoss)
-                    && !self.is_postponed(one)
-            };
-            let all = Vec::from_iter(self.survived.iter().filter(fits));
-            Some(all[stable_hash(&(seed, is_place)).checked_rem(all.len() as u64)? as usize])
-        };
-        let (place, operation) = (pick(true)?, pick(false)?);
-        // Two faults of the brokers at once could be more than the cluster survives.
-        (operation.generator != Generator::Cluster || place.request.is_none()).then_some(())?;
-        let later =
-            if operation.steps.is_empty() { 0 } else { OFFSETS_MS[stable_hash(&seed) as usize % OFFSETS_MS.len()] };
-        let both =
-            Episode { generator: Generator::Combinations, setbacks: 0, ..place.clone().during(operation, later) };
-        self.combined.insert(both.described()).then_some(both)
+        *self.shared.entry(like.class).or_default() += 1;
+        episode
     }
 }

@@ -198,6 +198,18 @@ impl Control<'_, '_> {
         self.0.effective().any(|one| one.fault == fault)
     }
 
+    /// When a fault has first had an effect, counted like [`Control::elapsed`].
+    #[doc(hidden)]
+    pub fn injected_at(&self, fault: usize) -> Option<Span> {
+        self.0.effective().find(|one| one.fault == fault).map(|one| one.began.max(self.0.zero).since(self.0.zero))
+    }
+
+    /// The faults that have begun, and whose end is still due.
+    #[doc(hidden)]
+    pub fn lasting(&self) -> Vec<usize> {
+        self.0.faults.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault).collect()
+    }
+
     /// Gives such a client its name.
     pub fn name(&mut self, client: NodeId, name: &str) {
         self.0.names.node(client, name);

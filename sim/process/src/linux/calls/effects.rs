@@ -2,7 +2,7 @@
 
 use std::mem::offset_of;
 
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::{SortedMap, SortedSet, Span};
 
 use super::{Arguments, Halt, word};
 use crate::linux::objects::{Address, Kind, Peer};
@@ -11,12 +11,16 @@ use crate::{Effect, EffectWatcher, PauseAt, Socket, Tree};
 
 /// The number of bytes of a send that a watcher gets.
 const SHOWN: u64 = 2_048;
+/// The shortest timeout that a watcher gets. Shorter ones belong to loops that poll.
+const SHORTEST_TIMEOUT: Span = Span::from_millis(190);
 
 #[derive(Default)]
 pub(in crate::linux) struct Watchers {
     pub(in crate::linux) of_trees: SortedMap<Tree, EffectWatcher>,
     /// The threads whose last call was a write at a position. A database writes the pages of one transaction in a row.
     writing: SortedSet<Id>,
+    /// The socket on which each thread has sent since its last wait.
+    sent: SortedMap<Id, Socket>,
     /// The threads that stand where a watcher has paused them.
     pub(in crate::linux) paused: SortedSet<Id>,
 }
@@ -41,6 +45,9 @@ impl Processes {
             return Ok(false);
         }
         let effect = self.effect();
+        if let Some(Effect::Send(socket, _)) = effect {
+            self.watchers.sent.insert(self.current, socket);
+        }
         let pause = effect.and_then(|effect| self.watchers.of_trees.get_mut(&tree)?(tree, effect));
         self.tree().is_paused |= pause.is_some();
         self.watchers.paused.remove(&self.current);
@@ -49,6 +56,17 @@ impl Processes {
             self.serve()?;
         }
         Ok(pause.is_some())
+    }
+
+    /// The current thread waits, at most until this time.
+    pub(in crate::linux) fn show_wait(&mut self, until: Option<u64>) {
+        let tree = self.thread().tree;
+        let Some(watcher) = self.watchers.of_trees.get_mut(&tree) else { return };
+        let sent = self.watchers.sent.remove(&self.current);
+        let timeout = Span(until.unwrap_or(0).saturating_sub(self.now));
+        if timeout >= SHORTEST_TIMEOUT {
+            watcher(tree, Effect::Wait(timeout, sent));
+        }
     }
 
     fn effect(&mut self) -> Option<Effect> {
