@@ -1,7 +1,7 @@
-"""Hunts the planted bugs of bugs.toml, or the services without a bug, with default flags and one job.
+"""Hunts the planted bugs of bugs.toml and more-bugs.toml, or the services without a bug, with default flags and one job.
 
 A bug is found if a trial fails within 60 CPU seconds, and becomes a finding. The second time in a row includes shrinking and saving.
-It needs Go, PostgreSQL, and a python3 with confluent-kafka and psycopg.
+It needs Go, PostgreSQL, Redis, and a python3 with confluent-kafka and psycopg.
 """
 
 import argparse
@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/interop/runn
 from measured import cpu_seconds, run_command
 
 HERE = Path(__file__).resolve().parent
-BUGS = tomllib.loads((HERE / "bugs.toml").read_text())["bug"]
+BUGS = [bug for file in ("bugs.toml", "more-bugs.toml") for bug in tomllib.loads((HERE / file).read_text())["bug"]]
 AIM = 0.9
 CPU_SECONDS = 60
 
@@ -43,9 +43,9 @@ def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
 
     ran = run_command(command, args.folder, {**os.environ, "BUG": bug}, log, watch if bug else None)
     seconds, record = ran.cpu_s, json.loads((out / "hunt.json").read_text())
-    causes = [finding["detail" if args.quick else "signature"] for finding in record["findings"]]
+    causes = [one["detail"] if args.quick else f"{one['signature']} (faults: {len(one['faults'])})" for one in record["findings"]]
     is_right = bool(causes) and min(failed_at, seconds) <= CPU_SECONDS if bug else ran.code == 0
-    result = "; ".join(causes) or record["problem"] or "nothing found"
+    result = "; ".join(causes) or record["problem"] or next(line for line in log.read_text().splitlines() if line.startswith("HUNT"))
     times = f"{min(failed_at, seconds):3.0f} of {seconds:3.0f} CPU s"
     print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {times}  {result}", flush=True)
     return is_right

@@ -271,9 +271,11 @@ impl LiveScenario {
         self.places.as_ref().is_some_and(|places| places.has(key))
     }
 
-    /// Whether the user has written `within` for a delivery.
+    /// Whether the user has written `within` for a delivery. The run of a plan has no file, and knows only the value.
     pub fn has_chosen_within(&self) -> bool {
-        (0..self.live().deliveries.len()).any(|index| self.sets(&format!("delivery[{index}].within")))
+        let usual = tribunal_language::live::Delivery::default().within;
+        let mut deliveries = self.live().deliveries.iter().enumerate();
+        deliveries.any(|(index, one)| one.within != usual || self.sets(&format!("delivery[{index}].within")))
     }
 
     /// What the file forbids and only workloads could show.

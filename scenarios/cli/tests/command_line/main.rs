@@ -10,6 +10,7 @@ mod client;
 mod comparisons;
 mod compatibility;
 mod cycles;
+mod dense_hunts;
 mod deterministic;
 mod drill;
 mod drill_risks;

@@ -122,7 +122,7 @@ fn a_lost_response_is_found_explained_and_saved() {
 }
 
 #[test]
-fn a_sequence_of_faults_is_split_to_the_one_that_loses() {
+fn many_faults_are_shrunk_to_the_one_that_loses() {
     if let (Ok(broker), Ok(_)) = (std::env::var("TRIBUNAL_BOOTSTRAP"), std::env::var("PROGRAM")) {
         return tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -130,11 +130,11 @@ fn a_sequence_of_faults_is_split_to_the_one_that_loses() {
             .unwrap()
             .block_on(relay(&broker, "in", "orders"));
     }
-    let folder = scratch("program-sequence");
+    let folder = scratch("program-shrunk");
     let scenario = r#"name = "relay"
         cluster = { brokers = 1, session_timeout = "9s" }
         topic = [{ name = "in" }, { name = "orders" }]
-        app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" a_sequence_of_faults_is_split'] }]
+        app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" many_faults_are_shrunk'] }]
         workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
         delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "2s" }]"#;
     fs::write(folder.join("s.toml"), scenario).unwrap();

@@ -77,6 +77,12 @@ fn the_excuse_recovery_has_a_limit() {
     write_service(&folder, &kill_at_removal(false), "");
     check(&folder, "65", &SERVE, 0, &["excused by `recovery`"]);
     check(&folder, "95", &SERVE, 100, &["late, not lost"]);
+    // Input that keeps coming does not suspend a chosen `within`.
+    write_service(&folder, &(kill_at_removal(false) + ", { episode = 1, input = { records = 8, every = '5s' } }"), "");
+    let scenario = fs::read_to_string(folder.join("s.toml")).unwrap();
+    fs::write(folder.join("s.toml"), scenario.replace("inputs = 2", "inputs = 2, within = '8s'")).unwrap();
+    check(&folder, "4", &SERVE, 0, &[]);
+    check(&folder, "20", &SERVE, 100, &["late, not lost"]);
 }
 
 #[test]

@@ -221,7 +221,10 @@ impl Hunter<'_> {
             forms.map(|portable| search.complete(&least(portable), &others)).find_map(Result::transpose)?.ok()?;
         found.variables.sort_unstable();
         lock(self.state).surroundings = Some(found.clone());
-        let second = search.failing(&found, first + 1..SEEDS).unwrap_or(Some(2 * first + 1)).unwrap_or(SEEDS);
+        let second = search
+            .failing(&found, first + 1..first + 1 + 2 * FEW_SEEDS)
+            .unwrap_or(Some(2 * first + 1))
+            .unwrap_or(SEEDS);
         let mut document = found.applied_to(scenario, seed.saturating_add(first));
         document["serve"]["tries"].or_insert(value((TRIES_PER_SEED * (second + 1) / 2) as i64));
         Some((document.to_string(), seed.saturating_add(first)))

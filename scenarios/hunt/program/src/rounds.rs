@@ -12,9 +12,9 @@ use crate::{Hunter, Problem, State};
 /// The trials of the first simulated rounds, and the most. Early rounds are short, because their results decide most.
 const TRIALS: (usize, usize) = (4, 128);
 /// The dense trials that come before any other.
-const DENSE_FIRST: u64 = 2;
+const DENSE_FIRST: u64 = 3;
 /// The shares of the cost for dense trials, for single faults in episodes, and for those with fixed input.
-const SHARES: Costs = Costs { dense: 4, episodes: 10, fixed: 1 };
+const SHARES: Costs = Costs { dense: 6, episodes: 10, fixed: 1 };
 /// The same for a program without episodes.
 const SHARES_OF_COMMAND: Costs = Costs { dense: 1, episodes: 1, fixed: 6 };
 /// A trial costs as much as so many further milliseconds of an episode.

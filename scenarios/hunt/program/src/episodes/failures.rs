@@ -192,12 +192,13 @@ impl Hunter<'_> {
     }
 
     /// A verifier or a job may expect just the scenario's input, and a service may reject copies of a file's records.
+    /// Without time for that trial, the failure stands.
     fn takes_slow_input(&self) -> Result<bool, Problem> {
         let profile = self.profile(true);
         let control = profile.only(("burst", 0), "slow input", profile.input(0, BUSY, 1, 500));
         Ok(self
             .run(&self.with_episodes(&[Episode::of(control)]), &|| self.is_too_late())?
-            .is_some_and(|trial| trial.failure().is_none()))
+            .is_none_or(|trial| trial.failure().is_none()))
     }
 
     /// What a fault has in common with others that show the same mistake.

@@ -11,23 +11,30 @@ use tribunal_sim::stable_hash;
 use super::profile::Profile;
 use super::queue::Limits;
 use super::results::Hit;
-use super::{Class, Episode, EpisodeQueue, Generator, ServiceFault, dense};
+use super::{Class, Episode, EpisodeQueue, Generator, ServiceFault};
 use crate::faults::{Fault, Scope};
 use crate::suited::suited;
 use crate::targets::Injection;
 use crate::{Hunter, State};
 
-const SIMULATED: Limits = Limits { faults_per_episode: 32, restarts: 10, cost_ms: 80_000 };
+const SIMULATED: Limits =
+    Limits { faults_per_episode: 32, restarts: 10, cost_ms: 100_000, last_fault_ms: 12_000, input_every_ms: 300 };
 /// Its restarts take so long that a trial with more would not end within a short budget.
 const WITH_JVM: Limits = Limits { restarts: 3, cost_ms: 160_000, ..SIMULATED };
 /// An episode must end soon after the budget, and each trial that shrinks a failure takes long.
-const IN_REAL_TIME: Limits = Limits { faults_per_episode: 8, restarts: 3, cost_ms: 50_000 };
+const IN_REAL_TIME: Limits =
+    Limits { faults_per_episode: 24, restarts: 12, cost_ms: 50_000, last_fault_ms: 5_000, input_every_ms: 150 };
 /// The rank of a fault at a place that only another fault has brought about.
 const AT_NEW_PLACE: u32 = 15;
 
 impl Hunter<'_> {
     pub(super) fn profile(&self, can_feed: bool) -> Profile<'_> {
-        Profile { plan: &self.options.template.scenario.plan, baseline: &self.baseline, can_feed }
+        Profile {
+            plan: &self.options.template.scenario.plan,
+            baseline: &self.baseline,
+            can_feed,
+            is_simulated: self.options.is_simulated(),
+        }
     }
 
     /// Fills the queue anew. A command beside the apps has deadlines of its own, and gets only request faults.
@@ -61,7 +68,7 @@ impl Hunter<'_> {
         all.retain(|one| stable_hash(&(&one.subject, one.kind)) % options.part.1 + 1 == options.part.0);
         let done = SortedSet::from_iter(queue.settled.iter().map(|id| queue.all[*id].described()));
         all.retain(|one| !done.contains(&one.described()));
-        let mut dense = profile.dense_operations(dense::SECONDS);
+        let mut dense = profile.dense_operations(1);
         for app in profile.own_apps() {
             queue.places.extend(profile.places(app).iter().map(|seen| (app.name.clone(), seen.place.clone())));
             dense.extend(profile.places(app).iter().flat_map(|seen| profile.dense_at_place(app, seen)));

@@ -28,6 +28,7 @@ pub(super) struct Profile<'p> {
     pub(super) baseline: &'p Baseline,
     /// Whether the service can get further input. Otherwise every episode meets the scenario's own.
     pub(super) can_feed: bool,
+    pub(super) is_simulated: bool,
 }
 
 impl Profile<'_> {

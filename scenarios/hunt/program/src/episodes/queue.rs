@@ -3,16 +3,17 @@
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_hosts::Place;
 
+use super::places::RETRY_MS;
 use super::profile::Profile;
 use super::{Class, Episode, Generator, Position, ServiceFault, Step, Suspect};
 use crate::targets::Selector;
 
 /// What a fault with an episode of its own adds to its rank for each earlier one of its kind, so that every kind comes early.
 const PER_REPEAT: u32 = 10;
-/// What the other faults add for each earlier episode of their class.
-const PER_EPISODE: u32 = 3;
-/// Beyond this rank, a kind that has not been tried is worth more than a repeat. Only a third of its further rank counts.
-const LIKELIEST: u32 = 15;
+/// What the other faults add for each earlier episode of their class, and the same if each costs a start of a process.
+const PER_EPISODE: (u32, u32) = (2, 4);
+/// What the rank of the first of a kind is divided by.
+const FIRST_OF_KIND: u32 = 3;
 /// What a fault adds if it is like one that has failed, and for each setback.
 const POSTPONED: u32 = 1_000;
 const PER_SETBACK: u32 = 5;
@@ -22,10 +23,8 @@ pub(super) const ALONE_AFTER: u32 = 3;
 const SHORT_MS: u64 = 4_000;
 /// A fault that takes longer comes later.
 const LONG_MS: u64 = 15_000;
-/// The times after which an episode of short faults, and of others, begins no further one.
-const LAST_FAULT_MS: (u64, u64) = (12_000, 45_000);
-/// The time between two batches of steady input.
-const EVERY_MS: u64 = 300;
+/// The most kills in an episode.
+const STOPS: u64 = 6;
 
 /// How much a trial holds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +32,9 @@ pub(super) struct Limits {
     pub(super) faults_per_episode: usize,
     pub(super) restarts: u64,
     pub(super) cost_ms: u64,
+    /// The time after which an episode of short faults begins no further one. Longer faults have four times as long.
+    pub(super) last_fault_ms: u64,
+    pub(super) input_every_ms: u64,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +72,8 @@ impl EpisodeQueue {
             if self.is_alone(&one) {
                 let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
                 if *count == 0 {
-                    one.rank -= one.rank.saturating_sub(LIKELIEST) * 2 / 3;
+                    let is_quick = one.steps.is_empty() && one.position == Position::Any;
+                    one.rank = if is_quick { 0 } else { one.rank / FIRST_OF_KIND };
                 }
                 (one.rank, *count) = (one.rank + *count * PER_REPEAT, *count + 1);
             } else if one.cost_ms <= LONG_MS {
@@ -111,8 +114,12 @@ impl EpisodeQueue {
         let is_untouched = !self.touched.contains(&fault.subject);
         let own = match self.is_alone(fault) {
             true => fault.rank,
-            false if matches!(fault.class, Class::Error | Class::Stop) && fault.setbacks == 0 && is_untouched => 0,
-            false => 1 + fault.rank + self.shared.get(&fault.class).unwrap_or(&0) * PER_EPISODE,
+            false if fault.class == Class::Error && fault.setbacks == 0 && is_untouched => 0,
+            false => {
+                1 + fault.rank
+                    + self.shared.get(&fault.class).unwrap_or(&0)
+                        * if fault.class == Class::Stop { PER_EPISODE.1 } else { PER_EPISODE.0 }
+            }
         };
         own + fault.setbacks * PER_SETBACK + u32::from(self.is_postponed(fault)) * POSTPONED
     }
@@ -162,9 +169,12 @@ impl EpisodeQueue {
         let like = waiting[first].clone();
         let redelivers = matches!(like.class, Class::Pause | Class::Stop);
         let is_short = |one: &ServiceFault| one.cost_ms <= SHORT_MS;
-        let most =
-            if like.class == Class::Stop { self.limits.restarts as usize } else { self.limits.faults_per_episode };
-        let last_ms = if is_short(&like) { LAST_FAULT_MS.0 } else { LAST_FAULT_MS.1 };
+        let most = if like.class == Class::Stop {
+            self.limits.restarts.min(STOPS) as usize
+        } else {
+            self.limits.faults_per_episode
+        };
+        let last_ms = self.limits.last_fault_ms * if is_short(&like) { 1 } else { 4 };
         let (mut free_at, mut count) = (SortedMap::new(), 0);
         let taken = waiting.extract_if(first.., |one| {
             let at_ms: &mut u64 = free_at.entry(one.holds_up.clone()).or_default();
@@ -172,7 +182,7 @@ impl EpisodeQueue {
                 && one.class == like.class
                 && !self.is_alone(one)
                 && match like.class {
-                    Class::StartUp => *at_ms == 0 && (count == 0 || is_short(one)),
+                    Class::StartUp => *at_ms < 3 * one.cost_ms.min(RETRY_MS) && (count == 0 || is_short(one)),
                     // A restart of another app could hide the harm.
                     _ => {
                         *at_ms <= last_ms
@@ -187,12 +197,14 @@ impl EpisodeQueue {
             fits
         });
         let mut episode = Episode { position: like.position, faults: taken.collect(), input: Vec::new() };
-        if like.class != Class::StartUp && is_short(&like) && episode.faults.len() > 1 {
+        if like.class == Class::StartUp {
+            episode.faults.iter_mut().for_each(|one| one.at_ms = 0);
+        } else if is_short(&like) && episode.faults.len() > 1 {
             episode.faults.iter_mut().for_each(|one| one.input.clear());
             // Faults of different apps hold each other up, so the last ones are late.
             let sum: u64 = free_at.values().sum();
             let longest = free_at.into_values().max().unwrap_or(0);
-            episode.input = profile.steady_for(longest + (sum - longest) / 3, EVERY_MS);
+            episode.input = profile.steady_for(longest + (sum - longest) / 3, self.limits.input_every_ms);
         }
         *self.shared.entry(like.class).or_default() += 1;
         episode

@@ -134,13 +134,20 @@ impl Profile<'_> {
             Fault::SlowResponse(_) => (Class::Delay, 200),
             _ => (Class::Error, RETRY_MS),
         };
+        // In real time the brokers have short timeouts, and no time is left between faults.
+        let length_ms = (own.seconds() * 1e3) as u64;
+        let cost_ms = match own {
+            _ if self.is_simulated => length_ms + recovery_ms,
+            Fault::Failover { .. } => length_ms / 5,
+            _ => length_ms + recovery_ms / 3,
+        };
         let mut planned = ServiceFault {
             place,
             fault,
             class,
             holds_up: subject.clone(),
             subject,
-            cost_ms: (own.seconds() * 1e3) as u64 + recovery_ms + u64::from(is_timed) * TIMER_MS,
+            cost_ms: cost_ms + u64::from(is_timed) * TIMER_MS,
             suspects: vec![(own.family(), None)],
             request: Some(injection),
             delay_ms: if let Fault::SlowResponse(ms) = own { ms.into() } else { 0 },
