@@ -138,10 +138,10 @@ whole_services() {
         on_hosts faults && on_hosts databases && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
 }
 
-# Hunts find the bugs that are planted in three services, and blame no correct service.
+# Hunts find the bugs that are planted in five services, and blame no correct service.
 planted_services() {
     local part installed=$PWD/target/interop
-    tests/interop/install.sh python_clients postgresql || return
+    tests/interop/install.sh python_clients postgresql && tests/interop/install.sh other_databases || return
     for part in tuning held-out correct; do
         PATH=$installed/python/bin:$PATH PYTHONPATH=$installed/psycopg \
             python3 scenarios/bench/services/run.py "$part" --tribunal "$release" --folder "$work/planted-services" || return

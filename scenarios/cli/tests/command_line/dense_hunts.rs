@@ -62,7 +62,7 @@ fn write_service(folder: &Path, fault: &str) {
         fault = [{fault}]
         app = [
             {{ name = "store", command = {store}, ready = {query} }},
-            {{ name = "relay", command = ["sh", "-c", '{PROGRAM}'], ready = ["test", "-d", "${{TMPDIR}}/outbox"] }},
+            {{ name = "relay", env = {{ ROLE = "" }}, command = ["sh", "-c", '{PROGRAM}'], ready = ["test", "-d", "${{TMPDIR}}/outbox"] }},
             {{ name = "worker", command = {worker}, instances = 2, ready = ["test", "-d", "${{TMPDIR}}/inbox"] }},
         ]"#
     );

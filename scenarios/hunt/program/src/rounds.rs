@@ -146,7 +146,9 @@ impl Search for Hunter<'_> {
             Draft::DenseEpisodes(episodes) | Draft::Episodes(episodes) => {
                 self.report(&episodes[0].activity());
                 let grace = self.ends_within(self.options.budget.unwrap_or_default());
-                let course = Course::EpisodesUntil(&|| Hunter::is_over(self));
+                let (is_last, is_late) =
+                    (|| Hunter::is_over(self), || self.options.checks_each_episode() && self.is_past(grace * 3 / 4));
+                let course = Course::EpisodesUntil([&is_last, &is_late]);
                 self.run_course(&self.with_episodes(episodes), course, &|| self.is_past(grace) || is_void())
             }
             Draft::Requests(singles) => with_fixed_input(&schedule(singles)),

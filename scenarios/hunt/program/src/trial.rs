@@ -11,7 +11,7 @@ use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Attempt;
 use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
-use tribunal_service::run::episodes::{brief_file, stop_file};
+use tribunal_service::run::episodes::{abandon_file, brief_file, stop_file};
 use tribunal_service::run::observed::Observed;
 
 use crate::faults::Fault;
@@ -45,8 +45,8 @@ pub(crate) struct Trial {
 pub(crate) enum Course<'c> {
     /// As its scenario says.
     Whole,
-    /// Once this holds, the present episode is its last.
-    EpisodesUntil(&'c dyn Fn() -> bool),
+    /// Once the first holds, the present episode is its last. Once the second holds, that episode is given up.
+    EpisodesUntil([&'c dyn Fn() -> bool; 2]),
     /// It waits only briefly for missing records, so a whole trial must confirm its failure.
     Brief,
 }
@@ -77,10 +77,10 @@ impl Trial {
             Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
         // A trial in real time notices the death of its hunt itself.
         let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
-        let stop = stop_file(folder.path(), serve.id());
+        let files = [stop_file, abandon_file].map(|file| file(folder.path(), serve.id()));
         let must_stop = || {
-            let is_last = matches!(course, Course::EpisodesUntil(is_over) if is_over());
-            is_cancelled() || is_last && fs::write(&stop, "").is_err()
+            let Course::EpisodesUntil(limits) = course else { return is_cancelled() };
+            is_cancelled() || limits.iter().zip(&files).any(|(is_due, file)| is_due() && fs::write(file, "").is_err())
         };
         let status = serve.wait(&must_stop, STOPS_WITHIN);
         if serve.is_stopping() {

@@ -167,7 +167,8 @@ impl Service {
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let schemas = self.cluster.with(|context, _| schemas::Schemas::of(&context.scenario.plan)).await?;
         let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
-        let mut offsets = Vec::new();
+        let (mut offsets, abandon_file) =
+            (Vec::new(), episodes::abandon_file(&std::env::temp_dir(), std::process::id()));
         let is_strict = self.has_episodes && clock::is_simulated() && self.has_chosen_within;
         let mut standstills = is_strict.then(|| StandstillCheck::new(within, clock::now()));
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
@@ -262,6 +263,12 @@ impl Service {
             let is_late = standstills.as_ref().is_some_and(|check| check.first.is_some());
             if has_news && silence > within && !recovery.is_zero() && !is_late {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
+            }
+            let is_certain =
+                is_late || compared.iter().flat_map(Compared::violated).any(|one| one != ProgramProperty::AtLeastOnce);
+            if self.has_episodes && !is_certain && abandon_file.exists() {
+                self.cluster.with(|context, _| context.abandon_episode()).await;
+                return Ok(None);
             }
             // Without a delivery, only commits tell that the input is processed.
             let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);

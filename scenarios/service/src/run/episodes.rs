@@ -48,6 +48,8 @@ pub struct Begun {
     pub is_injected: bool,
     /// The sentence of the excuse `recovery`, if the service has needed it.
     pub excuse: Option<String>,
+    /// Whether the run has ended in it, without its checks.
+    pub is_abandoned: bool,
 }
 
 pub fn has_episodes(plan: &Plan) -> bool {
@@ -57,6 +59,11 @@ pub fn has_episodes(plan: &Plan) -> bool {
 /// The file in a trial's temporary folder by which its hunt tells it to begin no further episode.
 pub fn stop_file(temporary: &Path, pid: u32) -> PathBuf {
     temporary.join(format!("tribunal-last-episode-{pid}"))
+}
+
+/// The same for ending at once. The episodes that have ended then still count.
+pub fn abandon_file(temporary: &Path, pid: u32) -> PathBuf {
+    temporary.join(format!("tribunal-abandon-{pid}"))
 }
 
 /// The file by which the hunt with this process id tells its trial to wait only briefly for missing records.
@@ -110,6 +117,10 @@ impl Context {
         }
         let next = next.filter(|_| !stop_file(&std::env::temp_dir(), std::process::id()).exists());
         next.inspect(|next| self.begin_episode(run, *next)).is_some()
+    }
+
+    pub(crate) fn abandon_episode(&self) {
+        self.episodes.borrow_mut().begun.last_mut().into_iter().for_each(|last| last.is_abandoned = true);
     }
 
     fn is_injected(&self, run: &Control<'_, '_>, number: u32) -> bool {

@@ -17,13 +17,25 @@ use crate::suited::suited;
 use crate::targets::Injection;
 use crate::{Hunter, State};
 
-const SIMULATED: Limits =
-    Limits { faults_per_episode: 32, restarts: 10, cost_ms: 100_000, last_fault_ms: 12_000, input_every_ms: 300 };
+const SIMULATED: Limits = Limits {
+    faults_per_episode: 32,
+    restarts: 10,
+    cost_ms: 100_000,
+    last_fault_ms: 12_000,
+    last_error_ms: 12_000,
+    input_every_ms: 300,
+};
 /// Its restarts take so long that a trial with more would not end within a short budget.
 const WITH_JVM: Limits = Limits { restarts: 3, cost_ms: 160_000, ..SIMULATED };
 /// An episode must end soon after the budget, and each trial that shrinks a failure takes long.
-const IN_REAL_TIME: Limits =
-    Limits { faults_per_episode: 24, restarts: 12, cost_ms: 50_000, last_fault_ms: 5_000, input_every_ms: 150 };
+const IN_REAL_TIME: Limits = Limits {
+    faults_per_episode: 24,
+    restarts: 12,
+    cost_ms: 50_000,
+    last_fault_ms: 5_000,
+    last_error_ms: 400,
+    input_every_ms: 150,
+};
 /// The rank of a fault at a place that only another fault has brought about.
 const AT_NEW_PLACE: u32 = 15;
 

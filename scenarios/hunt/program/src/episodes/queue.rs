@@ -11,6 +11,7 @@ use crate::targets::Selector;
 /// What a fault with an episode of its own adds to its rank for each earlier one of its kind, so that every kind comes early.
 const PER_REPEAT: u32 = 10;
 /// What the other faults add for each earlier episode of their class, and the same if each costs a start of a process.
+/// Errors add nothing, because they cost least.
 const PER_EPISODE: (u32, u32) = (2, 4);
 /// What the rank of the first of a kind is divided by.
 const FIRST_OF_KIND: u32 = 3;
@@ -34,6 +35,8 @@ pub(super) struct Limits {
     pub(super) cost_ms: u64,
     /// The time after which an episode of short faults begins no further one. Longer faults have four times as long.
     pub(super) last_fault_ms: u64,
+    /// The same for errors. After several in a row, clients back off for long.
+    pub(super) last_error_ms: u64,
     pub(super) input_every_ms: u64,
 }
 
@@ -118,7 +121,11 @@ impl EpisodeQueue {
             false => {
                 1 + fault.rank
                     + self.shared.get(&fault.class).unwrap_or(&0)
-                        * if fault.class == Class::Stop { PER_EPISODE.1 } else { PER_EPISODE.0 }
+                        * match fault.class {
+                            Class::Error => 0,
+                            Class::Stop => PER_EPISODE.1,
+                            _ => PER_EPISODE.0,
+                        }
             }
         };
         own + fault.setbacks * PER_SETBACK + u32::from(self.is_postponed(fault)) * POSTPONED
@@ -174,7 +181,10 @@ impl EpisodeQueue {
         } else {
             self.limits.faults_per_episode
         };
-        let last_ms = self.limits.last_fault_ms * if is_short(&like) { 1 } else { 4 };
+        let last_ms = match like.class {
+            Class::Error => self.limits.last_error_ms,
+            _ => self.limits.last_fault_ms * if is_short(&like) { 1 } else { 4 },
+        };
         let (mut free_at, mut count) = (SortedMap::new(), 0);
         let taken = waiting.extract_if(first.., |one| {
             let at_ms: &mut u64 = free_at.entry(one.holds_up.clone()).or_default();

@@ -174,7 +174,7 @@ impl Hunter<'_> {
         let is_located =
             begun.last().is_some_and(|last| last.ended.is_none()) && run.violations.iter().all(is_of_delivery);
         let cleared = match trial.failure() {
-            None => begun.len(),
+            None => begun.iter().filter(|one| !one.is_abandoned).count(),
             Some(_) if is_located => begun.len() - 1,
             Some(_) => 0,
         };
