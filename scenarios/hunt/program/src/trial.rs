@@ -163,7 +163,8 @@ impl Trial {
 
     /// The quickest course in which another trial can fail in the same way.
     pub(crate) fn quickest_course(&self) -> Course<'static> {
-        let is_missing = self.observed.diagnosis.of_deliveries > Some(Absence::Late);
+        let diagnosis = &self.observed.diagnosis;
+        let is_missing = diagnosis.of_deliveries.or(diagnosis.of_verifiers) > Some(Absence::Late);
         if is_missing && self.observed.is_repeatable { Course::Brief } else { Course::Whole }
     }
 

@@ -329,7 +329,7 @@ impl Service {
 fn arrived(compared: &[Compared]) -> usize {
     let of_one = |one: &Compared| {
         let check = one.checks.iter().find(|check| check.property == ProgramProperty::AtLeastOnce)?;
-        (check.cases as usize).checked_sub(one.missing)
+        check.cases.checked_sub(one.missing)
     };
     compared.iter().filter_map(of_one).sum()
 }

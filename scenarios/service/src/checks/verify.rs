@@ -187,7 +187,7 @@ impl Service {
         };
         let mut finished = ask(settled).await?;
         let recovery = self.cluster.with(|context, _| context.recovery()).await;
-        if !finished.status.success() && may_be_early && !recovery.is_zero() {
+        if !finished.status.success() && may_be_early && !recovery.is_zero() && !self.is_brief {
             self.supervised(clock::sleep(recovery)).await;
             if let Some(again) = ask(settled).await.ok().filter(|again| again.status.success()) {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, recovery));

@@ -205,12 +205,16 @@ impl Hunter<'_> {
     fn suspects_of(&self, fault: &ServiceFault, trial: &Trial) -> Vec<Suspect> {
         let mut all = fault.suspects.clone();
         all.extend(fault.at_place.iter().map(|_| (ANY_FAULT, Some(fault.subject.clone()))));
-        // Records are delivered again after any of these, and a request does not tell which app has sent it.
-        let redelivers = |(family, _): &Suspect| [RESTART, "rebalance", "second instance"].contains(family);
-        let is_duplicate = trial.failure().is_some_and(|(kind, _)| kind == AtMostOnce.name());
-        if fault.class == Class::Stop || is_duplicate && all.iter().any(redelivers) {
-            all.push((RESTART, None));
+        // Records are delivered again after these too.
+        if trial.failure().is_some_and(|(kind, _)| kind == AtMostOnce.name()) && fault.rebalances() {
+            all.push((RESTART, fault.suspects[0].1.clone()));
         }
+        // Only the trial tells which app has sent a request.
+        let (profile, exit) = (self.profile(true), trial.observed.survey.exits.last());
+        let stopped = exit
+            .filter(|_| fault.class == Class::Stop && fault.request.is_some())
+            .and_then(|(_, app)| profile.app(app));
+        all.extend(stopped.map(|app| profile.suspect(RESTART, app)));
         all
     }
 
@@ -247,7 +251,12 @@ impl Hunter<'_> {
             let own = one.suspects.first()?;
             let entry = accepted.entry(&format!("{symptom} after {} at {}", own.0, one.subject))?;
             let shared = self.suspects_of(one, trial).split_off(one.suspects.len());
-            shared.iter().chain([own]).any(|suspect| suspects.contains(suspect)).then_some(entry)
+            shared
+                .iter()
+                .filter(|_| one.request.is_none() || one.rebalances())
+                .chain([own])
+                .any(|suspect| suspects.contains(suspect))
+                .then_some(entry)
         };
         let of_request =
             |(family, part): &Suspect| accepted.entry_at_request(&symptom, family).filter(|_| part.is_none());
