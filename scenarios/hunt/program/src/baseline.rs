@@ -48,6 +48,10 @@ pub(crate) struct Baseline {
 }
 
 impl Baseline {
+    pub(crate) fn has_jvm(&self) -> bool {
+        self.run.files.iter().any(|file| file.ends_with("libjvm.so"))
+    }
+
     /// The time after which a trial with these faults counts as hung.
     pub(crate) fn timeout(&self, schedule: &[Injection]) -> Duration {
         let of_fault = |one: &Injection| Some(self.recovery? + Duration::from_secs_f64(one.fault.seconds()));

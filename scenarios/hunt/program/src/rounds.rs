@@ -11,8 +11,8 @@ use crate::{Hunter, Problem, State};
 
 /// The trials of the first simulated rounds, and the most. Early rounds are short, because their results decide most.
 const TRIALS: (usize, usize) = (4, 128);
-/// The dense trials that come before any other.
-const DENSE_FIRST: u64 = 3;
+/// The dense trials that come before any other, and the same with a JVM, where three would use up a minute.
+const DENSE_FIRST: (u64, u64) = (3, 1);
 /// The shares of the cost for dense trials, for single faults in episodes, and for those with fixed input.
 const SHARES: Costs = Costs { dense: 6, episodes: 10, fixed: 1 };
 /// The same for a program without episodes.
@@ -77,9 +77,10 @@ impl Hunter<'_> {
             singles.or_else(|| may_combine.then(|| state.queue.next())?.map(Draft::Combination))
         };
         let shares = if state.episodes.pool.is_empty() { SHARES_OF_COMMAND } else { SHARES };
+        let first = if self.baseline.has_jvm() { DENSE_FIRST.1 } else { DENSE_FIRST.0 };
         let of_dense = match () {
             () if is_short && !may_combine => u64::MAX,
-            () if dense < DENSE_FIRST => 0,
+            () if dense < first => 0,
             () => costs.dense / shares.dense,
         };
         let of_fixed = costs.fixed / shares.fixed + u64::from(state.queue.singles.is_short_of_time);

@@ -71,7 +71,7 @@ impl Hunter<'_> {
         let profile = self.profile(queue.can_feed);
         let count = match () {
             () if !queue.can_feed => 1,
-            () if profile.has_jvm() => EPISODES.1,
+            () if profile.baseline.has_jvm() => EPISODES.1,
             () => EPISODES.0,
         };
         let mut drawing = Drawing {
@@ -113,7 +113,7 @@ impl Drawing<'_> {
         let chance = |is_instance| match given {
             None => 35,
             Some((Class::Delay, SHORT)) if is_instance => 100,
-            Some((Class::Delay | Class::Pause, FINAL)) if is_instance && !self.profile.has_jvm() => 75,
+            Some((Class::Delay | Class::Pause, FINAL)) if is_instance && !self.profile.baseline.has_jvm() => 75,
             Some(_) => 0,
         };
         faults.retain(|one| self.draws.percent(chance(one.rebalances())));
@@ -136,7 +136,7 @@ impl Drawing<'_> {
         }
         let begins_ms = if self.queue.can_feed && faults.iter().any(ServiceFault::rebalances) { JOINS_MS } else { 0 };
         for (class, _, most) in CLASSES.into_iter().filter(|(class, ..)| classes.contains(class)) {
-            let most = if class == Class::Stop && self.profile.has_jvm() { 1 } else { most };
+            let most = if class == Class::Stop && self.profile.baseline.has_jvm() { 1 } else { most };
             let own = Vec::from_iter(pool.iter().copied().filter(|one| one.class == class));
             faults.extend(self.of_class(own, most, scale, begins_ms));
         }

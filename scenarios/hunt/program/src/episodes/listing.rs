@@ -130,7 +130,7 @@ impl Hunter<'_> {
         let profile = self.profile(queue.can_feed);
         queue.limits = match () {
             () if !self.options.is_simulated() => IN_REAL_TIME,
-            () if profile.has_jvm() => WITH_JVM,
+            () if profile.baseline.has_jvm() => WITH_JVM,
             () => SIMULATED,
         };
         queue.next_trial(&profile, requests_first)

@@ -112,10 +112,6 @@ impl Profile<'_> {
         joins.filter_map(|join| u64::try_from(join.timeout_ms?).ok()).max().map_or(45, |ms| (ms / 1_000).min(60)) + 10
     }
 
-    pub(super) fn has_jvm(&self) -> bool {
-        self.baseline.run.files.iter().any(|file| file.ends_with("libjvm.so"))
-    }
-
     /// The timeouts that expire if a send is late: its own, and those of the calls to its app. A shorter wait is a turn of an event loop.
     pub(super) fn timeouts_at(&self, app: &App, seen: &SeenPlace) -> Vec<u64> {
         let calls = self.own_apps().flat_map(|caller| self.places(caller)).filter(|call| call.place.to == app.name);
