@@ -161,7 +161,7 @@ impl Hunter<'_> {
             state.settle_fault(&slow, slow.attempt(Outcome::LeftOut, "longer than --max-delay"));
         }
         let (known, queue) = (state.episodes.all.len(), &mut state.episodes);
-        queue.add(all);
+        queue.add(all, self.profile(queue.can_feed).calls_per_record());
         self.add_to_pool(queue, queue.all[known..].to_vec());
     }
 

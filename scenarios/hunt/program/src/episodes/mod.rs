@@ -100,6 +100,8 @@ struct Step {
     after_ms: u64,
     /// Its action, as lines of TOML.
     keys: String,
+    /// The records that it sends.
+    records: u32,
 }
 
 /// The family of a fault, and what it happens to if a service has several such parts.
@@ -150,7 +152,7 @@ pub(crate) struct ServiceFault {
 
 impl ServiceFault {
     fn step(mut self, after_ms: u64, keys: String) -> ServiceFault {
-        self.steps.push(Step { after_ms, keys });
+        self.steps.push(Step { after_ms, keys, records: 0 });
         self
     }
 
@@ -161,6 +163,10 @@ impl ServiceFault {
 
     pub(crate) fn is_single(&self) -> bool {
         self.generator != Generator::Combinations
+    }
+
+    fn records(&self) -> u32 {
+        self.input.iter().map(|step| step.records).sum()
     }
 
     fn has(&self, what: Circumstance) -> bool {

@@ -60,7 +60,11 @@ impl Profile<'_> {
         if self.can_have(InputKind::HotKey) {
             let keys =
                 format!("input = {{ records = {}, batch = 2, every = \"500ms\", kind = \"hot-key\" }}", 4 * seconds);
-            let hot = self.only(("hot key", 0), "many records of one key", vec![Step { after_ms: 50, keys }]);
+            let hot = self.only(
+                ("hot key", 0),
+                "many records of one key",
+                vec![Step { after_ms: 50, keys, records: 4 * seconds as u32 }],
+            );
             all.push(ServiceFault { class: Class::Background, ..hot }.assuming(Circumstance::HotKey, None));
         }
         all
@@ -428,5 +432,5 @@ impl Profile<'_> {
 }
 
 fn unusual(after_ms: u64, records: u32, batch: u32, kind: &str) -> Step {
-    Step { after_ms, keys: format!("input = {{ records = {records}, batch = {batch}, kind = \"{kind}\" }}") }
+    Step { after_ms, keys: format!("input = {{ records = {records}, batch = {batch}, kind = \"{kind}\" }}"), records }
 }

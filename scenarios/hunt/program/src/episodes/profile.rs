@@ -106,6 +106,11 @@ impl Profile<'_> {
         self.producers().map(|own| due_times(own).len() as u32).chain(of_commands).max().unwrap_or(1).max(1)
     }
 
+    /// The sends and writes that one record brings about. Most of what it costs is theirs.
+    pub(super) fn calls_per_record(&self) -> u32 {
+        self.own_apps().flat_map(|app| self.places(app)).map(|seen| seen.count).sum::<u32>() / self.records()
+    }
+
     /// The seconds after which another member has taken over from a paused one.
     pub(super) fn past_session(&self) -> u64 {
         let joins = self.baseline.run.requests.iter().filter(|one| one.api == "JoinGroup");
@@ -145,7 +150,7 @@ impl Profile<'_> {
             pauses => format!(", every = \"{}ms\"", every_ms * u64::from(batches - 1) / u64::from(pauses)),
         };
         let keys = format!("input = {{ records = {fewer}, batch = {batch}{pace} }}");
-        Vec::from_iter(self.can_feed.then_some(Step { after_ms, keys }))
+        Vec::from_iter(self.can_feed.then_some(Step { after_ms, keys, records: fewer }))
     }
 
     /// Steady input, and a few more records until a fault of so many seconds has ended.

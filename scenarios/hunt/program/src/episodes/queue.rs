@@ -24,6 +24,10 @@ pub(super) const ALONE_AFTER: u32 = 3;
 const SHORT_MS: u64 = 4_000;
 /// A fault that takes longer comes later.
 const LONG_MS: u64 = 15_000;
+/// The batches of input that each fault of a shared episode needs.
+const BATCHES_PER_FAULT: u64 = 3;
+/// So many sends and writes for its input add one to the rank of a fault that has an episode to itself.
+const CALLS_PER_RANK: u32 = 200;
 /// The most kills in an episode.
 const STOPS: u64 = 6;
 
@@ -68,7 +72,7 @@ pub(crate) struct EpisodeQueue {
 }
 
 impl EpisodeQueue {
-    pub(super) fn add(&mut self, mut new: Vec<ServiceFault>) {
+    pub(super) fn add(&mut self, mut new: Vec<ServiceFault>, calls_per_record: u32) {
         let mut earlier = SortedMap::new();
         new.stable_sort_by_key(|one| one.rank);
         for mut one in new {
@@ -79,6 +83,7 @@ impl EpisodeQueue {
                     one.rank = if is_quick { 0 } else { one.rank / FIRST_OF_KIND };
                 }
                 (one.rank, *count) = (one.rank + *count * PER_REPEAT, *count + 1);
+                one.rank += one.records() * calls_per_record / CALLS_PER_RANK;
             } else if one.cost_ms <= LONG_MS {
                 // It takes only a small part of an episode.
                 one.rank /= 6;
@@ -214,7 +219,10 @@ impl EpisodeQueue {
             // Faults of different apps hold each other up, so the last ones are late.
             let sum: u64 = free_at.values().sum();
             let longest = free_at.into_values().max().unwrap_or(0);
-            episode.input = profile.steady_for(longest + (sum - longest) / 3, self.limits.input_every_ms);
+            let length_ms = longest + (sum - longest) / 3;
+            // Records that only wait for a restart or a delay cost time, and meet no fault.
+            let sparse_ms = if profile.is_simulated { length_ms / (BATCHES_PER_FAULT * count as u64) } else { 0 };
+            episode.input = profile.steady_for(length_ms, sparse_ms.max(self.limits.input_every_ms));
         }
         *self.shared.entry(like.class).or_default() += 1;
         episode
