@@ -88,7 +88,8 @@ struct Shared {
 
 #[derive(Default)]
 struct Ran {
-    /// The image that has ended it. Nothing else of it counts then.
+    /// Whether an image or the record of an earlier run has not fitted. Nothing else of it counts then.
+    is_void: bool,
     unfit_image: Option<u64>,
     trial: Trial,
     answer: Answer,
@@ -248,10 +249,12 @@ impl DeterministicWorld {
         let dated = at(plan.live.serve.date.or(of_input));
         let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
         let (mut ran, inspector) = loop {
-            let inspector = Rc::default();
+            let inspector = Rc::new(Inspector { wants_stall: self.explains(how), ..Inspector::default() });
             let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspector, unfit.as_deref())?;
-            let Some(image) = ran.unfit_image else { break (ran, inspector) };
-            unfit.get_or_insert_default().push(image);
+            if !ran.is_void {
+                break (ran, inspector);
+            }
+            unfit.get_or_insert_default().extend(ran.unfit_image);
             if echo == Echo::OneStream {
                 images::discard_output_of_trial();
             }
@@ -321,7 +324,6 @@ impl DeterministicWorld {
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
-            servers::prepare(plan, &settings.temporary)?;
             self.simulate(
                 LiveScenario::of_plan(plan, self.capabilities())?,
                 settings,
@@ -349,8 +351,10 @@ impl DeterministicWorld {
             .remote
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         settings.brokers.extend(brokers.clone().flat_map(|node| [address_of(node), local_address_of(node)]));
+        let temporary = settings.temporary.clone();
         let processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
-        let mut processes = Resumable::new(processes, checkpoints::earlier_runs(self.brokers(), plan, how));
+        let mut processes = self.following_earlier_runs(processes, plan, how);
+        servers::prepare(plan, &temporary, &mut processes)?;
         let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
         let keep_alive = tribunal_world::external::kernel_config(plan).net.keepalive.max;
         let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
@@ -398,8 +402,8 @@ impl DeterministicWorld {
         };
         let ended = run_loop.block_on(phases);
         let unfit_image = programs.direct().unfit_image();
-        if unfit_image.is_some() {
-            return Ok(Ran { unfit_image, ..Ran::default() });
+        if self.keep_starts(&plan, programs) || unfit_image.is_some() {
+            return Ok(Ran { is_void: true, unfit_image, ..Ran::default() });
         }
         let (mut trial, mut answer) = ended?;
         checkpoints::keep(programs, how, &trial);
@@ -454,6 +458,7 @@ impl DeterministicWorld {
         }
         let mut observed = observed.and_then(|observed| observed.take());
         if let Some(observed) = observed.as_mut().filter(|_| is_trial) {
+            (observed.has_resumed, observed.trace_hash) = (programs.processes.borrow().has_resumed(), trial.trace_hash);
             let processes = programs.direct();
             (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
             observed.has_started_early = processes.has_started_early();
@@ -465,6 +470,7 @@ impl DeterministicWorld {
         let processes = &mut *programs.direct();
         let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
         Ok(Ran {
+            is_void: false,
             unfit_image,
             trial,
             answer,

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tribunal_contract::Time;
-use tribunal_process::ProcessStacks;
+use tribunal_process::{ProcessStacks, Processes};
 
+use crate::process::scratch;
 use crate::{Programs, Role, at, clock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +39,9 @@ pub struct Inspector {
     pub files: Option<PathBuf>,
     /// The files and folders of brokers, each after its path in that folder.
     pub of_brokers: RefCell<Vec<(String, PathBuf)>>,
+    /// Whether a run that is not inspected takes the stacks at a stall, from a copy of its processes.
+    pub wants_stall: bool,
+    pub at_stall: RefCell<Option<Stacks>>,
     pub marks: RefCell<Vec<(Time, Mark)>>,
     pub result: OnceCell<Result<Stacks, String>>,
 }
@@ -49,6 +53,27 @@ impl Programs {
         let number = programs.inspector.marks.borrow().len();
         programs.inspector.marks.borrow_mut().push((clock::time_of(clock::now()).unwrap_or_default(), mark));
         programs.reach(Moment::Marked(number), is_meant);
+        if mark == Mark::Stall && programs.inspector.wants_stall {
+            programs.inspector.at_stall.replace(programs.stacks_of_copy(is_meant));
+        }
+    }
+
+    fn stacks_of_copy(&self, is_meant: &dyn Fn(&Role) -> bool) -> Option<Stacks> {
+        let (folder, _removal) = scratch().ok()?;
+        let mut copy = self.direct().copy_in(folder.path().to_owned())?;
+        Some(self.take_stacks(&mut copy, is_meant))
+    }
+
+    /// No program may run afterwards.
+    fn take_stacks(&self, processes: &mut Processes, is_meant: &dyn Fn(&Role) -> bool) -> Stacks {
+        let mut stacks = Vec::new();
+        for (&tree, started) in &*self.started.borrow() {
+            if is_meant(&started.role) {
+                stacks.extend(processes.take_stacks(tree).into_iter().map(|one| (started.role.clone(), one)));
+            }
+            processes.set_paused(tree, true);
+        }
+        stacks
     }
 
     pub(crate) fn reach(&self, moment: Moment, is_meant: &dyn Fn(&Role) -> bool) {
@@ -56,15 +81,9 @@ impl Programs {
             return;
         }
         self.inspector.result.get_or_init(|| {
-            let (mut processes, mut stacks) = (self.direct(), Vec::new());
+            let mut processes = self.direct();
             self.inspector.files.iter().try_for_each(|folder| self.copy_files(folder))?;
-            for (&tree, started) in &*self.started.borrow() {
-                if is_meant(&started.role) {
-                    stacks.extend(processes.take_stacks(tree).into_iter().map(|one| (started.role.clone(), one)));
-                }
-                processes.set_paused(tree, true);
-            }
-            Ok(stacks)
+            Ok(self.take_stacks(&mut processes, is_meant))
         });
     }
 

@@ -84,7 +84,7 @@ impl SimulatedProcess {
                 _ => return None,
             })
         };
-        programs().direct().watch_effects(self.tree, Box::new(watcher));
+        programs().processes.borrow_mut().watch_effects(self.tree, Box::new(watcher));
     }
 }
 

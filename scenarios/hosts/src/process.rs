@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -106,6 +106,11 @@ impl Process {
         self.child()?.stdout.take()
     }
 
+    /// Takes its standard input, if that is a pipe.
+    pub fn take_input(&mut self) -> Option<ChildStdin> {
+        self.child()?.stdin.take()
+    }
+
     /// What has ended needs no signal.
     pub fn signal(&mut self, signal: Signal) {
         let has_ended = matches!(self.kind, Kind::Single(_)) && self.status().is_some();
@@ -168,9 +173,20 @@ impl Process {
 
     /// Supervises it until it ends. Once `must_stop` holds, it gets `within` for that.
     pub fn wait(&mut self, must_stop: &dyn Fn() -> bool, within: Duration) -> ExitStatus {
+        self.wait_unless(&|| false, must_stop, within).expect("only its end ends the wait")
+    }
+
+    /// The same, but `None` once `is_done` holds for a process that was not stopped.
+    pub fn wait_unless(
+        &mut self,
+        is_done: &dyn Fn() -> bool,
+        must_stop: &dyn Fn() -> bool,
+        within: Duration,
+    ) -> Option<ExitStatus> {
         loop {
             match self.supervise() {
-                Some(status) => return status,
+                Some(status) => return Some(status),
+                None if !self.is_stopping() && is_done() => return None,
                 None if !self.is_stopping() && must_stop() => self.terminate(within),
                 None => std::thread::sleep(POLL),
             }
@@ -188,6 +204,11 @@ impl Process {
                     && let Some(children) = &mut children =>
                 {
                     _ = children.recv().await
+                }
+                None if let Some(simulated) =
+                    self.simulated().filter(|one| !self.is_stopping() && !one.has_exited()) =>
+                {
+                    simulated.exited().await
                 }
                 None => clock::sleep(clock::interval(POLL, began).min(10 * POLL)).await,
             }

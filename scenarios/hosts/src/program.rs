@@ -66,7 +66,7 @@ impl Launch {
         let name = self.role.to_string();
         let tree = match self.host {
             None if matches!(self.role, Role::App(_)) && !self.refuses_root => {
-                processes.direct().spawn_app(&name, &self.command)?
+                processes.spawn_app(&name, &self.command)?
             }
             host => processes.spawn(host, &name, &self.command)?,
         };
@@ -83,7 +83,7 @@ impl Launch {
             processes.allow_images(tree);
         }
         if self.refuses_root {
-            processes.direct().hide_root(tree);
+            processes.hide_root(tree);
         }
         if !matches!(self.role, Role::Driver(..) | Role::WarmUp) {
             processes.close_input(tree);

@@ -8,10 +8,11 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, Waker};
 
 use rustix::process::Signal;
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_process::{Output, Processes, Resumable, Tree};
+use tribunal_process::{Output, Processes, Resumable, Slowed, Tree};
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
@@ -70,7 +71,11 @@ pub(crate) struct Started {
     pub(crate) has_faulty_disk: bool,
     /// The node whose clock it reads and whose links it uses. `None` until the processes next run.
     pub(crate) node: Option<NodeId>,
+    /// What the processes have been told of that node: the offset of its wall clock, and whether names resolve.
+    pub(crate) told: Option<(u64, bool)>,
     pub(crate) status: Option<ExitStatus>,
+    /// The task that waits for that.
+    pub(crate) waiter: Option<Waker>,
     pub(crate) ports: Vec<Weak<u16>>,
     /// For each stream, what is not yet a line, or what its reader has not yet taken.
     unread: [Vec<u8>; 2],
@@ -139,6 +144,11 @@ impl Programs {
         }
     }
 
+    /// Slows threads that keep waking, if the current run is simulated.
+    pub fn slow_down(slowed: Slowed) {
+        Programs::current().iter().for_each(|programs| programs.processes.borrow_mut().slow_down(slowed));
+    }
+
     /// Does something after which the processes may have work.
     pub fn change<T>(&self, act: impl FnOnce(&mut Resumable) -> T) -> T {
         self.have_news.set(true);
@@ -156,7 +166,9 @@ impl Programs {
             log,
             has_faulty_disk: false,
             node: None,
+            told: None,
             status: None,
+            waiter: None,
             ports: Vec::new(),
             unread: Default::default(),
             masks: Default::default(),
@@ -275,6 +287,22 @@ impl SimulatedProcess {
         status.filter(|status| {
             !(is_app && status.success() && programs().processes.borrow_mut().has_processes(self.tree))
         })
+    }
+
+    /// Whether its command has ended, whatever its descendants do.
+    pub fn has_exited(&self) -> bool {
+        self.with(|started| started.status.is_some())
+    }
+
+    /// Completes once its command has ended.
+    pub async fn exited(&self) {
+        let poll = |context: &mut Context<'_>| {
+            self.with(|started| {
+                started.waiter = Some(context.waker().clone());
+                if started.status.is_some() { Poll::Ready(()) } else { Poll::Pending }
+            })
+        };
+        std::future::poll_fn(poll).await;
     }
 
     pub fn has_faulty_disk(&self) -> bool {

@@ -33,7 +33,7 @@ const RECIPES: [Recipe; 4] = [
         format: Some(
             "initdb --no-sync --auth=trust --username=postgres --encoding=UTF8 --locale=C --wal-segsize=1 -D {data}",
         ),
-        arguments: "-D {data} --listen_addresses=0.0.0.0 --port=5432 --unix_socket_directories= --wal_level=logical --jit=off",
+        arguments: "-D {data} --listen_addresses=0.0.0.0 --port=5432 --unix_socket_directories= --wal_level=logical --jit=off --max_files_per_process=200",
         ready: "pg_isready -q -h {host} -p 5432 -U postgres",
         set_up: None,
         init: Some(r#"psql -Xq -h "$0" -p 5432 -U postgres -d postgres -v ON_ERROR_STOP=1 -f "$1" -c CHECKPOINT"#),

@@ -86,12 +86,18 @@ impl Supervisor {
 
     /// Holds the drivers whose node a fault has paused.
     pub fn follow_pauses(&self, nodes: &Nodes<'_>) {
-        self.programs.have_news.set(true);
+        // Apps run only when they have work, so that trials with other timers share their start.
+        self.programs.have_news.update(|has| has || !self.has_program());
         for (&tree, started) in &*self.programs.started.borrow() {
             if let Role::Driver(node, _) = started.role {
+                self.programs.have_news.set(true);
                 self.programs.processes.borrow_mut().set_paused(tree, nodes.is_paused(node));
             }
         }
+    }
+
+    fn has_program(&self) -> bool {
+        self.plan.live.serve.command.is_some() || !self.plan.live.apps.is_empty()
     }
 
     fn is_server(&self, role: &Role) -> bool {
@@ -188,6 +194,7 @@ impl Supervisor {
                 let mut all = self.programs.started.borrow_mut();
                 let started = all.get_mut(&tree)?;
                 started.status = Some(status);
+                started.waiter.take().into_iter().for_each(std::task::Waker::wake);
                 self.programs.end_lines(started, now);
                 self.programs.have_messages.set(true);
             }
@@ -208,11 +215,14 @@ impl ProcessControl for Supervisor {
             let node =
                 *started.node.get_or_insert_with(|| self.place(tree, &started.role, &self.cluster().facts().borrow()));
             let (hosts, processes) = (self.programs.hosts.borrow(), &mut *self.programs.processes.borrow_mut());
-            processes.set_clock(tree, nodes.clock(node).0.saturating_sub(nodes.now().0));
-            processes.set_resolves_names(
-                tree,
-                matches!(started.role, Role::Check(_)) || !hosts.faults_of(node).any(|fault| fault.unresolved_names),
-            );
+            let offset = nodes.clock(node).0.saturating_sub(nodes.now().0);
+            let resolves =
+                matches!(started.role, Role::Check(_)) || !hosts.faults_of(node).any(|fault| fault.unresolved_names);
+            if started.told.replace((offset, resolves)) != Some((offset, resolves)) {
+                processes.set_clock(tree, offset);
+                processes.set_resolves_names(tree, resolves);
+                self.programs.have_news.update(|has| has || !self.programs.has_brokers.get());
+            }
             started.has_faulty_disk |= nodes.has_faulty_disk(node);
         }
     }

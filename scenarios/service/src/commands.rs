@@ -16,6 +16,10 @@ use tribunal_process::Output;
 /// The most bytes that a command may print.
 const MAX_OUTPUT: u64 = 256 << 20;
 
+/// The time between two looks at the size of its output. A simulated command also wakes its task when it ends.
+const POLL: Duration = Duration::from_millis(5);
+const SIMULATED_POLL: Duration = Duration::from_millis(250);
+
 /// The name of a time limit that no key sets.
 pub(crate) const FIXED: &str = "its fixed limit";
 
@@ -75,7 +79,10 @@ pub(crate) async fn run(
             } else if clock::since(started) > limit {
                 break format!("did not end within {limit:?} ({set_by})");
             }
-            clock::sleep(Duration::from_millis(5)).await;
+            match process.simulated() {
+                Some(simulated) => _ = clock::timeout(SIMULATED_POLL, simulated.exited()).await,
+                None => clock::sleep(POLL).await,
+            }
         };
         Ok(Err(format!("{key} {why}; check that command{}", quoted(&excerpt_of(messages.path())?))))
     };

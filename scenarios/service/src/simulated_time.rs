@@ -24,7 +24,7 @@ use crate::regression::untested;
 use crate::run::context::{Context, Output};
 use crate::run::handle::{Handle, Job};
 use crate::run::observed::Observed;
-use crate::run::servers;
+use crate::run::{servers, shared_start};
 use crate::scenario::LiveScenario;
 use crate::waiting::planned_time;
 
@@ -64,7 +64,12 @@ impl Conductor {
         let (own, supervisor, result) = (context.clone(), supervisor.clone(), observed.clone());
         clock::spawn(async move {
             let environment = start_servers(&supervisor, &own).await;
-            while !handle.with(|_, run| run.is_up().then(|| run.open()).is_some() && run.is_open()).await {
+            while !handle.with(|_, run| run.is_up()).await {
+                clock::sleep(POLL).await;
+            }
+            shared_start::after_servers(&supervisor.plan, &supervisor.programs);
+            handle.send(|_, run| run.open());
+            while !handle.with(|_, run| run.is_open()).await {
                 clock::sleep(POLL).await;
             }
             own.is_telling.set(tells);

@@ -21,7 +21,7 @@
 //! | starting any program from an image | `linux/images/mod.rs`, `linux/early_starts.rs` |
 //! | continuing a run from a checkpoint | `resumable/mod.rs`, `linux/checkpoint/mod.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
-//! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
+//! | threads that poll, spin or block | `linux/pace.rs`, `linux/slowdown.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
 //! | failed calls, and the stacks of threads | `evidence.rs`, `linux/incidents.rs`, `linux/stacks.rs` |
 //! | the first call at which two runs differ | `log.rs` |
@@ -185,6 +185,18 @@ pub struct SocketState {
     pub is_shut: bool,
     /// Whether its receive buffer has space.
     pub can_receive: bool,
+}
+
+/// The threads that are slowed if they keep waking.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Slowed {
+    #[default]
+    Nothing,
+    /// Those of Kafka's client libraries, whose timeouts follow the clock. A user's loop may count its rounds instead.
+    ClientThreads,
+    Everything,
 }
 
 /// One of the two output streams of a command.

@@ -37,6 +37,10 @@ impl Processes {
         match self {}
     }
 
+    pub fn with_effects<R>(&mut self, _: impl FnOnce(&mut Processes) -> R) -> (R, Vec<(Tree, crate::Effect)>) {
+        match *self {}
+    }
+
     unreachable_methods! {
         allow_images(&mut Self, Tree) -> ();
         has_started_early(&Self) -> bool;
@@ -52,8 +56,14 @@ impl Processes {
         continue_from(&mut Self, &Checkpoint) -> std::io::Result<()>;
         folder_digest(&Self, Host) -> u64;
         memory_with(&Self, &[&Checkpoint]) -> u64;
+        has_outside_state(&Self) -> bool;
+        set_wants_images(&mut Self, bool) -> ();
+        set_watchers_ahead(&mut Self, bool) -> ();
+        show_effect(&mut Self, Tree, crate::Effect) -> Option<crate::PauseAt>;
         settings_digest(&Self) -> u64;
         work(&Self) -> u64;
+        copy_in(&mut Self, PathBuf) -> Option<Processes>;
+        slow_down(&mut Self, crate::Slowed) -> ();
         close_input(&mut Self, Tree) -> ();
         connect_to(&mut Self, u16) -> Option<Socket>;
         connected(&mut Self, Socket) -> ();

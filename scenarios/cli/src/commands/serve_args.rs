@@ -123,6 +123,9 @@ pub(crate) struct ServeArgs {
     /// For `hunt`: restart a slow app like a process that began earlier, so that its image fits at any time
     #[arg(long, hide = true, requires = "observed")]
     pub(crate) early_starts: bool,
+    /// For `hunt`: run a further trial for each line of standard input, from a checkpoint of the program's start
+    #[arg(long, hide = true, requires = "observed")]
+    pub(crate) more_trials: bool,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,

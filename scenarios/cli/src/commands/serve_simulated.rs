@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_clusters::deterministic::DeterministicWorld;
@@ -10,6 +11,7 @@ use tribunal_language::files::LoadError;
 use tribunal_language::internal::{Plan, Scenario, Source};
 use tribunal_program_hunt::{ClusterFlags, Simulated, Template};
 use tribunal_server::admin::NewTopic;
+use tribunal_service::run::observed::NextTrial;
 use tribunal_world::internal::{RunOptions, RunRequest, Subject};
 
 use super::args::{DEFAULT_OUT, distinct};
@@ -19,17 +21,13 @@ use super::serve_args::ServeArgs;
 use super::{Exit, broker_settings, collect};
 
 pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
+    if let Some(path) = &args.observed {
+        return run_trials(args, world, path);
+    }
     let (plan, bugs) = match plan(args, world) {
         Ok(plan) => (plan, distinct(&args.bugs)),
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
-    if let Some(path) = &args.observed {
-        let world =
-            world.with(|options| (options.images, options.has_early_starts) = (args.images.clone(), args.early_starts));
-        let written = std::fs::write(path, super::line(&world.trial(&plan, &bugs)));
-        return written
-            .map_or_else(|error| fail(Exit::Failed, format!("{}: {error}", path.display())), |()| Exit::AllHeld);
-    }
     let options = RunOptions {
         jobs: NonZeroUsize::MIN,
         bugs,
@@ -49,6 +47,30 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
         exit => exit,
     };
     args.machines.finish_runs(cases, exit, HUMAN)
+}
+
+/// The hunt waits for the file of each result, which therefore appears whole.
+fn run_trials(args: &ServeArgs, world: &DeterministicWorld, result: &Path) -> Exit {
+    let lines = args.more_trials.then(|| std::io::stdin().lines()).into_iter().flatten();
+    let further = lines.map_while(|line| serde_json::from_str(&line.ok()?).ok());
+    for NextTrial { has_early_starts } in [NextTrial { has_early_starts: args.early_starts }].into_iter().chain(further)
+    {
+        let plan = match plan(args, world) {
+            Ok(plan) => plan,
+            Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
+        };
+        let world = world.with(|options| {
+            (options.images, options.has_early_starts) = (args.images.clone(), has_early_starts);
+            options.shares_starts = args.more_trials;
+        });
+        let (observed, unfinished) = (world.trial(&plan, &distinct(&args.bugs)), result.with_extension("new"));
+        if let Err(error) =
+            std::fs::write(&unfinished, super::line(&observed)).and_then(|()| std::fs::rename(&unfinished, result))
+        {
+            return fail(Exit::Failed, format!("{}: {error}", result.display()));
+        }
+    }
+    Exit::AllHeld
 }
 
 /// Refuses the first of these flags that is given.

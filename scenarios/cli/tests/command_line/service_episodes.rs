@@ -1,6 +1,7 @@
 //! Episodes of a simulated service, and the hunt's use of them. The programs are this executable.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
+use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
 use std::thread::sleep;
@@ -136,4 +137,51 @@ fn an_endless_trial_ends_with_its_hunt() {
         && fs::read_dir(folder.join("tmp")).unwrap().next().is_none()));
     check(&folder, "", &hunt("--budget=1s"), 120, &["budget"]);
     assert!(record(&folder).problem.is_some());
+}
+
+#[test]
+fn output_without_an_input_does_not_keep_a_run_alive() {
+    let folder = scratch("episode-heartbeat");
+    let beat = r#"[[app]]
+        name = "heart"
+        command = ["sh", "-c", 'while sleep 1; do n=$((n + 1)); test $n = 30 && echo still running; : >$TMPDIR/outbox/beat-$n; done']"#;
+    for faults in [String::new(), kill_at_removal(false)] {
+        write_service(&folder, &faults, beat);
+        let said = check(&folder, "0", &SERVE, 0, &[]);
+        assert!(!said.contains(" 0 unmatched") && !said.contains("still running"), "{said}");
+    }
+}
+
+#[test]
+fn a_trial_has_the_same_trace_from_the_checkpoint_of_another() {
+    let folder = scratch("episode-checkpoint");
+    let (result, faults) = (
+        folder.join("target/observed.json"),
+        kill_at_removal(true) + ", { episode = 2, extra_instance = { of = 'app:relay' }, for = '2s' }",
+    );
+    fs::create_dir_all(folder.join("target")).unwrap();
+    let start = || {
+        let mut serve = command(&folder, &[&SERVE[..], &["--observed=target/observed.json", "--more-trials"]].concat());
+        serve.env("ROLE", "0").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap()
+    };
+    let take_result = |serve: &mut std::process::Child| {
+        while !result.exists() {
+            assert!(serve.try_wait().unwrap().is_none());
+            sleep(Duration::from_millis(20));
+        }
+        let text = fs::read_to_string(&result).unwrap();
+        fs::remove_file(&result).unwrap();
+        text
+    };
+    write_service(&folder, "", "");
+    let mut first = start();
+    take_result(&mut first);
+    write_service(&folder, &faults, "");
+    writeln!(first.stdin.take().unwrap(), r#"{{"has_early_starts": false}}"#).unwrap();
+    assert!(first.wait().unwrap().success());
+    let resumed = take_result(&mut first);
+    let mut second = start();
+    assert!(second.wait().unwrap().success());
+    assert!(resumed.contains("1 missing of 5") && resumed.contains(r#""has_resumed":true"#), "{resumed}");
+    assert_eq!(resumed.replace(r#""has_resumed":true"#, r#""has_resumed":false"#), take_result(&mut second));
 }

@@ -4,27 +4,49 @@ use std::cell::{Cell, RefCell};
 
 use tribunal_hosts::Programs;
 use tribunal_language::internal::{Plan, Workload};
-use tribunal_process::{EarlierRuns, NO_IMAGES};
+use tribunal_process::{EarlierRuns, NO_IMAGES, Processes, Resumable};
 use tribunal_world::internal::{EndsAt, How, Trial};
 
 use super::{DeterministicWorld, has_program};
-use crate::processes::Brokers;
 
 thread_local! {
     /// Only the thread that has made a checkpoint can control its processes.
     static EARLIER: RefCell<EarlierRuns> = RefCell::default();
+    /// Those of the trials of a service.
+    static STARTS: RefCell<EarlierRuns> = RefCell::default();
     static SKIPPED_PERCENT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Those that a run may follow. A run that looks for one property is a variation of a plan that has violated it. Any other run
-/// frees the checkpoints.
-pub(super) fn earlier_runs(brokers: Option<&Brokers>, plan: &Plan, how: &How<'_>) -> Option<EarlierRuns> {
-    let is_in_jvm = |workload: &Workload| workload.driver().is_none() || workload.share_group().is_some();
-    let has_only_jvms = brokers.is_some_and(|brokers| !brokers.are_ours() && !brokers.is_adapter())
-        && !has_program(plan)
-        && plan.workloads.iter().all(is_in_jvm);
-    let is_variation = matches!(how.ends_at, EndsAt::Property(_)) && how.folder.is_none();
-    Some(EARLIER.take()).filter(|_| has_only_jvms && is_variation && std::env::var_os(NO_IMAGES).is_none())
+impl DeterministicWorld {
+    /// The share of the brokers' work that checkpoints have replaced in this thread's last series of variations, in percent.
+    pub fn skipped_percent() -> u64 {
+        SKIPPED_PERCENT.get()
+    }
+
+    /// A `setup` changes what lies outside the run, and so outside a checkpoint.
+    fn shares_start(&self, plan: &Plan) -> bool {
+        self.options.shares_starts && !self.options.is_probe && plan.live.serve.setup.is_none()
+    }
+
+    /// A run that looks for one property is a variation of a plan that has violated it. Any other run frees the checkpoints of those.
+    pub(super) fn following_earlier_runs(&self, processes: Processes, plan: &Plan, how: &How<'_>) -> Resumable {
+        if self.shares_start(plan) {
+            return Resumable::of_service(processes, STARTS.take());
+        }
+        let is_in_jvm = |workload: &Workload| workload.driver().is_none() || workload.share_group().is_some();
+        let has_only_jvms = self.brokers().is_some_and(|brokers| !brokers.are_ours() && !brokers.is_adapter())
+            && !has_program(plan)
+            && plan.workloads.iter().all(is_in_jvm);
+        let is_variation = matches!(how.ends_at, EndsAt::Property(_)) && how.folder.is_none();
+        let follows = has_only_jvms && is_variation && std::env::var_os(NO_IMAGES).is_none();
+        Resumable::new(processes, Some(EARLIER.take()).filter(|_| follows))
+    }
+
+    /// Keeps the checkpoints of a service's start, whatever has become of the run. Returns whether it must be made again without them.
+    pub(super) fn keep_starts(&self, plan: &Plan, programs: &Programs) -> bool {
+        let processes = &mut *programs.processes.borrow_mut();
+        self.shares_start(plan).then(|| STARTS.set(processes.finish(false))).is_some() && processes.has_differed()
+    }
 }
 
 /// Adds a run that has ended to the earlier ones.
@@ -35,11 +57,4 @@ pub(super) fn keep(programs: &Programs, how: &How<'_>, trial: &Trial) {
         SKIPPED_PERCENT.set(all.skipped_percent());
     }
     EARLIER.set(all);
-}
-
-impl DeterministicWorld {
-    /// The share of the brokers' work that checkpoints have replaced in this thread's last series of variations, in percent.
-    pub fn skipped_percent() -> u64 {
-        SKIPPED_PERCENT.get()
-    }
 }

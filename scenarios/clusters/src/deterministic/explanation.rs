@@ -111,6 +111,10 @@ impl DeterministicWorld {
         )
     }
 
+    pub(super) fn explains(&self, how: &How<'_>) -> bool {
+        how.folder.is_some() && how.until.is_none() && self.options.explains && !self.options.is_probe
+    }
+
     /// Completes the answer of a run, and stores it.
     pub(super) fn explain(
         &self,
@@ -119,9 +123,7 @@ impl DeterministicWorld {
         ran: &mut Ran,
         inspector: &Inspector,
     ) -> Result<(), ReportError> {
-        let folder = how
-            .folder
-            .filter(|_| self.options.explains && !self.options.is_probe && ran.repeats && how.until.is_none());
+        let folder = how.folder.filter(|_| self.explains(how) && ran.repeats);
         let periods = Vec::from_iter(
             ran.answer.findings.iter().chain(&ran.answer.outage).map(|finding| period(finding, &ran.trial)),
         );
@@ -185,12 +187,14 @@ impl DeterministicWorld {
             .map(|at| (Moment::EarlyEnd, Some(span(at)), format!("at {at:.3} s")));
         let mut text = String::new();
         for (moment, until, when) in marked.chain(blocked) {
+            let is_stall = matches!(moment, Moment::Marked(index) if marks[index].1 == Mark::Stall);
+            let taken = inspector.at_stall.borrow_mut().take_if(|_| is_stall);
             let inspector = Inspector {
                 moment: Some(moment),
                 wants_stacks: Some(|role| matches!(role, Role::Driver(..))),
                 ..Inspector::default()
             };
-            match self.inspected(plan, bugs, until, inspector) {
+            match taken.map_or_else(|| self.inspected(plan, bugs, until, inspector), Ok) {
                 Ok(all) => {
                     ran.answer.findings[0].stacks.extend(stacks::summary(&all, &when));
                     text += &format!("# Stacks {when}\n\n{}", stacks::full_text(&all));

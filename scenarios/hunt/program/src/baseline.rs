@@ -77,10 +77,17 @@ impl Baseline {
         for run in 1..=3 {
             // The time limit of a simulated run does not bound its real time.
             let overrun = || options.budget.filter(|budget| options.is_simulated() && began.elapsed() > *budget);
-            let Some(trial) = Trial::run(options, starts, &options.scenario(&[], limit), Course::Whole, &|| {
-                is_cancelled() || overrun().is_some()
-            })?
-            else {
+            let (scenario, is_over) = (options.scenario(&[], limit), || is_cancelled() || overrun().is_some());
+            let mut tried = Trial::run(options, starts, &scenario, Course::Whole, &is_over)?;
+            // A checkpoint must not change a run. If it has, the program has something that cannot be copied.
+            let differs = |one: &Observed| {
+                one.has_resumed && runs.first().is_some_and(|first| first.trace_hash != one.trace_hash)
+            };
+            if tried.as_ref().is_some_and(|one| differs(&one.observed)) {
+                starts.end_checkpoints();
+                tried = Trial::run(options, starts, &scenario, Course::Whole, &is_over)?;
+            }
+            let Some(trial) = tried else {
                 return overrun()
                     .map_or(Ok(None), |budget| Err(Problem::Unhealthy(too_long("over ", budget / run, budget))));
             };

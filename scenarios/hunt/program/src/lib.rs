@@ -40,6 +40,7 @@ mod targets;
 mod template;
 mod trial;
 mod trial_scenario;
+mod worker;
 
 use std::ffi::OsString;
 use std::ops::Range;
@@ -239,7 +240,7 @@ pub fn hunt_with(
     let state = Mutex::new(State { record, queue, ..State::default() });
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     let files = &ProgramFiles::of(options);
-    let starts = &if options.is_simulated() { starts::Starts::from_images() } else { starts::Starts::default() };
+    let starts = &if options.is_simulated() { starts::Starts::shared() } else { starts::Starts::default() };
     match Baseline::measure(options, files, starts, &is_interrupted) {
         Ok(Some(baseline)) => {
             Hunter { options, baseline, started, interrupted, progress, state: &state, more, files, starts }

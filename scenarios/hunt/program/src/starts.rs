@@ -1,33 +1,57 @@
 //! How the trials of a simulated hunt start their programs.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tribunal_clusters::deterministic::ImageFolder;
 use tribunal_host::lock;
 
-use crate::Hunter;
+use crate::worker::{Order, Worker};
+use crate::{Hunter, Options, Problem};
 
 /// The default has normal starts only.
 #[derive(Default)]
 pub(crate) struct Starts {
+    /// The workers that wait for a trial.
+    idle: Mutex<Vec<Worker>>,
     images: Option<ImageFolder>,
+    has_checkpoints: AtomicBool,
     are_early: AtomicBool,
 }
 
 impl Starts {
-    pub(crate) fn from_images() -> Starts {
-        Starts { images: ImageFolder::new(), are_early: true.into() }
+    /// Trials continue from checkpoints, and other starts use images.
+    pub(crate) fn shared() -> Starts {
+        let images = ImageFolder::new();
+        Starts { idle: Mutex::default(), has_checkpoints: images.is_some().into(), images, are_early: true.into() }
     }
 
-    /// A trial that may become a finding restarts its apps as the saved file will.
-    pub(crate) fn add_flags(&self, serve: &mut Command, may_become_finding: bool) {
+    pub(crate) fn are_early(&self) -> bool {
+        self.are_early.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn end_checkpoints(&self) {
+        self.has_checkpoints.store(false, Ordering::Relaxed);
+        lock(&self.idle).clear();
+    }
+
+    pub(crate) fn add_flags(&self, serve: &mut Command) {
         if let Some(folder) = &self.images {
             serve.arg("--images").arg(folder.path());
         }
-        if !may_become_finding && self.are_early.load(Ordering::Relaxed) {
-            serve.arg("--early-starts");
+        if self.has_checkpoints.load(Ordering::Relaxed) {
+            serve.arg("--more-trials").stdin(Stdio::piped());
         }
+    }
+
+    pub(crate) fn begin(&self, options: &Options, order: Order<'_>) -> Result<Worker, Problem> {
+        let idle = lock(&self.idle).pop();
+        idle.and_then(|worker| worker.begin(order).ok()).map_or_else(|| Worker::start(options, self, order), Ok)
+    }
+
+    pub(crate) fn keep(&self, worker: Worker) {
+        lock(&self.idle).push(worker);
     }
 }
 

@@ -1,22 +1,19 @@
 //! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
 
 use std::fs;
-use std::fs::File;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use tribunal_hosts::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of, quoted, tail};
-use tribunal_hosts::process::{Process, Watchdog, scratch};
 use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Attempt;
 use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
-use tribunal_service::run::episodes::{abandon_file, brief_file, stop_file};
 use tribunal_service::run::observed::Observed;
 
 use crate::faults::Fault;
 use crate::send_errors::send_errors;
 use crate::targets::Injection;
+use crate::worker::{LOG, OBSERVED, OUTPUT, Order};
 use crate::{Options, Problem};
 
 /// The time that a cancelled trial has to clean up.
@@ -61,29 +58,18 @@ impl Trial {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<Trial>, Problem> {
         let started = Instant::now();
-        let (folder, _removal) = scratch().map_err(Problem::Tool)?;
-        let [file, result, output, log] =
-            ["scenario.toml", "observed.json", "output", "log"].map(|name| folder.path().join(name));
-        fs::write(&file, scenario)?;
-        let mut serve = Command::new(&options.tribunal);
-        serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
-        if matches!(course, Course::Brief) {
-            fs::write(brief_file(folder.path(), std::process::id()), "")?;
-        }
-        starts.add_flags(&mut serve, matches!(course, Course::Brief | Course::Whole));
-        // A killed program cannot remove its temporary files.
-        serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.path());
-        let mut serve =
-            Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
-        // A trial in real time notices the death of its hunt itself.
-        let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
-        let files = [stop_file, abandon_file].map(|file| file(folder.path(), serve.id()));
+        // A trial that may become a finding restarts its apps as the saved file will.
+        let has_early_starts = matches!(course, Course::EpisodesUntil(_)) && starts.are_early();
+        let mut worker =
+            starts.begin(options, Order { scenario, is_brief: matches!(course, Course::Brief), has_early_starts })?;
+        let ([result, output, log], files, stays) =
+            ([OBSERVED, OUTPUT, LOG].map(|name| worker.path(name)), worker.limit_files(), worker.stays());
         let must_stop = || {
             let Course::EpisodesUntil(limits) = course else { return is_cancelled() };
             is_cancelled() || limits.iter().zip(&files).any(|(is_due, file)| is_due() && fs::write(file, "").is_err())
         };
-        let status = serve.wait(&must_stop, STOPS_WITHIN);
-        if serve.is_stopping() {
+        let status = worker.serve.wait_unless(&|| stays && result.exists(), &must_stop, STOPS_WITHIN);
+        if worker.serve.is_stopping() {
             return Ok(None);
         }
         let mut observed: Observed =
@@ -93,7 +79,7 @@ impl Trial {
             Ending::NotStarted(why) => Err(Problem::Usage(why)),
             Ending::Aborted => {
                 let why = format!("the trial's cluster has failed:{}", quoted(&tail(&log)?));
-                let is_usage = status.code() == Some(2);
+                let is_usage = status.and_then(|status| status.code()) == Some(2);
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
@@ -109,7 +95,10 @@ impl Trial {
                 output.extend(
                     tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
                 );
-                drop((serve, folder));
+                match status {
+                    None => starts.keep(worker),
+                    Some(_) => drop(worker),
+                }
                 Ok(Some(Trial {
                     scenario: scenario.to_owned(),
                     observed,

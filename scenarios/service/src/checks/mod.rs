@@ -5,6 +5,7 @@ mod evidence;
 mod outputs;
 mod overtime;
 mod reader;
+mod relevance;
 mod schemas;
 mod standstill;
 mod supervision;
@@ -13,24 +14,27 @@ pub mod verify;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_hosts::clock;
 use tribunal_hosts::clock::sleep;
+use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::Workload;
 use tribunal_language::live::{App, Delivery, Guarantee};
 use tribunal_model::ProgramProperty;
 use tribunal_model::delivery::Compared;
+use tribunal_process::Slowed;
 use tribunal_server::GroupView;
 use tribunal_world::external::Control;
 
 use self::outputs::Outputs;
 use self::reader::Reader;
+use self::relevance::Relevance;
 use self::standstill::StandstillCheck;
 use self::verify::Settled;
 use crate::commands::Environment;
+use crate::run::activity::Subject;
 use crate::run::context::Context;
 use crate::run::handle::Handle;
 use crate::run::inputs::CommandInputs;
-use crate::run::{episodes, expiry, further_input};
+use crate::run::{episodes, expiry, further_input, shared_start};
 use crate::waiting::{POLL, is_overdue, waiting, within};
 
 /// The time without news that ends a run in which everything has arrived and is committed.
@@ -107,14 +111,16 @@ impl Service {
             sleep(POLL).await;
         }
         let begin = self.cluster.with(|context, run| {
+            shared_start::before_input(&context.scenario.plan);
             context.warn(run, context.late_starts());
             context.inputs.borrow_mut().start(&context.scenario.live().deliveries);
             run.feed();
             context.begin_episode(run, 0);
         });
         begin.await;
+        let mut changes = self.cluster.changes(Subject::Input).await;
         while !self.cluster.with(|context, run| context.is_fed(run)).await {
-            sleep(if clock::is_simulated() { POLL } else { POLL / 5 }).await;
+            changes.next(POLL / 5).await;
         }
     }
 
@@ -125,15 +131,16 @@ impl Service {
             let all_end = context.scenario.plan.request_faults().all(|(_, fault)| {
                 fault.times != 0 || fault.lasts.is_some() && episodes::has_episodes(&context.scenario.plan)
             });
-            context.cluster.log().read(|all| all.iter().rfind(|one| one.injected).map(|one| one.at)).filter(|_| all_end)
+            context.request_summary().last_injected.filter(|_| all_end)
         });
         last.await
     }
 
     /// Waits until every process has ended for good.
     pub async fn ended(&self) {
+        let mut changes = self.cluster.changes(Subject::Processes).await;
         while !self.cluster.with(|context, _| context.apps.borrow().are_over()).await {
-            sleep(POLL).await;
+            changes.next(POLL).await;
         }
     }
 
@@ -173,6 +180,9 @@ impl Service {
         let mut standstills = is_strict.then(|| StandstillCheck::new(within, clock::now()));
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
         let (mut awaits_stage, mut given, mut most_members) = (false, CommandInputs::default(), 0_usize);
+        let (mut relevance, mut is_slowed, mut needs_query, mut has_faults) =
+            (Relevance::default(), false, false, false);
+        let mut changes = self.cluster.changes(Subject::Anything).await;
         loop {
             // On a loaded machine a look takes long, and says nothing about the time since it began.
             let looked = clock::now();
@@ -183,10 +193,17 @@ impl Service {
                 let is_busy = context.is_disturbed(run);
                 let brokers: SortedMap<_, _> =
                     context.cluster.brokers().into_iter().map(|(id, address, _)| (id, address)).collect();
-                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log())
+                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, run.is_healed(), context.cluster.log())
             });
-            let (views, brokers, is_busy, log) = look.await;
-            let (views, is_busy) = (views.await, is_busy || awaits_stage);
+            let (views, brokers, is_busy, is_healed, log) = look.await;
+            // The last look may be long ago, and the faults have lasted until now.
+            let had_faults = std::mem::replace(&mut has_faults, !is_healed && clock::is_simulated());
+            let (views, is_busy, is_healed) =
+                (views.await, is_busy || awaits_stage || had_faults, is_healed && !had_faults);
+            if !self.has_episodes && had_faults {
+                needs_query = !has_faults && outputs.next_query().is_some();
+                outputs.ask_rarely();
+            }
             let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
             // The requests do not show that a dead process's transaction has been aborted for it.
             let is_waiting = (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
@@ -212,8 +229,7 @@ impl Service {
             let has_moved = reader.records > before || committed != offsets || has_new_input;
             let (mut recovery, is_active) = (Duration::ZERO, self.has_episodes && (is_busy || !is_fed));
             if self.has_episodes {
-                let is_healed;
-                (recovery, is_healed) = self.cluster.with(|context, run| (context.recovery(), run.is_healed())).await;
+                recovery = self.cluster.with(|context, _| context.recovery()).await;
                 if self.is_brief && is_done && !groups.is_empty() {
                     recovery = recovery.min(BRIEF_RECOVERY);
                 }
@@ -222,8 +238,8 @@ impl Service {
                     outputs.postpone(is_active || is_done);
                 }
             }
-            let is_last_look =
-                self.has_episodes && !awaits_stage && looked.saturating_duration_since(quiet) >= within + recovery;
+            let is_last_look = std::mem::take(&mut needs_query)
+                || self.has_episodes && !awaits_stage && looked.saturating_duration_since(quiet) >= within + recovery;
             let mut is_due = standstills.as_ref().is_some_and(|check| check.is_due(looked));
             if let Some(check) = &mut standstills {
                 let is_held_up = self
@@ -255,13 +271,17 @@ impl Service {
                     self.cluster.with(|context, _| context.app_failures.set(0)).await;
                 }
                 has_progressed |= arrived(&compared) > before;
-                (offsets, quiet, last_news) = (committed, clock::now(), clock::now());
+                if relevance.is_news(self, (&reader, &groups, &compared), (looked, within)) || has_new_input {
+                    (quiet, last_news) = (clock::now(), clock::now());
+                }
+                offsets = committed;
             }
+            outputs.note_results(&compared);
             standstills
                 .iter_mut()
                 .for_each(|check| check.note_look(looked, has_progressed, overtime::lacking(&compared)));
             let is_late = standstills.as_ref().is_some_and(|check| check.first.is_some());
-            if has_news && silence > within && !recovery.is_zero() && !is_late {
+            if has_news && quiet >= looked && silence > within && !recovery.is_zero() && !is_late {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
             }
             let is_certain =
@@ -307,12 +327,21 @@ impl Service {
                 && compared.iter().all(|one| one.violated().next().is_none())
             {
                 let calm = looked.saturating_duration_since(disturbed);
-                is_over = !self.cluster.with(move |context, run| context.continue_episodes(run, calm)).await;
+                let goes_on = self.cluster.with(move |context, run| context.episode_goes_on(run, calm)).await;
+                needs_query = !goes_on && !is_last_look && outputs.are_stale();
+                if needs_query {
+                    continue;
+                }
+                is_over = !goes_on && !self.cluster.with(|context, run| context.begin_next_episode(run)).await;
                 (quiet, last_news) = (clock::now(), clock::now());
             }
             awaits_stage = (is_over || awaits_stage)
                 && compared.iter().any(|one| one.missing > 0)
                 && self.cluster.with(|context, _| context.is_stage_starting()).await;
+            let only_waits = !is_over && clock::since(last_news.max(disturbed)) >= within;
+            if std::mem::replace(&mut is_slowed, only_waits) != only_waits {
+                Programs::slow_down(if only_waits { Slowed::ClientThreads } else { Slowed::Nothing });
+            }
             if is_over && !awaits_stage {
                 let (groups, overdue) = (groups.into_iter().cloned().collect(), overtime::lacking(&compared));
                 let standstill = standstills.and_then(|check| check.first);
@@ -320,7 +349,19 @@ impl Service {
             }
             let changed = injected.map_or(last_news, |at| at.max(last_news));
             let usual = if clock::is_simulated() && is_active || !recovery.is_zero() { 3 * POLL } else { POLL };
-            sleep(clock::interval(usual, changed)).await;
+            // Unless a request, a process or the end of the faults tells of something new, only a limit can be reached.
+            let next = match () {
+                () if !is_read || is_strict || awaits_stage => looked,
+                () if has_faults => looked + clock::since(changed),
+                () if is_busy || is_active || is_waiting => looked,
+                () => {
+                    let limits =
+                        [quiet + within, quiet + enough.min(within) + recovery].into_iter().chain(outputs.next_query());
+                    limits.filter(|limit| *limit > looked).min().unwrap_or(looked)
+                }
+            };
+            let longest = next.saturating_duration_since(clock::now()).min(clock::since(changed) / 4);
+            changes.next_between(clock::interval(usual, changed), longest).await;
         }
     }
 }

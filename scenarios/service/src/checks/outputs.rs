@@ -19,6 +19,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// The same in a run with episodes, which has many long waits.
 const LONGEST_IN_EPISODE: Duration = Duration::from_secs(16);
+const DURING_FAULTS: Duration = Duration::from_secs(4);
+const STALE_AFTER: Duration = Duration::from_secs(1);
 /// The least time that a command gets, however short `within` is.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 const MAX_LINES: usize = 1_000_000;
@@ -31,18 +33,22 @@ pub(super) struct Outputs {
     pause: Duration,
     /// Whether the pause also grows while the output does.
     is_sparing: bool,
+    /// Whether the output of a command lacks a record. Until one does, a simulated run needs no query but a last one.
+    is_awaited: bool,
+    queried: Option<Instant>,
 }
 
 impl Outputs {
     pub(super) fn new(deliveries: &[Delivery], environment: &Environment) -> Outputs {
         let deliveries = deliveries.iter().map(|delivery| (delivery.clone(), Topic::new())).collect();
-        Outputs { deliveries, environment: environment.clone(), due: clock::now(), pause: PAUSE, is_sparing: false }
+        let (environment, due) = (environment.clone(), clock::now());
+        Outputs { deliveries, environment, due, pause: PAUSE, is_sparing: false, is_awaited: true, queried: None }
     }
 
     /// Whether a command prints more or fewer lines by now. It may fail while the service works, as on a locked table.
     pub(super) async fn have_changed(&mut self) -> bool {
         let (started, before) = (clock::now(), self.lines());
-        if started >= self.due {
+        if self.next_query().is_some_and(|due| started >= due) {
             let _ = self.query().await;
             // A simulated wait takes no time but that of its commands, so those become rare while nothing changes.
             let is_idle = clock::is_simulated() && self.lines() == before;
@@ -63,10 +69,33 @@ impl Outputs {
         self.is_sparing = true;
     }
 
+    /// A fault lasts in a run without episodes, so the output is not expected yet.
+    pub(super) fn ask_rarely(&mut self) {
+        self.due = self.due.max(self.queried.unwrap_or_else(clock::now) + DURING_FAULTS);
+    }
+
     /// The same as [`Outputs::have_changed`], without a pause.
     pub(super) async fn have_changed_by_now(&mut self) -> bool {
-        self.due = clock::now();
+        (self.due, self.is_awaited) = (clock::now(), true);
         self.have_changed().await
+    }
+
+    pub(super) fn next_query(&self) -> Option<Instant> {
+        (self.has_commands() && (self.is_awaited || !clock::is_simulated())).then_some(self.due)
+    }
+
+    fn has_commands(&self) -> bool {
+        self.deliveries.iter().any(|(delivery, _)| delivery.to_command.is_some())
+    }
+
+    pub(super) fn note_results(&mut self, compared: &[Compared]) {
+        let mut both = self.deliveries.iter().zip(compared);
+        self.is_awaited = both.any(|((delivery, _), one)| delivery.to_command.is_some() && one.missing > 0);
+    }
+
+    /// Whether the last query is too old for the end of an episode.
+    pub(super) fn are_stale(&self) -> bool {
+        self.has_commands() && self.queried.is_none_or(|at| clock::since(at) > STALE_AFTER)
     }
 
     fn lines(&self) -> usize {
@@ -75,6 +104,7 @@ impl Outputs {
 
     /// Runs the commands.
     pub(super) async fn query(&mut self) -> Result<(), String> {
+        self.queried = Some(clock::now());
         for (delivery, printed) in &mut self.deliveries {
             let Some(words) = &delivery.to_command else { continue };
             let from = if delivery.from.is_empty() { "a command" } else { &delivery.from };

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use tribunal_contract::SortedMap;
-use tribunal_hosts::clock;
+use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::Action;
 use tribunal_model::ProgramProperty::AtLeastOnce;
 use tribunal_model::delivery::Compared;
+use tribunal_process::Slowed;
 
 use super::outputs::Outputs;
 use super::verify::Settled;
@@ -51,6 +52,13 @@ impl Service {
         }
     }
 
+    /// Gives the service more time, in which nothing is looked at.
+    pub(super) async fn wait_longer(&self, time: Duration, slowed: Slowed) {
+        Programs::slow_down(slowed);
+        self.supervised(clock::sleep(time)).await;
+        Programs::slow_down(Slowed::Nothing);
+    }
+
     /// Waits for the records that a delivery lacks, and brings `settled` up to date.
     pub(super) async fn await_missing(&self, settled: &mut Settled) -> Overtime {
         let (overdue, mut overtime) = (settled.overdue.clone(), Overtime::default());
@@ -76,6 +84,7 @@ impl Service {
         let is_committed =
             !settled.groups.is_empty() && settled.groups.iter().all(|group| has_committed_all(group, &settled.reader));
         let limit = if (is_committed || self.is_brief) && !recovery.is_zero() { FIRST_PAUSE } else { OVERTIME };
+        Programs::slow_down(Slowed::Everything);
         while missing > 0 && clock::since(progressed) < limit && clock::since(began) < LONGEST {
             let silence = clock::since(progressed);
             let pause = (silence / 2).min(limit - silence).max(FIRST_PAUSE);
@@ -94,8 +103,10 @@ impl Service {
                 let needed = Duration::from_secs((before + clock::since(progressed)).as_secs() + 1);
                 overtime.needed = overtime.needed.max(needed);
                 (missing, progressed, before) = (left.iter().sum(), clock::now(), pause);
+                Programs::slow_down(Slowed::Everything);
             }
         }
+        Programs::slow_down(Slowed::Nothing);
         let silence = clock::since(progressed) + if progressed == began { before } else { Duration::ZERO };
         Overtime { silence: Some(Duration::from_secs(silence.as_secs())), ..overtime }
     }

@@ -10,12 +10,14 @@ use tribunal_hosts::excerpt::quoted;
 
 use super::Service;
 use crate::commands::{FIXED, Prints, command, run};
+use crate::run::activity::Subject;
 use crate::run::apps::Instance;
+use crate::run::context::Context;
 use crate::run::{episodes, expiry};
 use crate::waiting::POLL;
 
-/// The time between two looks at simulated processes. No process starts again sooner.
-pub(crate) const SIMULATED_POLL: Duration = Duration::from_millis(200);
+/// The time between two looks at simulated processes, while one is about to change. No process starts again sooner.
+const SIMULATED_POLL: Duration = Duration::from_millis(200);
 
 /// The number of failures without progress between them that make a crash loop.
 pub(crate) const CRASH_LOOP: u32 = 10;
@@ -42,8 +44,14 @@ impl Service {
     pub(crate) async fn restart_processes(&self) -> String {
         let (mut expired, mut exited) = (SortedSet::new(), None);
         let poll = if clock::is_simulated() { SIMULATED_POLL } else { POLL };
+        let mut changes = self.cluster.changes(Subject::Processes).await;
         loop {
-            sleep(poll).await;
+            let is_calm =
+                |context: &Context| context.apps.borrow().are_calm() && context.request_summary().joins.is_empty();
+            match clock::is_simulated() && self.cluster.with(move |context, _| is_calm(context)).await {
+                true => changes.next(poll).await,
+                false => sleep(poll).await,
+            }
             let step = self.cluster.with(|context, run| {
                 let ended = context.apps.borrow_mut().supervise()?;
                 for exit in ended.iter().filter_map(|ended| ended.exit.as_ref()) {
@@ -90,12 +98,13 @@ impl Service {
             return std::future::pending().await;
         };
         let (mut failing_since, mut pause) = (None, 5 * POLL);
+        let mut changes = self.cluster.changes(Subject::Input).await;
         loop {
             let Some((words, id)) = self.cluster.with(|context, _| context.inputs.borrow_mut().begin()).await else {
                 if self.has_episodes && self.cluster.with(|context, _| context.inputs.borrow().are_given()).await {
                     failing_since = None;
                 }
-                clock::sleep(POLL).await;
+                changes.next(POLL).await;
                 continue;
             };
             let environment = [self.environment.clone(), vec![("TRIBUNAL_ID", id.to_string())]].concat();
@@ -140,6 +149,7 @@ impl Service {
         if self.cluster.with(|context, _| !context.apps.borrow().have_probes()).await {
             return std::future::pending().await;
         }
+        let mut changes = self.cluster.changes(Subject::Processes).await;
         loop {
             let starting = self.cluster.with(|context, _| {
                 let probe = |one: &Instance| {
@@ -153,7 +163,11 @@ impl Service {
                 };
                 Vec::from_iter(context.apps.borrow().running().filter_map(probe))
             });
-            for (name, since, limit, command) in starting.await {
+            let starting = starting.await;
+            if starting.is_empty() && clock::is_simulated() {
+                changes.next(POLL).await;
+            }
+            for (name, since, limit, command) in starting {
                 let is_last = clock::since(since) > limit;
                 match run(&format!("`ready` of app {name}"), command, Prints::Messages, (limit, "`starts_within`"))
                     .await

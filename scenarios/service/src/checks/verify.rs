@@ -15,7 +15,7 @@ use tribunal_language::internal::Action;
 use tribunal_language::live::App;
 use tribunal_model::delivery::Compared;
 use tribunal_model::{ProgramCheck, ProgramProperty};
-use tribunal_process::TEMPORARY;
+use tribunal_process::{Slowed, TEMPORARY};
 use tribunal_server::GroupView;
 
 use super::delivery::records;
@@ -188,7 +188,7 @@ impl Service {
         let mut finished = ask(settled).await?;
         let recovery = self.cluster.with(|context, _| context.recovery()).await;
         if !finished.status.success() && may_be_early && !recovery.is_zero() && !self.is_brief {
-            self.supervised(clock::sleep(recovery)).await;
+            self.wait_longer(recovery, Slowed::ClientThreads).await;
             if let Some(again) = ask(settled).await.ok().filter(|again| again.status.success()) {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, recovery));
                 finished = again;
@@ -206,7 +206,7 @@ impl Service {
         self.cluster.send(move |context, _| _ = context.diagnosis.borrow_mut().output.get_or_insert(finished.excerpt));
         let mut is_late = false;
         if may_be_early && recovery.is_zero() && self.can_wait().await {
-            self.supervised(clock::sleep(OVERTIME)).await;
+            self.wait_longer(OVERTIME, Slowed::Everything).await;
             // The groups that the verifier has left behind say nothing about the service.
             let own = SortedSet::from_iter(settled.groups.iter().map(|group| group.group.clone()));
             self.read_again(settled).await;

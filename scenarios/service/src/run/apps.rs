@@ -30,6 +30,8 @@ pub(crate) struct Apps {
     /// Whether a process has failed, without a signal of ours.
     pub(crate) has_any_failed: bool,
     pub(crate) places: Rc<RefCell<Places>>,
+    /// The number of times that an instance was added, signalled, started or resumed, or was seen to have ended.
+    changes: u64,
 }
 
 pub(crate) struct Instance {
@@ -124,6 +126,7 @@ impl Apps {
             ..Instance::new(&first.app, first.app.instances, &shared.to_vec(), first.one_stream)
         };
         let name = extra.name.clone();
+        self.changes += 1;
         match self.instances.iter_mut().find(|one| one.name == name) {
             Some(earlier @ Instance { state: State::Down { until: None }, .. }) => *earlier = extra,
             Some(_) => return None,
@@ -165,7 +168,7 @@ impl Apps {
                 };
                 self.has_any_failed |= failure.is_some();
                 self.places.borrow_mut().see_exit(&instance.app.name);
-                instance.process = None;
+                (instance.process, self.changes) = (None, self.changes + 1);
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
                 ended.push(Ended {
                     failure,
@@ -189,11 +192,12 @@ impl Apps {
                         );
                     }
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
-                    instance.starts += 1;
+                    (instance.starts, self.changes) = (instance.starts + 1, self.changes + 1);
                     instance.is_ready.set(false);
                 }
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
+                    self.changes += 1;
                     (instance.state, instance.runs_since) = (State::Running, now);
                 }
                 _ => {}
@@ -210,6 +214,21 @@ impl Apps {
     /// Whether no process is paused, stopping or about to start.
     pub(crate) fn are_steady(&self) -> bool {
         self.instances.iter().all(|instance| matches!(instance.state, State::Running | State::Down { until: None }))
+    }
+
+    /// The simulated processes whose command has ended, although [`Apps::supervise`] has not seen their end.
+    fn ended(&self) -> usize {
+        self.instances.iter().filter_map(|one| one.process.as_ref()?.simulated()).filter(|one| one.has_exited()).count()
+    }
+
+    /// A number that differs after any change of a process.
+    pub(crate) fn changes(&self) -> u64 {
+        self.changes << 16 | self.ended() as u64
+    }
+
+    /// Whether [`Apps::supervise`] has nothing to do until a change.
+    pub(crate) fn are_calm(&self) -> bool {
+        self.are_steady() && self.ended() == 0
     }
 
     /// Whether every process but those of servers has ended for good.
@@ -248,6 +267,7 @@ impl Apps {
         down: Option<Duration>,
     ) -> Option<String> {
         let (now, mut names) = (clock::now(), Vec::new());
+        self.changes += 1;
         // Of two faults, the one that ends later decides.
         let later = |other: Option<Instant>| other.zip(down).map(|(other, down)| other.max(now + down));
         for &index in instances {

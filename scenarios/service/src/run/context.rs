@@ -12,14 +12,15 @@ use tokio::task::spawn_local;
 use tribunal_contract::SortedSet;
 use tribunal_language::internal::{After, Plan, RequestFault};
 use tribunal_model::{ProgramCheck, ProgramProperty};
-use tribunal_protocol::ApiKey;
 use tribunal_world::external::{Control, Program, Serving, Signal};
 
+use super::activity::Activity;
 use super::apps::Apps;
 use super::episodes::Episodes;
 use super::handle::{Handle, Job};
 use super::inputs::CommandInputs;
 use super::request_events::Event;
+use super::request_summary::RequestSummary;
 use crate::cluster::ServedCluster;
 use crate::diagnosis::Diagnosis;
 use crate::ending::Ending;
@@ -42,6 +43,8 @@ pub struct Context {
     pub failure: watch::Sender<Option<String>>,
     /// `None` without a scenario file, or if requests are not read.
     pub(crate) history: Option<RefCell<LiveHistory>>,
+    pub(super) summary: RefCell<RequestSummary>,
+    pub(super) activity: Activity,
     pub(crate) episodes: RefCell<Episodes>,
     /// The last lines that were said, the newest first.
     pub(crate) events: RefCell<VecDeque<String>>,
@@ -88,6 +91,8 @@ impl Context {
             jobs,
             failure,
             history,
+            summary: RefCell::default(),
+            activity: Activity::default(),
             episodes: RefCell::default(),
             events,
             apps,
@@ -202,9 +207,7 @@ impl Context {
 
     /// The topics that clients have tried to write.
     pub(crate) fn written_topics(&self) -> SortedSet<String> {
-        self.cluster.log().read(|all| {
-            all.iter().filter(|one| one.api == ApiKey::Produce).flat_map(|one| one.topics.clone()).collect()
-        })
+        self.request_summary().produced.clone()
     }
 
     pub(crate) fn warn(&self, run: &Control<'_, '_>, warnings: impl IntoIterator<Item = String>) {
@@ -232,8 +235,11 @@ impl Program for Context {
             if self.is_telling.get() {
                 run.news().iter().for_each(|line| self.say(run, line));
             }
-            let Some(job) = self.jobs.borrow_mut().pop_front() else { return };
+            let Some(job) = self.jobs.borrow_mut().pop_front() else { break };
             job(self, run);
+        }
+        if tribunal_hosts::clock::is_simulated() {
+            self.note_activity(run);
         }
     }
 

@@ -93,19 +93,22 @@ impl Context {
         faults_of(&self.scenario.plan, number).for_each(|(index, _)| run.trigger(index));
     }
 
-    /// Called when the service has caught up, and nothing has disturbed it for the time `calm`. Returns whether the run goes on.
-    pub(crate) fn continue_episodes(&self, run: &mut Control<'_, '_>, calm: Duration) -> bool {
-        let (plan, number) = (&self.scenario.plan, self.episode());
-        let numbers = plan
-            .faults
-            .iter()
-            .filter_map(|fault| if let Trigger::Episode(own) = fault.trigger { Some(own) } else { None });
-        let next = numbers.filter(|other| *other > number).min();
-        if calm < PATIENCE && !self.is_injected(run, number)
-            || next.is_some() && calm < IN_SYNC_WITHIN && !run.is_well()
-        {
-            return true;
-        }
+    fn next_episode(&self) -> Option<u32> {
+        let faults = self.scenario.plan.faults.iter();
+        let numbers =
+            faults.filter_map(|fault| if let Trigger::Episode(own) = fault.trigger { Some(own) } else { None });
+        numbers.filter(|other| *other > self.episode()).min()
+    }
+
+    /// Whether it waits for a fault or for the replicas, although the service has caught up and has been undisturbed for the time `calm`.
+    pub(crate) fn episode_goes_on(&self, run: &Control<'_, '_>, calm: Duration) -> bool {
+        calm < PATIENCE && !self.is_injected(run, self.episode())
+            || self.next_episode().is_some() && calm < IN_SYNC_WITHIN && !run.is_well()
+    }
+
+    /// Ends the present episode. Returns whether another has begun.
+    pub(crate) fn begin_next_episode(&self, run: &mut Control<'_, '_>) -> bool {
+        let (plan, number, next) = (&self.scenario.plan, self.episode(), self.next_episode());
         for (index, fault) in faults_of(plan, number) {
             self.apps.borrow().places.borrow_mut().disarm(index);
             if matches!(fault.action, Action::Request(_)) {
@@ -241,6 +244,8 @@ impl Context {
             }
             ServiceAction::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
             ServiceAction::Place(fault) => {
+                // The record of an earlier run has no pause at this place.
+                tribunal_hosts::Programs::current().iter().for_each(|programs| drop(programs.direct()));
                 let hits = self.apps.borrow().places.borrow_mut().arm(index, fault.clone(), lasts);
                 clock::spawn(places::perform(handle, index, fault, lasts, hits));
             }

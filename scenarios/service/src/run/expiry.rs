@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
 use tribunal_hosts::clock;
+use tribunal_protocol::ApiKey;
 use tribunal_protocol::messages::InitProducerIdRequest;
-use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::Logged;
 use tribunal_server::{TransactionView, View};
 
@@ -26,9 +26,11 @@ pub(crate) async fn after_exit(cluster: &Handle) {
 /// Does that again if a rebalance or an OffsetFetch waits, because at the exit a coordinator may have been down, or a
 /// connection not yet closed. Returns whether it did.
 pub(crate) async fn repeat_if_waiting(cluster: &Handle, exited: Instant) -> bool {
-    let waits = |one: &Logged| is_waiting(one) || matches!(one.response, Some((_, ErrorCode::UnstableOffsetCommit)));
-    let any_waits = move |all: &[Logged]| all.iter().rev().take_while(|one| one.at > exited).any(waits);
-    let is_waiting = cluster.with(move |context, _| context.cluster.log().read(any_waits)).await;
+    let look = cluster.with(move |context, _| {
+        let requests = context.request_summary();
+        requests.last_unstable > Some(exited) || requests.joins.iter().any(|join| join.at > exited && is_waiting(join))
+    });
+    let is_waiting = look.await;
     if is_waiting {
         expire_sessions(cluster, |request| request.at < exited && !is_connected(request)).await;
         abort_abandoned(cluster).await;
@@ -41,7 +43,8 @@ pub(crate) async fn repeat_if_waiting(cluster: &Handle, exited: Instant) -> bool
 pub(crate) async fn closed_clients(cluster: &Handle, expired: &mut SortedSet<String>) {
     let log = cluster.with(|context, _| {
         let apps = &context.scenario.live().apps;
-        (!apps.is_empty() && apps.iter().all(|app| app.expire_sessions)).then(|| context.cluster.log())
+        let expires = !apps.is_empty() && apps.iter().all(|app| app.expire_sessions);
+        (expires && context.request_summary().joins.iter().any(is_waiting)).then(|| context.cluster.log())
     });
     let mut closed = log.await.map(|log| log.read(closed_members)).unwrap_or_default();
     closed.retain(|member| expired.insert(member.clone()));

@@ -43,6 +43,11 @@ impl CommandInputs {
         self.commands.values_mut().for_each(|(due, _)| *due += count);
     }
 
+    /// A count that grows whenever an input becomes due, begins or ends.
+    pub(crate) fn changes(&self) -> u64 {
+        self.commands.values().map(|(due, _)| due).sum::<u64>() + 3 * self.last_id as u64 - u64::from(self.running)
+    }
+
     pub(crate) fn are_given(&self) -> bool {
         self.running == 0 && self.commands.values().all(|(due, _)| *due == 0)
     }

@@ -48,6 +48,10 @@ pub struct Observed {
     pub is_repeatable: bool,
     /// Whether an app has restarted like a process that began earlier. No saved file repeats that.
     pub has_started_early: bool,
+    /// Whether a checkpoint has replaced its start.
+    pub has_resumed: bool,
+    /// That of a simulated run.
+    pub trace_hash: u64,
     /// The programs that a simulated run has found in PATH.
     pub programs: Vec<String>,
     /// The files that the programs of a simulated run have read.
@@ -56,6 +60,12 @@ pub struct Observed {
     pub shared_file: Option<String>,
     pub survey: Survey,
     pub episodes: Vec<Begun>,
+}
+
+/// The line with which a hunt has a `tribunal serve` that has finished a trial run another one, from the same file.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct NextTrial {
+    pub has_early_starts: bool,
 }
 
 /// A [`Logged`] request, with times in seconds.

@@ -3,10 +3,10 @@
 use tribunal_contract::SortedSet;
 use tribunal_language::internal::{Live, Workload};
 use tribunal_protocol::ApiKey;
-use tribunal_server::faults::Logged;
 
 use super::apps::Instance;
 use super::context::Context;
+use super::request_summary::RequestSummary;
 
 /// A member without partitions does not fetch.
 const CONSUMING: [ApiKey; 3] = [ApiKey::ConsumerGroupHeartbeat, ApiKey::Fetch, ApiKey::SyncGroup];
@@ -41,51 +41,44 @@ impl Context {
         let sources = Vec::from_iter(live.deliveries.iter().map(|one| &one.from).filter(|from| !from.is_empty()));
         let is_fed =
             |topic: &String| workloads.iter().any(|one| matches!(one, Workload::Producer(of) if of.topic == *topic));
-        self.cluster.log().read(|requests| {
-            let has_seen =
-                |api| requests.iter().rev().take_while(|one| one.at > process.runs_since).any(|one| one.api == api);
-            let is_working = || {
-                let works = |api| api == ApiKey::Produce || CONSUMING.contains(&api);
-                process.is_ready.update(|is_ready| is_ready || has_sent(process, requests, works));
-                process.is_ready.get()
-            };
-            // An app beside others need not use Kafka at all, so only one that asks for it is awaited on its own.
-            if own_apps(live) > 1 && process.app.starts_within.is_some() && !is_working() {
-                return Some("Fetch or Produce".to_owned());
-            }
-            if workloads.is_empty() && sources.is_empty() {
-                // A service that gets its input from a command may connect only at the first input.
-                let has_started = !live.deliveries.is_empty()
-                    || has_seen(ApiKey::Fetch)
-                    || has_seen(ApiKey::Produce) && (!self.has_command.get() || is_working());
-                return (!has_started).then(|| "Fetch or Produce".to_owned());
-            }
-            // A framework first reads topics of its own.
-            let is_fetched = |topic| requests.iter().any(|one| one.api == ApiKey::Fetch && one.topics.contains(topic));
-            match sources.iter().find(|topic| is_fed(topic) && !is_fetched(**topic)) {
-                Some(topic) => Some(format!("Fetch for {topic}")),
-                None => (!has_seen(ApiKey::Fetch)).then(|| "Fetch".to_owned()),
-            }
-        })
+        let requests = self.request_summary();
+        let has_seen = |api| requests.has_since(api, process.runs_since);
+        let is_working = || {
+            let works = |api| api == ApiKey::Produce || CONSUMING.contains(&api);
+            process.is_ready.update(|is_ready| is_ready || has_sent(process, &requests, works));
+            process.is_ready.get()
+        };
+        // An app beside others need not use Kafka at all, so only one that asks for it is awaited on its own.
+        if own_apps(live) > 1 && process.app.starts_within.is_some() && !is_working() {
+            return Some("Fetch or Produce".to_owned());
+        }
+        if workloads.is_empty() && sources.is_empty() {
+            // A service that gets its input from a command may connect only at the first input.
+            let has_started = !live.deliveries.is_empty()
+                || has_seen(ApiKey::Fetch)
+                || has_seen(ApiKey::Produce) && (!self.has_command.get() || is_working());
+            return (!has_started).then(|| "Fetch or Produce".to_owned());
+        }
+        // A framework first reads topics of its own.
+        match sources.iter().find(|topic| is_fed(topic) && !requests.fetched.contains(**topic)) {
+            Some(topic) => Some(format!("Fetch for {topic}")),
+            None => (!has_seen(ApiKey::Fetch)).then(|| "Fetch".to_owned()),
+        }
     }
 
     /// Whether missing records may be waiting for a process that the requests of others have made look ready. It has not connected
     /// yet, or it does not consume although it was restarted or a topic on the way is unread.
     pub(crate) fn is_stage_starting(&self) -> bool {
-        let (live, apps) = (self.scenario.live(), self.apps.borrow());
-        self.cluster.log().read(|requests| {
-            let topics =
-                |api| SortedSet::from_iter(requests.iter().filter(|one| one.api == api).flat_map(|one| &one.topics));
-            let mut on_the_way = topics(ApiKey::Produce);
-            for delivery in &live.deliveries {
-                on_the_way.retain(|topic| **topic != delivery.to && Some(*topic) != delivery.dead_letters.as_ref());
-            }
-            on_the_way.extend(live.deliveries.iter().map(|delivery| &delivery.from).filter(|from| !from.is_empty()));
-            let has_unread = !on_the_way.is_subset(&topics(ApiKey::Fetch));
-            apps.running().filter(|one| one.app.ready.is_none() && one.is_young()).any(|one| match own_apps(live) {
-                1 => requests.last().is_none_or(|last| last.at <= one.runs_since),
-                _ => !has_sent(one, requests, |api| CONSUMING.contains(&api) || one.starts == 1 && !has_unread),
-            })
+        let (live, apps, requests) = (self.scenario.live(), self.apps.borrow(), self.request_summary());
+        let mut on_the_way = SortedSet::from_iter(&requests.produced);
+        for delivery in &live.deliveries {
+            on_the_way.retain(|topic| **topic != delivery.to && Some(*topic) != delivery.dead_letters.as_ref());
+        }
+        on_the_way.extend(live.deliveries.iter().map(|delivery| &delivery.from).filter(|from| !from.is_empty()));
+        let has_unread = on_the_way.iter().any(|topic| !requests.fetched.contains(*topic));
+        apps.running().filter(|one| one.app.ready.is_none() && one.is_young()).any(|one| match own_apps(live) {
+            1 => requests.last.is_none_or(|last| last <= one.runs_since),
+            _ => !has_sent(one, &requests, |api| CONSUMING.contains(&api) || one.starts == 1 && !has_unread),
         })
     }
 }
@@ -96,8 +89,7 @@ fn own_apps(live: &Live) -> usize {
 }
 
 /// Whether an open connection of the process has carried such a request. Where the system cannot tell, any connection counts.
-fn has_sent(process: &Instance, requests: &[Logged], is_wanted: impl Fn(ApiKey) -> bool) -> bool {
+fn has_sent(process: &Instance, requests: &RequestSummary, is_wanted: impl Fn(ApiKey) -> bool) -> bool {
     let own = process.ports();
-    let mut ports = requests.iter().filter(|one| is_wanted(one.api)).filter_map(|one| one.port.upgrade());
-    ports.any(|port| !cfg!(target_os = "linux") || own.contains(&port))
+    requests.ports(is_wanted).any(|port| !cfg!(target_os = "linux") || own.contains(&port))
 }

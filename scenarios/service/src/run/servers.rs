@@ -25,7 +25,16 @@ pub fn installed(live: &Live) -> Result<Vec<InstalledServer>, String> {
 }
 
 /// Gives each server its data folder.
-pub fn prepare(plan: &Plan, temporary: &Path) -> Result<(), String> {
+pub fn prepare(plan: &Plan, temporary: &Path, processes: &mut Resumable) -> Result<(), String> {
+    if plan.live.servers().is_empty() {
+        return Ok(());
+    }
+    let (key, plan, temporary) =
+        (format!("{:?}", (plan.live.servers(), &plan.live.outages)), plan.clone(), temporary.to_owned());
+    processes.write_files(&key, move || write_data_folders(&plan, &temporary))
+}
+
+fn write_data_folders(plan: &Plan, temporary: &Path) -> Result<(), String> {
     for server in installed(&plan.live)? {
         let data = temporary.join(server.name());
         formatted(&server)?
@@ -115,6 +124,7 @@ pub(crate) async fn start(
             clock::sleep(POLL).await;
             let ready = command(app.ready.as_deref().unwrap_or_default(), &app.env, ours);
             if run(&format!("`ready` of app {name}"), ready, Prints::Messages, limit).await?.status.success() {
+                context.apps.borrow().running().for_each(|server| server.is_ready.set(true));
                 break;
             }
         }

@@ -24,6 +24,8 @@ impl Run<'_> {
     /// Like `Kernel::run_until`, with the processes taking their turns on the way.
     pub(super) async fn run_with_processes(&mut self, processes: &dyn Processes, limit: Time) -> Ran {
         processes.follow(&Nodes(&mut self.kernel));
+        let is_waiting = |run: &Self| run.faults.program.as_ref().is_some_and(|program| program.is_waiting());
+        let was_waiting = is_waiting(self);
         loop {
             self.name_topics_of_programs(processes);
             if let Some(slot) = processes.ask_for_turn(&mut Nodes(&mut self.kernel)).and_then(|links| links.0.upgrade())
@@ -36,14 +38,16 @@ impl Run<'_> {
                 return Ran::Limit;
             }
             let until = due.map_or(limit, |due| due.min(limit));
-            let ran = if processes.is_waiting() { Ran::Interrupted } else { self.kernel.run_until(until) };
+            // The end of a process wakes the task that waits for it. While the brokers start, no task runs.
+            let has_woken = !was_waiting && is_waiting(self);
+            let ran = if processes.is_waiting() || has_woken { Ran::Interrupted } else { self.kernel.run_until(until) };
             processes.see(self.kernel.now());
             let observer = self.kernel.observer();
             let concerns_phases = self.kernel.stop().is_some()
                 || observer.triggers.has_fired()
                 || observer.requests.borrow().has_fresh()
                 || observer.gate.as_ref().is_some_and(|gate| gate.holds_messages())
-                || self.faults.program.as_ref().is_some_and(|program| program.is_waiting());
+                || is_waiting(self);
             match ran {
                 _ if self.kernel.stop().is_some() => return Ran::Stopped,
                 Ran::Limit if until == limit => return ran,

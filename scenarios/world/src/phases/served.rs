@@ -67,20 +67,24 @@ impl Run<'_> {
     pub(super) fn add_guests(&mut self) {
         let Some(attached) = self.attachment().filter(|_| self.serving().is_some()) else { return };
         let named = self.whole_plan().faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
-        let mut names = Vec::from_iter([FOREIGN].into_iter().chain(named).map(str::to_owned));
+        // Nodes that only a fault needs come last, so that plans with other faults have the same start.
+        let (mut names, mut of_faults) = (vec![FOREIGN.to_owned()], Vec::from_iter(named.map(str::to_owned)));
         let servers = self.plan.live.servers();
         for app in self.plan.live.apps.iter().chain(&servers).filter(|_| attached.process_control().is_some()) {
             let is_scaled = self.plan.faults.iter().any(|fault| {
-matches!(&fault.action, Action::Service { what: ServiceAction::ExtraInstance(extra), .. } if extra.of.app() == Some(&app.name))
-});
-            names.extend(is_scaled.then(|| format!("{}/{}", app.name, app.instances)));
+                let Action::Service { what: ServiceAction::ExtraInstance(extra), .. } = &fault.action else {
+                    return false;
+                };
+                extra.of.app() == Some(&app.name)
+            });
+            of_faults.extend(is_scaled.then(|| format!("{}/{}", app.name, app.instances)));
             match app.instances {
-                1 if !names.contains(&format!("{}/0", app.name)) => names.push(app.name.clone()),
+                1 if !of_faults.contains(&format!("{}/0", app.name)) => names.push(app.name.clone()),
                 count => names.extend((0..count).map(|number| format!("{}/{number}", app.name))),
             }
         }
         let is_server = |name: &str| servers.iter().any(|app| name.split('/').next() == Some(&app.name));
-        for name in names {
+        for name in names.into_iter().chain(of_faults) {
             if self.faults.apps.iter().all(|(known, _)| *known != name) {
                 let node = self.kernel.add_node();
                 self.names.node(node, &name);

@@ -23,6 +23,7 @@ const LONGEST: u64 = 100_000_000;
 const UPTIME: u64 = 2_000_000_000_000_000;
 
 /// What a start draws or counts, apart from the rest of the run.
+#[derive(Clone)]
 pub(super) struct Counters {
     id: Id,
     object: u64,
@@ -31,13 +32,14 @@ pub(super) struct Counters {
     draws: Draws,
 }
 
+#[derive(Clone)]
 pub(super) struct EarlyStart {
     tree: Tree,
     wall_clock: u64,
     pub(super) counters: Counters,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct EarlyStarts {
     /// The trees that have not connected yet, each with a hash of its command and the number of its calls.
     measured: SortedMap<Tree, (u64, u32)>,
@@ -55,6 +57,10 @@ impl EarlyStarts {
         self.running.as_ref().map(|(start, ..)| start.tree)
     }
 
+    pub(super) fn are_unused(&self) -> bool {
+        !self.has_any && self.waiting.is_empty()
+    }
+
     pub(super) fn until(&self) -> Option<u64> {
         self.running.as_ref().map(|(.., until)| *until)
     }
@@ -68,9 +74,10 @@ impl Processes {
     #[doc(hidden)]
     pub fn spawn_app(&mut self, name: &str, command: &std::process::Command) -> std::io::Result<Tree> {
         let key = stable_hash(&(command.get_program(), Vec::from_iter(command.get_args())));
-        let Some(&first) = self.early_starts.slow.get(&key) else {
+        let Some(&first) = self.early_starts.slow.get(&key).filter(|_| self.settings.has_early_starts) else {
             let tree = self.spawn(name, command)?;
-            self.early_starts.measured.extend(self.settings.has_early_starts.then_some((tree, (key, 0))));
+            // Runs with and without early starts share their checkpoints, so both measure.
+            self.early_starts.measured.insert(tree, (key, 0));
             return Ok(tree);
         };
         let earlier = self.trees.iter().filter(|tree| tree.name == name).count() as u64;
@@ -134,10 +141,10 @@ impl Processes {
 
     /// The current thread has entered a call.
     pub(super) fn count_call_of_start(&mut self, entry: &Registers) {
-        if !self.settings.has_early_starts {
+        let tree = self.thread().tree;
+        if !self.early_starts.measured.contains_key(&tree) && self.early_starts.running.is_none() {
             return;
         }
-        let tree = self.thread().tree;
         self.early_starts.measured.entry(tree).and_modify(|(_, calls)| *calls = calls.saturating_add(1));
         if entry.number() == libc::SYS_connect && self.server_of_call(entry).is_some() {
             self.end_early_start();

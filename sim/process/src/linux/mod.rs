@@ -17,6 +17,7 @@ mod routes;
 mod schedule;
 mod shared_page;
 mod shortcuts;
+mod slowdown;
 mod snapshot;
 mod spinning;
 mod stacks;
@@ -77,9 +78,12 @@ pub struct Processes {
     segments: Vec<Segment>,
     routes: routes::Routes,
     watchers: calls::Watchers,
+    watched: calls::WatchedThreads,
     incidents: incidents::Incidents,
     images: images::Images,
     early_starts: early_starts::EarlyStarts,
+    /// Whether a program has connected to a broker. Later starts follow faults, and their times seldom repeat.
+    has_reached_broker: bool,
     /// The real name server's answers.
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -90,6 +94,7 @@ pub struct Processes {
     notes: SortedSet<String>,
     has_used_outside: bool,
     has_looped: bool,
+    slowed: crate::Slowed,
     long_computation: Option<(Time, String)>,
     /// The names of the programs that were started from a folder of PATH.
     executed: SortedSet<String>,
@@ -123,6 +128,7 @@ struct Thread {
     /// The number of all such times.
     all_idle_wakeups: u32,
     pace: pace::Pace,
+    surplus: slowdown::Surplus,
     spin: spinning::Spin,
     /// The number of its clock readings that have taken time.
     timed_readings: u32,
@@ -259,6 +265,8 @@ impl Processes {
                 segments: Vec::new(),
                 routes: routes::Routes::default(),
                 watchers: calls::Watchers::default(),
+                watched: calls::WatchedThreads::default(),
+                has_reached_broker: false,
                 incidents: incidents::Incidents::default(),
                 images: images::Images::default(),
                 early_starts: early_starts::EarlyStarts::default(),
@@ -270,6 +278,7 @@ impl Processes {
                 notes: SortedSet::new(),
                 has_used_outside: false,
                 has_looped: false,
+                slowed: crate::Slowed::Nothing,
                 long_computation: None,
                 executed: SortedSet::new(),
             })
@@ -429,6 +438,7 @@ impl Processes {
             idle_wakeups: 0,
             all_idle_wakeups: 0,
             pace: pace::Pace::default(),
+            surplus: slowdown::Surplus::default(),
             spin: spinning::Spin::default(),
             timed_readings: 0,
             delayed_until: 0,

@@ -214,11 +214,17 @@ impl Objects {
 
     /// Whether Linux has state for them beyond open files.
     pub(super) fn have_real_state(&self) -> bool {
-        self.bound.keys().any(|(_, name, _)| matches!(name, Name::File(_)))
-            || self.sent_files.len() + self.outside.len() + self.fifos.len() + self.inotify.len() > 0
+        self.sent_files.len() + self.outside.len() + self.fifos.len() + self.inotify.len() > 0
     }
 
     pub(super) fn relocate(&mut self, to: &Relocation) {
+        let moved = std::mem::take(&mut self.bound).into_iter().map(|(mut binding, sockets)| {
+            if let Name::File(file) = &mut binding.1 {
+                to.change_file(file);
+            }
+            (binding, sockets)
+        });
+        self.bound = moved.collect();
         for object in self.all.values_mut() {
             if let Kind::File { written, on_disk, .. } = &mut object.kind {
                 written.iter_mut().chain(on_disk).for_each(|file| to.change_file(file));

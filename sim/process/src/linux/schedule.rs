@@ -248,6 +248,7 @@ impl Processes {
         if thread.idle_calls == NOTED_RESTS && !self.only_waits_for_brokers() {
             self.note_on_time("kept finding nothing to do, and was given 10 ms for each call");
         }
+        let rest = rest.map(|rest| rest.max(self.gap_of_wait().unwrap_or(0)));
         if let Some(until) = self.take_delay() {
             self.thread().delayed_until = until;
         }
@@ -430,6 +431,10 @@ impl Processes {
         self.scheduler.timers.extend(until.map(|at| (at, Timer::Wait(id))));
         self.thread().waits = Some(until);
         self.show_wait(until);
+        if let Some(end) = self.gap_of_wait().map(|gap| self.now + gap).filter(|end| *end > self.threads[id].held_until)
+        {
+            self.hold_until(end);
+        }
         Err(Halt::Waits)
     }
 

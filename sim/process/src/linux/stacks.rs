@@ -124,7 +124,7 @@ impl Processes {
     fn ask_for_stacks(&mut self, runtime: Runtime, functions: &Functions, threads: &[Id]) -> Option<()> {
         let find =
             |is_meant: &dyn Fn(&super::Thread) -> bool| threads.iter().copied().find(|id| is_meant(&self.threads[*id]));
-        let paused = threads.iter().copied().find(|id| self.watchers.paused.contains(id));
+        let paused = threads.iter().copied().find(|id| self.watched.paused.contains(id));
         self.current = match runtime {
             // Go prints no stack of a goroutine that runs on another thread.
             Runtime::Go => find(&|thread| thread.call.is_none()).or_else(|| {

@@ -10,7 +10,7 @@ use tribunal_contract::Time;
 use tribunal_sim::{DiskConfig, Fault, stable_hash};
 
 use super::Resumable;
-use crate::{Disconnect, Event, Host, Processes, Socket, SocketState, Tree};
+use crate::{Disconnect, EffectWatcher, Event, Host, Processes, Socket, SocketState, Tree};
 
 /// The arguments in brackets are borrowed, and a deferred call needs a copy of them.
 macro_rules! recorded {
@@ -46,6 +46,7 @@ impl Resumable {
         end_receiving(socket: Socket);
         has_aborted(socket: Socket) -> bool;
         has_processes(tree: Tree) -> bool;
+        hide_root(tree: Tree);
         is_listening(port: u16) -> bool;
         kill(tree: Tree);
         note_changed_disk(host: Host);
@@ -59,6 +60,7 @@ impl Resumable {
         set_paused(tree: Tree, is_paused: bool);
         set_resolves_names(tree: Tree, resolves: bool);
         set_send_buffer_full(socket: Socket, is_full: bool);
+        slow_down(slowed: crate::Slowed);
         stall_writes(host: Host);
         take_events() -> Vec<Event>;
         terminate(tree: Tree);
@@ -71,6 +73,21 @@ impl Resumable {
         let sent = self.call(("take_sent", socket), move |all| all.take_sent(socket));
         self.space = self.space.saturating_sub(sent.len());
         sent
+    }
+
+    /// While the run follows a record, the watcher sees the recorded effects. It may pause a program only after [`Resumable::direct`].
+    pub fn watch_effects(&mut self, tree: Tree, watcher: EffectWatcher) {
+        self.hash = stable_hash(&(self.hash, "watch_effects", tree));
+        self.processes.watch_effects(tree, watcher);
+    }
+
+    /// Has the caller write files into the temporary folder, unless a checkpoint has them. `key` must cover their contents.
+    pub fn write_files(
+        &mut self,
+        key: &str,
+        write: impl FnOnce() -> Result<(), String> + 'static,
+    ) -> Result<(), String> {
+        self.call(("write_files", key), |_| write())
     }
 
     /// It is never deferred, because a checkpoint is restored into the folders of this run. Sealed hosts must come before all others.
@@ -91,21 +108,18 @@ impl Resumable {
 
     /// [`Processes::spawn_on`], or without a host [`Processes::spawn`].
     pub fn spawn(&mut self, host: Option<Host>, name: &str, command: &Command) -> io::Result<Tree> {
-        let (name, mut copy) = (name.to_owned(), Command::new(command.get_program()));
-        copy.args(command.get_args());
-        command.get_current_dir().into_iter().for_each(|folder| _ = copy.current_dir(folder));
-        for (variable, value) in command.get_envs() {
-            match value {
-                Some(value) => copy.env(variable, value),
-                None => copy.env_remove(variable),
-            };
-        }
+        let (name, copy) = (name.to_owned(), copy_of(command));
         let unused = host.filter(|host| self.space > 0 && self.used_hosts.insert(*host));
         let files = unused.map(|host| self.processes.folder_digest(host));
         self.fallible(stable_hash(&("spawn", host, &name, format!("{copy:?}"), files)), move |all| match host {
             Some(host) => all.spawn_on(host, &name, &copy),
             None => all.spawn(&name, &copy),
         })
+    }
+
+    pub fn spawn_app(&mut self, name: &str, command: &Command) -> io::Result<Tree> {
+        let (name, copy) = (name.to_owned(), copy_of(command));
+        self.fallible(stable_hash(&("spawn_app", &name, format!("{copy:?}"))), move |all| all.spawn_app(&name, &copy))
     }
 
     fn fallible<R: Clone + 'static>(
@@ -116,4 +130,17 @@ impl Resumable {
         let result = self.call(key, |all| act(all).map_err(|error| (error.kind(), error.to_string())));
         result.map_err(|(kind, text)| io::Error::new(kind, text))
     }
+}
+
+fn copy_of(command: &Command) -> Command {
+    let mut copy = Command::new(command.get_program());
+    copy.args(command.get_args());
+    command.get_current_dir().into_iter().for_each(|folder| _ = copy.current_dir(folder));
+    for (variable, value) in command.get_envs() {
+        match value {
+            Some(value) => copy.env(variable, value),
+            None => copy.env_remove(variable),
+        };
+    }
+    copy
 }

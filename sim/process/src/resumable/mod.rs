@@ -2,9 +2,11 @@
 //!
 //! The caller's own state cannot be copied, so the caller always begins anew. While its calls are those of an earlier run, it gets
 //! that run's results, and no process runs. At the first other call, the processes *catch up*: they continue from the last checkpoint,
-//! and perform the calls since then. Checkpoints are made only while they do so, because two runs are then known to need them.
+//! and perform the calls since then. Variations of a plan make checkpoints while they do so, because two runs are then known to need them.
+//! The trials of a service make them where their caller says: see `starts.rs`.
 
 mod calls;
+mod starts;
 
 use std::any::Any;
 use std::hash::Hash;
@@ -36,6 +38,10 @@ type Deferred = Box<dyn FnOnce(&mut Processes)>;
 pub struct EarlierRuns {
     /// That of the last run, and that of the last one from which others are derived.
     records: [Record; 2],
+    /// The calls up to each checkpoint of a service's start.
+    starts: Vec<Record>,
+    /// Whether such a checkpoint could not be made, kept or used, so that no further one is tried.
+    has_given_up: bool,
     /// Each after the number of its calls and their hash. The one that was used last comes last.
     checkpoints: Vec<(usize, u64, Checkpoint)>,
     skipped: u64,
@@ -46,6 +52,14 @@ impl EarlierRuns {
     /// The share of the work of all these runs that checkpoints have replaced, in percent.
     pub fn skipped_percent(&self) -> u64 {
         100 * self.skipped / self.total.max(1)
+    }
+
+    fn drop_unreachable(&mut self) {
+        let EarlierRuns { records, starts, checkpoints, .. } = self;
+        starts.retain(|start| {
+            checkpoints.iter().any(|(calls, hash, _)| *calls == start.len() && has(start, *calls, *hash))
+        });
+        checkpoints.retain(|(calls, hash, _)| records.iter().chain(&*starts).any(|record| has(record, *calls, *hash)));
     }
 }
 
@@ -66,6 +80,8 @@ pub struct Resumable {
     measured: u64,
     /// The hosts on which a program has started.
     used_hosts: SortedSet<Host>,
+    is_of_service: bool,
+    has_resumed: bool,
     has_differed: bool,
 }
 
@@ -82,6 +98,8 @@ impl Resumable {
             reached: (0, 0),
             measured: 0,
             used_hosts: SortedSet::new(),
+            is_of_service: false,
+            has_resumed: false,
             has_differed: false,
         }
     }
@@ -110,9 +128,23 @@ impl Resumable {
     pub fn finish(&mut self, is_base: bool) -> EarlierRuns {
         self.earlier.total += self.direct().work();
         let mut all = std::mem::take(&mut self.earlier);
-        all.records[usize::from(is_base)] = std::mem::take(&mut self.record);
-        all.checkpoints.retain(|(calls, hash, _)| all.records.iter().any(|record| has(record, *calls, *hash)));
+        if !self.is_of_service {
+            all.records[usize::from(is_base)] = std::mem::take(&mut self.record);
+        } else if self.has_differed && self.processes.unfit_image().is_none() || self.processes.has_outside_state() {
+            all = EarlierRuns { has_given_up: true, ..EarlierRuns::default() };
+        }
+        all.drop_unreachable();
         all
+    }
+
+    /// Whether a checkpoint has replaced a part of this run.
+    pub fn has_resumed(&self) -> bool {
+        self.has_resumed
+    }
+
+    /// Whether the programs have done something else than the record that the caller has got. The run then means nothing.
+    pub fn has_differed(&self) -> bool {
+        self.has_differed
     }
 
     /// As [`Processes::run`].
@@ -120,9 +152,22 @@ impl Resumable {
     /// # Errors
     /// Also if the programs have not repeated the earlier run.
     pub fn run(&mut self, now: Time) -> Result<Option<Time>, Unsupported> {
-        let result;
-        (result, self.reached) = self.call(("run", now), move |all| (all.run(now), (all.digest(), all.work())));
-        if self.deferred.is_none() && self.reached.1 >= self.measured + MEASURED_EVERY {
+        let turn = move |all: &mut Processes| match all.unfit_image() {
+            None => all.run(now),
+            Some(_) => Err(Unsupported("a program has left the image of its start".to_owned())),
+        };
+        let result = if self.space == 0 {
+            turn(self.direct())
+        } else {
+            let (result, effects);
+            ((result, effects), self.reached) =
+                self.call(("run", now), move |all| (all.with_effects(turn), (all.digest(), all.work())));
+            for (tree, effect) in effects.into_iter().filter(|_| self.deferred.is_some()) {
+                self.has_differed |= self.processes.show_effect(tree, effect).is_some();
+            }
+            result
+        };
+        if self.deferred.is_none() && self.processes.work() >= self.measured + MEASURED_EVERY {
             self.limit_memory();
         }
         if self.has_differed {
@@ -140,7 +185,8 @@ impl Resumable {
             return act(self.direct());
         }
         (self.hash, self.space) = (stable_hash(&(self.hash, key)), self.space.saturating_sub(CALL_BYTES));
-        let mut next = self.earlier.records.iter().filter_map(|record| record.get(self.record.len()));
+        let mut next =
+            self.earlier.records.iter().chain(&self.earlier.starts).filter_map(|record| record.get(self.record.len()));
         if let Some(deferred) = &mut self.deferred
             && let Some(same) = next.find(|(hash, _)| *hash == self.hash)
             && let Some(result) = same.1.downcast_ref::<R>()
@@ -161,6 +207,8 @@ impl Resumable {
         self.earlier.skipped += saved;
         let (end, mut has_repeated) = (self.reached.1, self.reached.1 == saved);
         let interval = (end.saturating_sub(saved) / INTERVALS).max(2 * LEAST_WORK);
+        self.has_resumed = done > 0;
+        self.processes.set_watchers_ahead(true);
         for (calls, act) in (1..).zip(deferred).skip(done) {
             act(&mut self.processes);
             let work = self.processes.work();
@@ -169,14 +217,15 @@ impl Resumable {
                 true => work >= saved + LEAST_WORK,
                 false => work >= saved + interval && work + interval / 2 < end,
             };
-            if is_due {
+            if is_due && !self.is_of_service {
                 let made = self.processes.checkpoint().map(|made| (calls, self.record[calls - 1].0, made));
                 self.earlier.checkpoints.extend(made);
                 self.limit_memory();
                 saved = work;
             }
         }
-        self.has_differed = !has_repeated;
+        self.processes.set_watchers_ahead(false);
+        self.has_differed |= !has_repeated;
     }
 
     /// Takes the latest checkpoint that still works. Returns the number of its calls.
@@ -190,6 +239,7 @@ impl Resumable {
                 all.push((calls, hash, checkpoint));
                 return calls;
             }
+            self.earlier.has_given_up = true;
         }
         0
     }
@@ -200,6 +250,7 @@ impl Resumable {
         while !all.is_empty() && self.processes.memory_with(&Vec::from_iter(all.iter().map(|one| &one.2))) > MOST_MEMORY
         {
             all.remove(0);
+            self.earlier.has_given_up = true;
         }
     }
 }

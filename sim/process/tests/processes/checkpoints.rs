@@ -1,13 +1,16 @@
 //! Runs that continue from a checkpoint.
 
+use std::cell::Cell;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
+use std::rc::Rc;
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_process::{EarlierRuns, Processes, Resumable, Settings};
+use tribunal_process::{EarlierRuns, Event, Processes, Resumable, Settings};
 use tribunal_sim::{DiskConfig, Fault, Seed};
 
-use crate::run::{SECOND, WORKERS};
+use crate::run::{SECOND, WORKERS, compile};
 
 const POWER_LOSS: Fault = Fault::PowerLoss { node: NodeId(1) };
 const CRASH: Fault = Fault::Crash { node: NodeId(1) };
@@ -66,4 +69,56 @@ fn a_checkpoint_whose_process_was_killed_means_a_normal_start() {
     let (seen, after) = run(Some(earlier), "a", (35, POWER_LOSS));
     assert!(seen == run(None, "a", (35, POWER_LOSS)).0);
     assert_eq!(after.skipped_percent(), 0);
+}
+
+/// A server starts for 2 s, works until it is killed, and starts again. Returns its output, the rest of what the run has seen, and
+/// whether a checkpoint has replaced its start.
+fn trial(program: &Path, earlier: &mut Option<EarlierRuns>, seconds: u64) -> (String, String, bool) {
+    let temporary = tempfile::tempdir().unwrap();
+    let processes = Processes::new(Settings::new(Seed(1), temporary.path().into())).unwrap();
+    let keeps = earlier.is_some();
+    let mut run = match earlier.take() {
+        Some(earlier) => Resumable::of_service(processes, earlier),
+        None => Resumable::new(processes, None),
+    };
+    let (mut now, mut output, effects) = (Time(0), Vec::new(), Rc::new(Cell::new(0)));
+    let mut advance = |run: &mut Resumable, seconds| {
+        let until = now.0 + seconds * SECOND;
+        while now.0 < until {
+            now = run.run(now).unwrap().unwrap();
+            for event in run.take_events() {
+                output.extend(if let Event::Printed(.., bytes) = event { bytes } else { Vec::new() });
+            }
+        }
+    };
+    let (tree, counted) = (run.spawn_app("server", &Command::new(program)).unwrap(), effects.clone());
+    let watcher = move |_, _| {
+        counted.update(|count| count + 1);
+        None
+    };
+    run.watch_effects(tree, Box::new(watcher));
+    advance(&mut run, 2);
+    run.save_start();
+    advance(&mut run, seconds);
+    run.kill(tree);
+    run.spawn_app("server", &Command::new(program)).unwrap();
+    advance(&mut run, 1);
+    let rest = format!("{} {}", effects.get(), run.direct().take_log().to_text());
+    *earlier = keeps.then(|| run.finish(false));
+    (String::from_utf8(output).unwrap(), rest, run.has_resumed())
+}
+
+#[test]
+fn a_started_server_keeps_its_shared_memory_locks_and_signal_stacks() {
+    let (program, mut earlier) = (compile("server"), Some(EarlierRuns::default()));
+    for (number, seconds) in [5, 2, 3].into_iter().enumerate() {
+        let (with, without) = (trial(&program, &mut earlier, seconds), trial(&program, &mut None, seconds));
+        assert_eq!(with.0, without.0);
+        assert!(with.1 == without.1);
+        assert_eq!(with.2, number > 0);
+        for line in ["locks: 2, connects: 1", "on its stack: 1", "counts: 11 11 7 7 7"] {
+            assert!(with.0.contains(line), "{line}: {}", with.0);
+        }
+        assert_eq!(with.0.matches("gets its locks: 1").count(), 2);
+    }
 }

@@ -119,6 +119,8 @@ int main(int argc, char **argv) {
             for (volatile long i = 0; i < rounds; i++) {}
             if (now() - start > 1000) return puts("measured") < 0;
         }
+    } else if (!strcmp(argv[1], "tick")) {
+        while (!usleep(atoi(argv[2])) && write(1, ".", 1) == 1) {}
     } else if (!strcmp(argv[1], "sleep-until")) {
         clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &(struct timespec){atoi(argv[2])}, NULL);
     } else if (!strcmp(argv[1], "ask")) {

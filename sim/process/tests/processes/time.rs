@@ -1,5 +1,7 @@
 //! How the clock moves for threads that never wait.
 
+use tribunal_process::Slowed;
+
 use crate::run::{Run, SECOND, on_both, output_of};
 
 #[test]
@@ -43,4 +45,17 @@ fn sleep_until_a_time_of_the_wall_clock_follows_that_clock() {
     run.processes.set_clock(run.tree, 0);
     run.finish();
     assert_eq!(run.output, "100\n");
+}
+
+#[test]
+fn only_a_thread_that_keeps_waking_is_slowed() {
+    let rounds = |slowed, pause: &str| {
+        let mut run = Run::start(1, &format!("$PROGRAM tick {pause}"));
+        run.processes.slow_down(slowed);
+        run.advance(5 * SECOND).unwrap();
+        (run.output.len(), run.processes.notes().len())
+    };
+    assert_eq!(rounds(Slowed::Everything, "60000"), rounds(Slowed::Nothing, "60000"));
+    assert!(matches!(rounds(Slowed::ClientThreads, "1000"), (4_900..5_000, 0)));
+    assert!(matches!(rounds(Slowed::Everything, "1000"), (1_000..1_500, 1)));
 }

@@ -17,6 +17,14 @@ const SHORTEST_TIMEOUT: Span = Span::from_millis(190);
 #[derive(Default)]
 pub(in crate::linux) struct Watchers {
     pub(in crate::linux) of_trees: SortedMap<Tree, EffectWatcher>,
+    /// What they have seen, while a run is recorded.
+    seen: Option<Vec<(Tree, Effect)>>,
+    /// Whether they have seen the effects already, in the record of an earlier run.
+    are_ahead: bool,
+}
+
+#[derive(Clone, Default)]
+pub(in crate::linux) struct WatchedThreads {
     /// The threads whose last call was a write at a position. A database writes the pages of one transaction in a row.
     writing: SortedSet<Id>,
     /// The socket on which each thread has sent since its last wait.
@@ -30,6 +38,22 @@ impl Processes {
     #[doc(hidden)]
     pub fn watch_effects(&mut self, tree: Tree, watcher: EffectWatcher) {
         self.watchers.of_trees.insert(tree, watcher);
+    }
+
+    /// Calls `act`, and returns the effects that watchers have seen meanwhile.
+    pub(crate) fn with_effects<R>(&mut self, act: impl FnOnce(&mut Processes) -> R) -> (R, Vec<(Tree, Effect)>) {
+        self.watchers.seen = Some(Vec::new());
+        (act(self), self.watchers.seen.take().unwrap_or_default())
+    }
+
+    pub(crate) fn set_watchers_ahead(&mut self, are_ahead: bool) {
+        self.watchers.are_ahead = are_ahead;
+    }
+
+    pub(crate) fn show_effect(&mut self, tree: Tree, effect: Effect) -> Option<PauseAt> {
+        let watcher = self.watchers.of_trees.get_mut(&tree).filter(|_| !self.watchers.are_ahead)?;
+        self.watchers.seen.iter_mut().for_each(|seen| seen.push((tree, effect.clone())));
+        watcher(tree, effect)
     }
 
     /// A file that a program has opened for writing, and that other runs would write too.
@@ -46,12 +70,12 @@ impl Processes {
         }
         let effect = self.effect();
         if let Some(Effect::Send(socket, _)) = effect {
-            self.watchers.sent.insert(self.current, socket);
+            self.watched.sent.insert(self.current, socket);
         }
-        let pause = effect.and_then(|effect| self.watchers.of_trees.get_mut(&tree)?(tree, effect));
+        let pause = effect.and_then(|effect| self.show_effect(tree, effect));
         self.tree().is_paused |= pause.is_some();
-        self.watchers.paused.remove(&self.current);
-        self.watchers.paused.extend(pause.map(|_| self.current));
+        self.watched.paused.remove(&self.current);
+        self.watched.paused.extend(pause.map(|_| self.current));
         if pause == Some(PauseAt::After) {
             self.serve()?;
         }
@@ -61,11 +85,13 @@ impl Processes {
     /// The current thread waits, at most until this time.
     pub(in crate::linux) fn show_wait(&mut self, until: Option<u64>) {
         let tree = self.thread().tree;
-        let Some(watcher) = self.watchers.of_trees.get_mut(&tree) else { return };
-        let sent = self.watchers.sent.remove(&self.current);
+        if !self.watchers.of_trees.contains_key(&tree) {
+            return;
+        }
+        let sent = self.watched.sent.remove(&self.current);
         let timeout = Span(until.unwrap_or(0).saturating_sub(self.now));
         if timeout >= SHORTEST_TIMEOUT {
-            watcher(tree, Effect::Wait(timeout, sent));
+            self.show_effect(tree, Effect::Wait(timeout, sent));
         }
     }
 
@@ -73,9 +99,9 @@ impl Processes {
         let (registers, tracee) = (self.call().registers, self.thread().tracee);
         let (number, arguments) = (registers.number(), registers.arguments());
         if matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2) {
-            return self.watchers.writing.insert(self.current).then(|| self.effect_of_write(number, arguments))?;
+            return self.watched.writing.insert(self.current).then(|| self.effect_of_write(number, arguments))?;
         }
-        self.watchers.writing.remove(&self.current);
+        self.watched.writing.remove(&self.current);
         match number {
             libc::SYS_sendmsg | libc::SYS_sendto | libc::SYS_write | libc::SYS_writev => {
                 self.effect_of_write(number, arguments)

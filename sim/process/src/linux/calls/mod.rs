@@ -28,7 +28,7 @@ use std::hash::Hasher;
 use tribunal_contract::Time;
 use tribunal_sim::StableHasher;
 
-pub(super) use self::effects::Watchers;
+pub(super) use self::effects::{WatchedThreads, Watchers};
 pub(super) use self::files::Files;
 pub(super) use self::futex::Futexes;
 pub(super) use self::inotify::Inotify;

@@ -12,11 +12,12 @@ use crate::Host;
 use crate::linux::Processes;
 use crate::linux::paths::path;
 
+#[derive(Clone)]
 pub(in crate::linux) struct Segment {
     host: Option<Host>,
     key: i32,
     size: u64,
-    file: Vec<u8>,
+    pub(in crate::linux) file: Vec<u8>,
     /// It still exists until no process has it attached.
     is_removed: bool,
 }

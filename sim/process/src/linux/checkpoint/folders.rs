@@ -2,18 +2,21 @@
 
 use std::fs::{self, File, Metadata};
 use std::io;
+use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedMap, SortedSet};
 
+use super::memory::Contents;
 use crate::linux::calls::FileId;
 use crate::linux::disk::{for_each_page, walk};
 use crate::linux::paths::path;
 
 /// A run with more data in one folder gets no checkpoint.
-const MOST_BYTES: u64 = 64 << 20;
+const MOST_BYTES: u64 = 256 << 20;
 
 /// Each run has other real folders, and a restored file has another inode.
 pub(in crate::linux) struct Relocation {
@@ -56,36 +59,31 @@ impl Relocation {
 struct Entry {
     path: PathBuf,
     metadata: Metadata,
-    /// By position, without those that hold only zeros.
-    pages: Vec<(u64, Vec<u8>)>,
+    contents: Contents,
 }
 
 /// A folder and all below it, with the folder first.
 pub(super) struct SavedFolder(Vec<Entry>);
 
 impl SavedFolder {
-    /// `None` if it is too large, or has links or special files.
+    /// `None` if it is too large, or has links, devices or FIFOs.
     pub(super) fn of(folder: &Path) -> Option<SavedFolder> {
         let mut left = MOST_BYTES;
         let save = |path: PathBuf| {
-            let (metadata, mut pages) = (fs::symlink_metadata(&path).ok()?, Vec::new());
-            if !metadata.is_dir() {
+            let (metadata, mut contents) = (fs::symlink_metadata(&path).ok()?, Contents::default());
+            if !metadata.is_dir() && !metadata.file_type().is_socket() {
                 left = left
                     .checked_sub(512 * metadata.blocks())
                     .filter(|_| metadata.is_file() && metadata.nlink() == 1)?;
-                for_each_page(&path, 0..u64::MAX, |at, bytes| pages.push((at, bytes.to_vec()))).ok()?;
+                for_each_page(&path, 0..u64::MAX, |at, bytes| contents.add(at, bytes)).ok()?;
             }
-            Some(Entry { path, metadata, pages })
+            Some(Entry { path, metadata, contents })
         };
         walk(folder).into_iter().map(save).collect::<Option<_>>().map(SavedFolder)
     }
 
-    pub(super) fn path_of(&self, file: FileId) -> Option<&Path> {
-        self.0.iter().find(|entry| FileId::of(&entry.metadata) == file).map(|entry| &*entry.path)
-    }
-
     pub(super) fn bytes(&self) -> u64 {
-        self.0.iter().flat_map(|entry| &entry.pages).map(|(_, bytes)| bytes.len() as u64).sum()
+        self.0.iter().map(|entry| entry.contents.bytes()).sum()
     }
 
     /// Replaces the same folder of another run, and adds its files to the relocation.
@@ -94,19 +92,36 @@ impl SavedFolder {
         let former = folder.with_added_extension("former");
         fs::rename(&folder, &former)?;
         let replaced = Replaced { folder, former: Some(former) };
-        for Entry { path, metadata, pages } in &self.0 {
+        for Entry { path, metadata, contents } in &self.0 {
             let new = relocation.path(path);
+            if metadata.file_type().is_socket() {
+                make_socket(&new).and_then(|()| fs::set_permissions(&new, metadata.permissions()))?;
+                relocation.files.insert(FileId::of(metadata), FileId::of(&fs::metadata(&new)?));
+                continue;
+            }
             let file = match metadata.is_dir() {
                 true => fs::create_dir(&new).and_then(|()| File::open(&new))?,
                 false => File::create_new(&new).and_then(|file| file.set_len(metadata.len()).map(|()| file))?,
             };
-            pages.iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
+            contents.0.iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
             file.set_modified(metadata.modified()?)?;
             file.set_permissions(metadata.permissions())?;
             relocation.files.insert(FileId::of(metadata), FileId::of(&file.metadata()?));
         }
         Ok(replaced)
     }
+}
+
+pub(super) fn saved_path<'f>(folders: &'f [SavedFolder], file: &Metadata) -> Option<&'f Path> {
+    let mut entries = folders.iter().flat_map(|folder| &folder.0);
+    entries.find(|entry| FileId::of(&entry.metadata) == FileId::of(file)).map(|entry| &*entry.path)
+}
+
+/// The whole path may be too long for the address of a socket.
+fn make_socket(path: &Path) -> io::Result<()> {
+    let (folder, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+    let folder = File::open(folder)?;
+    UnixListener::bind(Path::new(&format!("/proc/self/fd/{}", folder.as_raw_fd())).join(name)).map(drop)
 }
 
 /// Brings the former folder back when it is dropped, unless it is confirmed.

@@ -1,9 +1,9 @@
 //! A copy of all processes of a run, with their files and the state of the emulation. A later run on the same thread can continue
 //! from it.
-//!
-//! It lacks the locks of files and the signal stacks of threads. A broker on a JVM depends on neither.
 
+mod descriptors;
 mod folders;
+mod memory;
 mod process;
 
 use std::hash::{Hash, Hasher};
@@ -16,8 +16,9 @@ use tribunal_sim::{StableHasher, stable_hash};
 pub(super) use self::folders::Relocation;
 use self::folders::SavedFolder;
 use self::process::SavedProcess;
-use super::calls::{FileId, Files, Futexes};
+use super::calls::{FileId, Files, Futexes, Segment, WatchedThreads};
 use super::disk::{content_hash, walk};
+use super::early_starts::EarlyStarts;
 use super::hosts::HostState;
 use super::incidents::Incidents;
 use super::objects::Objects;
@@ -27,7 +28,7 @@ use super::schedule::Scheduler;
 use super::table::Table;
 use super::tracee::Tracee;
 use super::{Id, Process, Processes, Thread, TreeState};
-use crate::{CallLog, Event, Host, Settings};
+use crate::{CallLog, Event, Host, Settings, Slowed};
 
 macro_rules! state {
     ($($field:ident: $type:ty,)*) => {
@@ -39,10 +40,7 @@ macro_rules! state {
         impl State {
             fn of(run: &Processes) -> State {
                 // The pattern has no `..`, so that a new field cannot be forgotten.
-                let Processes {
-                    $($field,)* page: _, watchdog: _, _pinning, segments: _, watchers: _, images: _, early_starts: _,
-                    has_used_outside: _,
-                } = run;
+                let Processes { $($field,)* page: _, watchdog: _, _pinning, watchers: _, images: _, has_used_outside: _ } = run;
                 State { $($field: Clone::clone($field),)* }
             }
 
@@ -67,7 +65,11 @@ state! {
     futexes: Futexes,
     objects: Objects,
     files: Files,
+    segments: Vec<Segment>,
     routes: Routes,
+    watched: WatchedThreads,
+    early_starts: EarlyStarts,
+    has_reached_broker: bool,
     incidents: Incidents,
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -76,6 +78,7 @@ state! {
     described: Table<SortedMap<Vec<u8>, u32>>,
     notes: SortedSet<String>,
     has_looped: bool,
+    slowed: Slowed,
     long_computation: Option<(Time, String)>,
     executed: SortedSet<String>,
 }
@@ -85,7 +88,7 @@ pub(crate) struct Checkpoint {
     /// The result of [`Processes::roots`].
     roots: Vec<(PathBuf, FileId)>,
     folders: Vec<SavedFolder>,
-    processes: Vec<(Id, SavedProcess)>,
+    processes: Vec<SavedProcess>,
 }
 
 impl Processes {
@@ -94,9 +97,10 @@ impl Processes {
         self.scheduler.draws.1
     }
 
-    /// A hash of the settings, without the run's own folder.
+    /// A hash of the settings, without the run's own folder, and without those that change no first start.
     pub(crate) fn settings_digest(&self) -> u64 {
-        stable_hash(&format!("{:?}", Settings { temporary: PathBuf::new(), ..self.settings.clone() }))
+        let (temporary, unfit_images, has_early_starts) = Default::default();
+        stable_hash(&format!("{:?}", Settings { temporary, unfit_images, has_early_starts, ..self.settings.clone() }))
     }
 
     /// The folder around the disk of a sealed host, which has all that its programs write.
@@ -122,20 +126,24 @@ impl Processes {
         all.map(|folder| fs::metadata(&folder).map(|metadata| (folder, FileId::of(&metadata)))).collect()
     }
 
+    /// Whether programs have changed something outside the run, which their next start may read.
+    pub(crate) fn has_outside_state(&self) -> bool {
+        self.has_used_outside || self.shared_file().is_some()
+    }
+
     /// `None` if the run has something at this moment that cannot be copied. It goes on unchanged in either case.
     pub(crate) fn checkpoint(&mut self) -> Option<Checkpoint> {
-        let is_plain = self.processes.keys().all(|id| self.trees.iter().any(|tree| tree.root == *id))
-            && self.trees.iter().all(|tree| !tree.has_images)
+        let is_plain = self.processes.values().all(|process| process.suspends.is_none())
             && self.threads.values().all(|thread| thread.delivering.is_none())
-            && self.segments.is_empty()
-            && self.watchers.of_trees.is_empty()
-            && self.shared_file().is_none()
-            && !(self.has_used_outside || self.settings.has_early_starts || self.objects.have_real_state());
+            && !(self.has_outside_state() || self.images.are_in_use() || self.objects.have_real_state())
+            && self.early_starts.are_unused();
         is_plain.then_some(())?;
         let temporary = self.files.folders("").0;
         let written = self.trees.iter().filter_map(|tree| self.folder_of(tree.host?)).chain([&*temporary]);
         let folders = SortedSet::from_iter(written).into_iter().map(SavedFolder::of).collect::<Option<Vec<_>>>()?;
-        let processes = self.processes.keys().map(|id| Some((*id, self.save_process(*id, &folders)?)));
+        let running = self.processes.iter().filter(|(_, process)| process.status.is_none()).map(|(id, _)| *id);
+        let mut origins = SortedSet::new();
+        let processes = Vec::from_iter(running).into_iter().map(|id| self.save_process(id, &folders, &mut origins));
         let processes = processes.collect::<Option<_>>()?;
         Some(Checkpoint { state: State::of(self), roots: self.roots().ok()?, folders, processes })
     }
@@ -145,17 +153,18 @@ impl Processes {
         let mut relocation = Relocation::new(&saved.roots, &self.roots()?);
         let replaced =
             saved.folders.iter().map(|folder| folder.restore(&mut relocation)).collect::<io::Result<Vec<_>>>()?;
-        let copies = saved.processes.iter().map(|(_, process)| process.restore(&mut self.page, &relocation));
-        let (copies, temporary) = (copies.collect::<io::Result<Vec<_>>>()?, self.settings.temporary.clone());
+        let copies = saved.processes.iter().map(|process| process.restore(&mut self.page, &relocation));
+        let (copies, own) = (copies.collect::<io::Result<Vec<_>>>()?, self.settings.clone());
         replaced.into_iter().for_each(folders::Replaced::confirm);
         saved.state.copy_to(self);
-        self.settings.temporary = temporary;
-        for ((id, _), copy) in saved.processes.iter().zip(copies) {
-            for (thread, tracee) in self.threads_of(*id).into_iter().zip(copy.into_threads()) {
-                (self.threads[thread].tracee, self.threads[thread].is_at_entry) = (tracee, false);
+        self.settings = Settings { hosts: std::mem::take(&mut self.settings.hosts), ..own };
+        for (process, copy) in saved.processes.iter().zip(copies) {
+            for ((id, _), tracee) in process.threads.iter().zip(copy.into_threads()) {
+                self.threads[*id].tracee = tracee;
             }
         }
-        for (id, process) in &mut self.processes {
+        self.segments.iter_mut().for_each(|segment| relocation.change_bytes(&mut segment.file));
+        for (id, process) in self.processes.iter_mut().filter(|(_, process)| process.status.is_none()) {
             process.leader = self.threads[*id].tracee;
             process.mappings.values_mut().for_each(|(_, file)| relocation.change_file(file));
         }
@@ -165,15 +174,25 @@ impl Processes {
         Ok(())
     }
 
+    /// A second run in another temporary folder that is a copy of this one. Neither may go on for long, because they share some memory.
+    #[doc(hidden)]
+    pub fn copy_in(&mut self, temporary: PathBuf) -> Option<Processes> {
+        let saved = self.hosts.iter().all(|host| !host.is_sealed()).then(|| self.checkpoint())??;
+        let mut copy = Processes::new(Settings { temporary, ..self.settings.clone() }).ok()?;
+        copy.continue_from(&saved).ok().map(|()| copy)
+    }
+
     /// The bytes of memory that the programs and these checkpoints take together. Most of their pages are shared.
     pub(crate) fn memory_with(&self, checkpoints: &[&Checkpoint]) -> u64 {
         let share = |Tracee(id)| {
             let totals = fs::read_to_string(format!("/proc/{id}/smaps_rollup")).ok()?;
             Some(totals.split_once("\nPss:")?.1.split_whitespace().next()?.parse::<u64>().ok()? << 10)
         };
-        let saved = checkpoints.iter().flat_map(|one| &one.processes).map(|(_, process)| process.holder());
-        let of_processes = self.processes.values().map(|process| process.leader).chain(saved).filter_map(share);
+        let saved = checkpoints.iter().flat_map(|one| &one.processes);
+        let running = self.processes.values().filter(|process| process.status.is_none()).map(|process| process.leader);
+        let of_processes = running.chain(saved.clone().map(SavedProcess::holder)).filter_map(share);
         let of_files = checkpoints.iter().flat_map(|one| &one.folders).map(SavedFolder::bytes);
+        let of_files = of_files.chain(saved.map(SavedProcess::bytes));
         of_processes.chain(of_files).chain(checkpoints.iter().map(|one| one.state.log.bytes())).sum()
     }
 }

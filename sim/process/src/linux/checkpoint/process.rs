@@ -1,14 +1,15 @@
 //! One process of a checkpoint. A stopped `fork` of it holds its memory, so that only the pages that change later are copied.
 
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::mem::offset_of;
+use std::path::PathBuf;
 use std::{fs, io};
 
-use twox_hash::XxHash3_64;
+use tribunal_contract::SortedSet;
 
-use super::folders::{Relocation, SavedFolder};
-use crate::linux::calls::FileId;
-use crate::linux::objects::Kind;
+use super::descriptors::{OpenFile, call_with_path};
+use super::folders::{Relocation, SavedFolder, saved_path};
+use super::memory::{Mapping, SharedContents, mappings, set_fork_flags};
+use crate::linux::calls::{int, set};
 use crate::linux::shared_page::SharedPage;
 use crate::linux::snapshot::{Region, regions};
 use crate::linux::tracee::{Affinity, Stop, Tracee};
@@ -17,40 +18,55 @@ use crate::linux::{Id, Processes, Thread};
 
 pub(super) struct SavedProcess {
     holder: Fork,
-    /// In the order of their ids.
-    threads: Vec<SavedThread>,
+    /// Its leader, and then the others in the order of their ids.
+    pub(super) threads: Vec<(Id, SavedThread)>,
     working: PathBuf,
     files: Vec<OpenFile>,
+    mappings: Vec<Mapping>,
     /// The shared mappings of saved files.
     mapped: Vec<Region>,
-    /// The other writable shared mappings, such as those of deleted files, each with a hash. The holder sees their later changes.
-    unsaved: Vec<(Region, u64)>,
+    /// The other writable shared mappings, unless an earlier process of the checkpoint has them too.
+    shared: Vec<SharedContents>,
 }
 
-struct OpenFile {
-    fd: u64,
-    offset: u64,
-    flags: i32,
-    /// `None` for a file that runs only read.
-    saved: Option<PathBuf>,
-}
-
-struct SavedThread {
+pub(super) struct SavedThread {
     registers: Registers,
     vectors: Vec<u64>,
     blocked: u64,
     /// Whether Linux has it at the entry of a call that is not served yet.
     has_entered: bool,
+    name: String,
+    /// The `stack_t` of the stack for its signal handlers.
+    signal_stack: Vec<u8>,
 }
 
 impl SavedThread {
-    fn of(Thread { tracee, call, .. }: &Thread) -> Option<SavedThread> {
+    fn of(Thread { tracee, call, name, .. }: &Thread) -> Option<SavedThread> {
         Some(SavedThread {
+            name: name.clone(),
+            signal_stack: Vec::new(),
             registers: tracee.registers().ok()?,
             vectors: tracee.vector_registers().ok()?,
             blocked: tracee.blocked_signals(),
             has_entered: call.as_ref().is_some_and(|call| call.returned.is_none()),
         })
+    }
+
+    fn ask_for_signal_stack(&mut self, tracee: Tracee, page: &mut SharedPage) -> Option<()> {
+        let (address, flags) = (page.put(0, &[]), offset_of!(libc::stack_t, ss_flags));
+        tracee.make_call(libc::SYS_sigaltstack, &[0, address]).ok()?;
+        self.signal_stack = tracee.read(address, size_of::<libc::stack_t>())?;
+        let settable = int(&self.signal_stack, flags) & !libc::SS_ONSTACK;
+        set(&mut self.signal_stack, flags, settable.to_ne_bytes());
+        Some(())
+    }
+
+    /// Adds it to a process, whose leader has got all this from its `fork`.
+    fn make_in(&self, copy: &mut Fork, page: &mut SharedPage) -> io::Result<()> {
+        let tracee = copy.0[0].make_thread()?;
+        copy.0.push(tracee);
+        tracee.make_call(libc::SYS_sigaltstack, &[page.put(0, &self.signal_stack)])?;
+        tracee.make_call(libc::SYS_prctl, &[libc::PR_SET_NAME as u64, page.put(0, self.name.as_bytes())]).map(drop)
     }
 
     fn restore(&self, tracee: Tracee) -> io::Result<()> {
@@ -85,43 +101,39 @@ impl Drop for Fork {
     }
 }
 
-fn contents_hash(tracee: Tracee, region: &Region) -> u64 {
-    let mut bytes = vec![0; region.length as usize];
-    let length = tracee.read_some(region.start, &mut bytes);
-    XxHash3_64::oneshot(&bytes[..length])
-}
-
 impl Processes {
-    /// `None` if it can write to a file outside these folders, or is listing a folder.
-    pub(super) fn save_process(&self, id: Id, folders: &[SavedFolder]) -> Option<SavedProcess> {
-        let (leader, ids) = (self.threads.get(id)?.tracee, self.threads_of(id));
-        let saved_path = |file: &fs::Metadata| folders.iter().find_map(|folder| folder.path_of(FileId::of(file)));
-        let (mut files, mut mapped, mut unsaved) = (Vec::new(), Vec::new(), Vec::new());
-        for (&fd, descriptor) in &self.processes[&id].descriptors {
-            let object = &self.objects[descriptor.object];
-            let Kind::File { .. } = object.kind else { continue };
-            let file = fs::metadata(format!("/proc/{}/fd/{fd}", leader.0)).ok()?;
-            let ((offset, flags), saved) = (leader.offset_and_flags(fd)?, saved_path(&file).map(Path::to_owned));
-            let can_restore = match saved {
-                // Two descriptors of one object share their offset.
-                Some(_) => object.references == 1 && (file.is_file() || offset == 0),
-                None => !file.is_file() || flags & libc::O_ACCMODE == libc::O_RDONLY,
-            };
-            files.push(can_restore.then_some(OpenFile { fd: fd as u64, offset, flags, saved })?);
-        }
+    /// `None` if it has something that cannot be copied. `origins` are those of the shared memory that is saved already.
+    pub(super) fn save_process(
+        &mut self,
+        id: Id,
+        folders: &[SavedFolder],
+        origins: &mut SortedSet<String>,
+    ) -> Option<SavedProcess> {
+        let leader = self.threads.get(id)?.tracee;
+        (leader.user_and_group() == Tracee(std::process::id() as Id).user_and_group()).then_some(())?;
+        let (files, mappings) = (self.open_files(id, folders)?, mappings(leader)?);
+        let (mut mapped, mut shared) = (Vec::new(), Vec::new());
         for (region, _) in regions(leader).ok()?.into_iter().filter(|(_, is_shared)| *is_shared) {
-            if region.source.as_ref().and_then(|(file, _)| saved_path(&fs::metadata(file).ok()?)).is_some() {
+            let origin = &mappings.iter().find(|one| one.start == region.start)?.origin;
+            if region.source.as_ref().and_then(|(file, _)| saved_path(folders, &fs::metadata(file).ok()?)).is_some() {
                 mapped.push(region);
-            } else if region.access & libc::PROT_WRITE != 0 {
-                let hash = contents_hash(leader, &region);
-                unsaved.push((region, hash));
+            } else if region.access & libc::PROT_WRITE != 0 && origins.insert(format!("{origin} {}", region.length)) {
+                shared.push(SharedContents::of(leader, &region)?);
             }
         }
-        let threads = ids.iter().map(|id| SavedThread::of(&self.threads[*id])).collect::<Option<Vec<_>>>()?;
+        let ids = [id].into_iter().chain(self.threads_of(id).into_iter().filter(|other| *other != id));
+        let mut threads = ids.map(|id| Some((id, SavedThread::of(&self.threads[id])?))).collect::<Option<Vec<_>>>()?;
         let working = fs::read_link(format!("/proc/{}/cwd", leader.0)).ok()?;
-        let holder = Fork::of(leader);
-        threads[0].restore(leader).ok()?;
-        Some(SavedProcess { holder: holder.ok()?, threads, working, files, mapped, unsaved })
+        let holder = set_fork_flags(leader, &mappings, false).and_then(|()| Fork::of(leader));
+        let mut is_whole = set_fork_flags(leader, &mappings, true).is_ok();
+        for (id, saved) in &mut threads {
+            let thread = &mut self.threads[*id];
+            is_whole &= saved.ask_for_signal_stack(thread.tracee, &mut self.page).is_some();
+            is_whole &= saved.restore(thread.tracee).is_ok();
+            thread.is_at_entry = false;
+        }
+        let saved = SavedProcess { holder: holder.ok()?, threads, working, files, mappings, mapped, shared };
+        (is_whole && saved.release_files().is_ok()).then_some(saved)
     }
 }
 
@@ -130,37 +142,39 @@ impl SavedProcess {
         self.holder.0[0]
     }
 
+    /// The size of what is saved outside its holder.
+    pub(super) fn bytes(&self) -> u64 {
+        self.shared.iter().map(|one| one.contents.bytes()).sum()
+    }
+
+    /// A mapping keeps the locks of its file, as a descriptor does.
+    fn release_files(&self) -> io::Result<()> {
+        for region in &self.mapped {
+            self.holder().make_call(libc::SYS_munmap, &[region.start, region.length])?;
+        }
+        self.files.iter().try_for_each(|file| file.close_in(self.holder()))
+    }
+
     /// Makes a copy whose files are those of another run.
     pub(super) fn restore(&self, page: &mut SharedPage, relocation: &Relocation) -> io::Result<Fork> {
-        if self.unsaved.iter().any(|(region, hash)| contents_hash(self.holder(), region) != *hash) {
-            return Err(io::Error::other("its shared memory has changed"));
-        }
         Affinity::current()?.apply_to(self.holder());
         let mut copy = Fork::of(self.holder())?;
         let leader = copy.0[0];
         page.replace_in(leader)?;
-        let mut with_path = |number, path: &Path, flags: i32| {
-            leader.make_call(number, &[page.put(0, relocation.path(path).as_os_str().as_bytes()), flags as u64])
-        };
-        with_path(libc::SYS_chdir, &self.working, 0)?;
-        for &OpenFile { fd, offset, flags, ref saved } in &self.files {
-            if let Some(path) = saved {
-                let opened = with_path(libc::SYS_open, path, flags)?;
-                leader.make_call(libc::SYS_dup3, &[opened, fd, (flags & libc::O_CLOEXEC) as u64])?;
-                leader.make_call(libc::SYS_close, &[opened])?;
-            }
-            leader.make_call(libc::SYS_lseek, &[fd, offset])?;
-        }
+        call_with_path(leader, page, libc::SYS_chdir, &relocation.path(&self.working), 0)?;
+        self.files.iter().try_for_each(|file| file.open_in(leader, page, relocation))?;
         for &Region { start, length, access, ref source } in &self.mapped {
             let Some((path, position)) = source else { continue };
-            let (fd, flags) = (with_path(libc::SYS_open, path, libc::O_RDWR)?, libc::MAP_SHARED | libc::MAP_FIXED);
+            let fd = call_with_path(leader, page, libc::SYS_open, &relocation.path(path), libc::O_RDWR)?;
+            let flags = libc::MAP_SHARED | libc::MAP_FIXED;
             leader.make_call(libc::SYS_mmap, &[start, length, access as u64, flags as u64, fd, *position])?;
             leader.make_call(libc::SYS_close, &[fd])?;
         }
-        for _ in 1..self.threads.len() {
-            copy.0.push(leader.make_thread()?);
-        }
-        self.threads.iter().zip(&copy.0).try_for_each(|(saved, tracee)| saved.restore(*tracee))?;
+        self.files.iter().try_for_each(|file| file.lock_in(leader, page))?;
+        self.shared.iter().try_for_each(|shared| shared.restore(leader))?;
+        set_fork_flags(leader, &self.mappings, true)?;
+        self.threads[1..].iter().try_for_each(|(_, saved)| saved.make_in(&mut copy, page))?;
+        self.threads.iter().zip(&copy.0).try_for_each(|((_, saved), tracee)| saved.restore(*tracee))?;
         Ok(copy)
     }
 }

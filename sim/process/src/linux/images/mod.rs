@@ -66,13 +66,24 @@ struct Start {
 pub(super) struct Images {
     /// The processes that have not reached the end of their start.
     starts: SortedMap<Id, Start>,
-    /// Whether a program has connected to a broker. Later starts follow faults, and their times seldom repeat.
-    is_late: bool,
+    /// Whether programs start without them, because a checkpoint will follow.
+    are_unwanted: bool,
     unfit: Option<u64>,
     used: u32,
 }
 
+impl Images {
+    /// Whether a process still lacks the memory of its image.
+    pub(super) fn are_in_use(&self) -> bool {
+        self.starts.values().any(|start| matches!(start.mode, Mode::Repeating(_)))
+    }
+}
+
 impl Processes {
+    pub(crate) fn set_wants_images(&mut self, wants: bool) {
+        self.images.are_unwanted = !wants;
+    }
+
     /// Lets the processes of a tree, which has not run yet, use [`crate::Settings::images`].
     #[doc(hidden)]
     pub fn allow_images(&mut self, tree: Tree) {
@@ -93,7 +104,7 @@ impl Processes {
     }
 
     pub(super) fn begin_program(&mut self, process: Id) {
-        if self.trees[self.processes[&process].tree.0].has_images {
+        if self.trees[self.processes[&process].tree.0].has_images && !self.images.are_unwanted {
             self.images.starts.insert(process, Start { given: StableHasher::new(0), mode: Mode::New });
         }
     }
@@ -103,7 +114,7 @@ impl Processes {
     }
 
     pub(super) fn see_connection(&mut self, to: std::net::SocketAddrV4) {
-        self.images.is_late |= self.settings.brokers.contains(&to);
+        self.has_reached_broker |= self.settings.brokers.contains(&to);
     }
 
     fn current_start(&mut self) -> Option<&mut Start> {
@@ -179,7 +190,7 @@ impl Processes {
         let key = stable_hash(&(given, top, tracee.read(top, (end - top) as usize)?, tracee.blocked_signals(), files));
         let entry =
             Entry::new(self.settings.images.as_ref().filter(|_| !self.settings.unfit_images.contains(&key))?, key);
-        Some(match entry.look(!self.images.is_late || self.early_starts.tree().is_some())? {
+        Some(match entry.look(!self.has_reached_broker || self.early_starts.tree().is_some())? {
             Found::Image(image) => Mode::Repeating(Box::new(Repeating::new(entry, image, tracee).ok()?)),
             Found::Wanted { most_steps } => Mode::Recording(Box::new(Recording::new(entry, most_steps, self.now))),
         })
