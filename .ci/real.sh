@@ -96,7 +96,7 @@ two_simulated_programs() {
 # Programs in each language repeat, each example's mistake is found and replays, and no corrected twin is blamed.
 simulated_programs() {
     tests/interop/install.sh python_clients kafkajs_client example_programs postgresql && deterministic repeats && deterministic hunts &&
-        deterministic portable && deterministic images
+        deterministic portable && deterministic images && deterministic checkpoints
 }
 
 # CPython's own tests pass inside the simulator, and test tools and .NET repeat there.
@@ -129,13 +129,13 @@ slurm_hunts() {
 }
 
 postgresql_and_apps() {
-    on_hosts databases postgres && on_hosts faults simulator ours app && on_hosts schemas
+    on_hosts databases postgres && on_hosts checkpoints postgres && on_hosts faults simulator ours app && on_hosts schemas
 }
 
 # Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
 whole_services() {
     tests/interop/install.sh python_clients postgresql debezium && tests/interop/install.sh other_databases &&
-        on_hosts faults && on_hosts databases && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
+        on_hosts faults && on_hosts databases && on_hosts checkpoints && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
 }
 
 # Hunts find the bugs that are planted in five services, and blame no correct service.

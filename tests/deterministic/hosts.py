@@ -15,6 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
+from checkpoints import require_same_trial
 from measured import run_command
 
 HERE = Path(__file__).resolve().parent
@@ -149,6 +150,19 @@ def databases(args):
             assert committed > 0 and (rows >= committed) == (config is safe)
 
 
+def checkpoints(args):
+    """A server that continues from a checkpoint works, loses power and recovers as it does after a normal start."""
+    for server in args.names or SERVERS:
+        init, add, count, safe, _ = SERVERS[server]
+        (args.work / "init").write_text(init + "\n")
+        (args.work / "s.toml").write_text(f"""name = "s"
+            cluster = {{ brokers = 1 }}
+            app = [{{ name = "db", server = "{server}", init = "init", config = {json.dumps(safe)} }},
+                   {{ name = "user", command = ["sh", "-c", {json.dumps(f"for n in 1 2 3 4 5; do {add}; {count}; sleep 0.9; done")}], ready = ["true"] }}]
+            fault = [{{ at = "1500ms", crash = {{ broker = "app:db", power = "lost" }}, restart_after = "1s" }}]""")
+        require_same_trial(args.tribunal, args.work, "s.toml", ENVIRONMENT)
+
+
 def parallel(args):
     """PostgreSQL's parallel workers, which wait for each other in memory, run and repeat."""
     (args.work / "init").write_text("CREATE TABLE t AS SELECT generate_series(1, 20000) AS id; CREATE INDEX ON t (id); DROP INDEX t_id_idx;\n")
@@ -234,4 +248,4 @@ def run_part(functions, description):
 
 
 if __name__ == "__main__":
-    run_part([faults, databases, parallel, examples, schemas], __doc__)
+    run_part([faults, databases, checkpoints, parallel, examples, schemas], __doc__)

@@ -21,6 +21,7 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop/runner"))
 
+from checkpoints import require_same_trial  # noqa: E402
 from cluster import Failed, end_in_order  # noqa: E402
 from examples import ENVIRONMENT, EXAMPLES, VIOLATED, Workspace  # noqa: E402
 from measured import memory_kib, run_command  # noqa: E402
@@ -161,6 +162,14 @@ def images(workspace: Workspace, program: str) -> str:
     return f"the same requests and output; starts from images: {used}"
 
 
+def checkpoints(workspace: Workspace, program: str) -> str:
+    file = workspace.folder / f"{PROGRAMS[program]}.toml"
+    faults = ["input = { records = 9 }", 'request = { api = "Fetch", event = "kill" }']
+    file.write_text(file.read_text() + "".join(f"\n[[fault]]\nepisode = 1\n{fault}\n" for fault in faults))
+    require_same_trial(workspace.tribunal, workspace.folder, file.name, ENVIRONMENT | {"FIXED": "1"})
+    return "the same trace from a checkpoint"
+
+
 def hunts(workspace: Workspace, twin_budget: str) -> str:
     flags = ("--deterministic",)
     (workspace.folder / "replay.log").touch()
@@ -264,6 +273,7 @@ def parse_arguments() -> argparse.Namespace:
     parts: dict[str, tuple[list[str], str]] = {
         "repeats": (list(PROGRAMS), "each seed gives the same trace and output three times, once under load"),
         "images": (["kafkajs", "java", "spring-boot"], "a run has the same requests and output with and without images"),
+        "checkpoints": (list(PROGRAMS)[:-1], "a trial has the same trace from a checkpoint of its start"),
         "hunts": (list(EXAMPLES), "each mistake is found and replays, and no corrected twin is blamed"),
         "portable": (list(EDITS), "a finding replays in another shell, and its regression survives harmless edits"),
         "benchmark": (list(LEAST_SPEEDUP), "the time to cover all single faults against real time, and Tribunal's memory"),
@@ -297,13 +307,15 @@ def main() -> None:
                 result = repeats(workspace, name, args.seeds)
             elif args.part == "images":
                 result = images(workspace, name)
+            elif args.part == "checkpoints":
+                result = checkpoints(workspace, name)
             elif args.part == "hunts":
                 result = hunts(workspace, args.twin_budget)
             elif args.part == "portable":
                 result = portable(workspace, name)
             else:
                 result = benchmark(workspace, name)
-        except (Failed, subprocess.TimeoutExpired) as why:
+        except (AssertionError, Failed, subprocess.TimeoutExpired) as why:
             failures.append(f"{name}, in {workspace.folder}: {why}")
             result = f"FAILED: {str(why).splitlines()[0]}"
         print(f"{name:16} {time.monotonic() - began:4.0f} s  {result}", flush=True)

@@ -26,12 +26,14 @@ def run_command(
     env: Mapping[str, str] | None = None,
     log: Path | None = None,
     watch: Callable[[int], None] | None = None,
+    stdin: Path = Path(os.devnull),
 ) -> Ran:
     """Both streams go to `log`, or to a temporary file. `watch` gets the process id ten times a second."""
     began = time.monotonic()
     with (
         log.open("w+b") if log else tempfile.TemporaryFile() as output,
-        subprocess.Popen(list(command), cwd=cwd, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output) as process,
+        stdin.open("rb") as lines,
+        subprocess.Popen(list(command), cwd=cwd, env=env, stdin=lines, stdout=output, stderr=output) as process,
     ):
         try:
             while not (ended := os.wait4(process.pid, os.WNOHANG if watch else 0))[0] and watch:
@@ -59,6 +61,11 @@ def memory_kib(pid: int, field: str, executable: Path | None = None) -> Iterator
 
 
 def cpu_seconds(pid: int) -> float:
-    """Those of a running process, with its children that have ended."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+    """Those of a running process and of all its descendants."""
+    seconds = 0.0
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        seconds = sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+        for children in Path(f"/proc/{pid}").glob("task/*/children"):
+            seconds += sum(cpu_seconds(int(child)) for child in children.read_text().split())
+    return seconds

@@ -1,0 +1,22 @@
+"""Checks that a hunt's trial is the same from a checkpoint of its start."""
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+
+from measured import run_command
+
+
+def require_same_trial(tribunal: Path, folder: Path, scenario: str, env: Mapping[str, str], *flags: str) -> None:
+    """Runs the scenario in the folder once, and then twice in one process, of which the second run must use a checkpoint."""
+    (own := folder / "trials").mkdir(exist_ok=True)
+    command = [tribunal, "serve", "--deterministic", "--scenario", scenario, "--observed", own / "observed.json", "--more-trials", *flags]
+    results = []
+    for lines in ["", json.dumps({"has_early_starts": False})]:
+        (own / "lines").write_text(lines)
+        ran = run_command(command, folder, env, stdin=own / "lines")
+        assert ran.code == 0, ran.text
+        results.append(json.loads((own / "observed.json").read_text()))
+    assert [one.pop("has_resumed") for one in results] == [False, True], f"{scenario} has no checkpoint: {results[0]['ending']}"
+    different = [key for key, value in results[0].items() if results[1][key] != value]
+    assert not different, f"{scenario} has another {different} from its checkpoint"
