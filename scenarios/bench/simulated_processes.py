@@ -1,82 +1,146 @@
 #!/usr/bin/env python3
-"""Compares the CPU time and memory of `--deterministic` between two release builds, the first of which is 29bac800's.
+"""Compares the CPU time of services with `--deterministic` between two release builds, the first of which is fef26c1a's.
 
-It needs Java, Maven, and `tests/interop/install.sh python_clients kafkajs_client`. Both builds run at once on one core, so that changes
-in the machine's speed affect both.
+It needs Go, Java, Maven, curl, and `tests/interop/install.sh python_clients postgresql`. Both builds run at once on one core, so that
+changes in the machine's speed affect both.
 """
 
 import argparse
 import json
 import os
-import re
+import random
 import shutil
 import subprocess
 import sys
+import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
 from examples import ENVIRONMENT
-from measured import Ran, run_command
+from measured import cpu_seconds, run_command
 
 HERE = Path(__file__).resolve().parent
-SERVICE = """name = "service"
+IDLE = f"""name = "idle"
 topic = [{{ name = "orders", partitions = 3, replication = 3 }}, {{ name = "copies", replication = 3 }}]
-app = [{{ name = "service", command = {command}, env = {{ GUARANTEE = "at-least-once" }} }}]
-workload = [{{ kind = "producer", topic = "orders", serializer = "json", rate = "40/s", for = "500ms" }}]
-delivery = [{{ from = "orders", to = "copies", guarantee = "at-least-once", match = "json:id", within = "60s" }}]
+app = [{{ name = "relay", command = ["python3", "{HERE}/hunts/relay.py"] }}]
+workload = [{{ kind = "producer", topic = "orders", serializer = "json", rate = "10/s", for = "1s" }}]
+delivery = [{{ from = "orders", to = "copies", match = "json:id" }}]
+fault = [{{ episode = 1, after = "600s", input = {{ records = 1 }} }}]
 """
-RUN, HUNT = "run --no-report", "hunt --single-faults --budget 2h --scenario"
-# Each work has its command, and one that fills the cache first.
-WORK = {
-    "python-runs": (f"{RUN} python.toml --seeds 0..20", ""),
-    "kafkajs-runs": (f"{RUN} kafkajs.toml --seeds 0..10", ""),
-    "spring-run": (f"{RUN} shipping.toml --seed 0", ""),
-    "kafka-runs": (f"{RUN} low-load.toml --world kafka:4.1.1 --seeds 0..3", f"{RUN} low-load.toml --world kafka:4.1.1 --seed 0"),
-    "kafkajs-faults": (f"{HUNT} kafkajs.toml", ""),
-    "spring-faults": (f"{HUNT} shipping.toml", ""),
-}
+RESTARTS = 3
 
 
-def measure(binary: Path, words: list[str], folder: Path) -> Ran:
-    command = ["taskset", "-c", str(min(os.sched_getaffinity(0))), str(binary), *words, "--deterministic", "-j", "1"]
-    log = folder.with_suffix(".log")
-    if (ran := run_command(command, folder, ENVIRONMENT, log)).code:
-        sys.exit(f"error: {' '.join(command)} has failed; see {log}")
-    return ran
+@dataclass
+class Build:
+    binary: Path
+    folder: Path
+    # Whether one process runs several trials of a hunt.
+    has_workers: bool
+
+    def serve(self, *flags: str) -> list[str]:
+        core = str(min(os.sched_getaffinity(0)))
+        return ["taskset", "-c", core, str(self.binary), "serve", "--deterministic", "--scenario", "run/s.toml", *flags]
+
+    def run(self, scenario: str, *flags: str) -> float:
+        """Returns the CPU seconds of one run."""
+        (self.folder / "run/s.toml").write_text(scenario)
+        ran = run_command(self.serve(*flags), self.folder, ENVIRONMENT)
+        assert ran.code == 0, ran.text
+        return ran.cpu_s
+
+    def trials(self, scenarios: list[str]) -> list[float]:
+        """Runs scenarios as a hunt runs its trials, the first of which has no faults. Returns the CPU seconds of each."""
+        observed, images = self.folder / "run/observed.json", self.folder / "run/images"
+        shutil.rmtree(images, ignore_errors=True)
+        images.mkdir()
+        flags = ["--observed", str(observed), "--images", str(images), "--early-starts"]
+        seconds: list[float] = []
+        worker = None
+        for scenario in scenarios:
+            observed.unlink(missing_ok=True)
+            if not self.has_workers:
+                seconds.append(self.run(scenario, *flags))
+            else:
+                (self.folder / "run/s.toml").write_text(scenario)
+                if worker and worker.stdin:
+                    print(json.dumps({"has_early_starts": True}), file=worker.stdin, flush=True)
+                else:
+                    command = self.serve(*flags, "--more-trials")
+                    worker = subprocess.Popen(command, cwd=self.folder, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
+                while not observed.exists() and worker.poll() is None:
+                    time.sleep(0.05)
+                seconds.append(cpu_seconds(worker.pid) - sum(seconds))
+            result = json.loads(observed.read_text())
+            assert result["ending"] == "Passed" and not result["violations"], (result["ending"], result["violations"])
+        if worker:
+            worker.communicate()
+        return seconds
 
 
-def prepare(folder: Path) -> None:
-    shutil.copytree(HERE / "spring", folder, dirs_exist_ok=True)
-    shutil.copy(HERE / "low-load.toml", folder)
-    for name, program, file in [("python", "python3", "relay.py"), ("kafkajs", "node", "relay.js")]:
-        (folder / f"{name}.toml").write_text(SERVICE.format(command=json.dumps([program, str(HERE / "hunts" / file)])))
+def faults_at_calls(seed: int, apps: list[str], count: int, trigger: str, seconds: int) -> str:
+    """Resets and delays at random sends to the database."""
+    draw, tables = random.Random(seed), ""
+    for _ in range(count):
+        event, applied = draw.choice(["delay", "reset"]), draw.choice(["true", "false"])
+        tables += f'\n[[fault]]\n{trigger.format(ms=draw.randrange(1000 * seconds))}\n'
+        tables += f'place = {{ of = "app:{draw.choice(apps)}", to = "db", nth = {draw.randint(1, 3)}, event = "{event}", applied = {applied} }}\n'
+        tables += f'for = "{draw.randint(200, 1500)}ms"\n' * (event == "delay")
+    return tables
+
+
+def spring_trial(more: str) -> str:
+    return f'{(HERE / "spring/shipping.toml").read_text()}\n[[fault]]\nepisode = 1\ninput = {{ records = 20, batch = 1, every = "300ms" }}\n{more}'
+
+
+def python_idle(build: Build) -> float:
+    return build.run(IDLE, "--no-report")
+
+
+def go_dense_trial(build: Build) -> float:
+    faults = faults_at_calls(0, ["book", "announce", "confirm"], 60, 'at = "{ms}ms"', 12)
+    healthy = (HERE / "go/booking.toml").read_text().replace('for = "2s"', 'for = "12s"').replace('guarantee', 'within = "60s", guarantee')
+    return sum(build.trials([healthy, *[healthy + faults] * 3])[1:]) / 3
+
+
+def spring_ten_trials(build: Build) -> float:
+    trials = [spring_trial(faults_at_calls(seed, ["shipping"], 6, 'episode = 1\nafter = "{ms}ms"', 4)) for seed in range(10)]
+    return sum(build.trials([spring_trial(""), *trials])[1:])
+
+
+def spring_restart(build: Build) -> float:
+    """What kills add to a trial, once an earlier trial has left the images of the restarts."""
+    kill = '[[fault]]\nepisode = {}\ncrash = {{ broker = "app:shipping" }}\nrestart_after = "1s"\n'
+    with_kills = spring_trial("".join(kill.format(2 + number) for number in range(RESTARTS)))
+    _, _, without, with_them = build.trials([spring_trial(""), with_kills, spring_trial(""), with_kills])
+    return (with_them - without) / RESTARTS
 
 
 def main() -> None:
+    work: dict[str, Callable[[Build], float]] = {one.__name__: one for one in [python_idle, go_dense_trial, spring_ten_trials, spring_restart]}
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, about in [("old", "the binary of 29bac800"), ("new", "the binary to compare with it"), ("folder", "a folder for the runs")]:
+    for name, about in [("old", "the binary of fef26c1a"), ("new", "the binary to compare with it"), ("folder", "a folder for the runs")]:
         parser.add_argument(name, type=lambda path: Path(path).resolve(), help=about)
-    parser.add_argument("--only", nargs="+", choices=WORK, default=list(WORK))
+    parser.add_argument("--only", nargs="+", choices=work, default=list(work))
     args = parser.parse_args()
     if not (HERE / "spring/target/shipping.jar").exists():
         subprocess.run(["mvn", "--quiet", "package"], cwd=HERE / "spring", check=True)
-    binaries, folders = [args.old, args.new], [args.folder / "old", args.folder / "new"]
-    for folder in folders:
-        prepare(folder)
-    print("| Work | CPU seconds | Times as fast | Largest process, MiB | Faults |\n|---|---|---|---|---|")
+    builds = [Build(args.old, args.folder / "old", False), Build(args.new, args.folder / "new", True)]
+    for build in builds:
+        shutil.copytree(HERE / "spring", build.folder, dirs_exist_ok=True)
+        shutil.copy(HERE / "go/booking.sql", build.folder)
+        (build.folder / "run").mkdir(exist_ok=True)
+        subprocess.run(["go", "build", "-buildvcs=false", "-o", build.folder / "booking"], cwd=HERE / "go", check=True)
+        # This fills the cache with an empty database.
+        build.run((HERE / "go/booking.toml").read_text(), "--no-report")
+    print("| Work | CPU seconds | Times as fast |\n|---|---|---|")
     for name in args.only:
-        words, first = (line.split() for line in WORK[name])
-        for binary, folder in zip(binaries if first else [], folders, strict=False):
-            measure(binary, first, folder)
-        # The older build has no other faults.
-        commands = [words, words + ["--requests-only"] * (words[0] == "hunt")]
         with ThreadPoolExecutor() as pool:
-            old, new = pool.map(measure, binaries, commands, folders)
-        faults = ", ".join(re.findall(r"(\d+) of \d+ single faults injected", old.text + new.text))
-        print(f"| {name} | {old.cpu_s:.1f}, {new.cpu_s:.1f} | {old.cpu_s / new.cpu_s:.2f} | {old.largest_mib}, {new.largest_mib} | {faults} |",
-              flush=True)
+            old, new = pool.map(work[name], builds)
+        print(f"| {name} | {old:.1f}, {new:.1f} | {old / new:.2f} |", flush=True)
 
 
 if __name__ == "__main__":
