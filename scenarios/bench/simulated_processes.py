@@ -50,7 +50,7 @@ class Build:
         (self.folder / "run/s.toml").write_text(scenario)
         ran = run_command(self.serve(*flags), self.folder, ENVIRONMENT)
         assert ran.code == 0, ran.text
-        return ran.cpu_s
+        return float(ran.cpu_s)
 
     def trials(self, scenarios: list[str]) -> list[float]:
         """Runs scenarios as a hunt runs its trials, the first of which has no faults. Returns the CPU seconds of each."""
@@ -112,10 +112,10 @@ def spring_ten_trials(build: Build) -> float:
 
 
 def spring_restart(build: Build) -> float:
-    """What kills add to a trial, once an earlier trial has left the images of the restarts."""
+    """What kills add to a trial, once earlier trials have made the images of the restarts and dropped those that do not fit."""
     kill = '[[fault]]\nepisode = {}\ncrash = {{ broker = "app:shipping" }}\nrestart_after = "1s"\n'
     with_kills = spring_trial("".join(kill.format(2 + number) for number in range(RESTARTS)))
-    _, _, without, with_them = build.trials([spring_trial(""), with_kills, spring_trial(""), with_kills])
+    *_, without, with_them = build.trials([spring_trial(""), with_kills, with_kills, spring_trial(""), with_kills])
     return (with_them - without) / RESTARTS
 
 
