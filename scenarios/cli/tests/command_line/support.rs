@@ -16,7 +16,10 @@ pub(crate) fn repository() -> PathBuf {
 
 /// An empty folder for a test.
 pub(crate) fn scratch(test: &str) -> PathBuf {
-    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("command_line").join(test);
+    // A hunt that tries its program without ROLE runs the body of a test, which must not remove the folder of the real one.
+    let parent =
+        if std::env::var_os("TRIBUNAL_BOOTSTRAP").is_some() { "command_line_as_program" } else { "command_line" };
+    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(parent).join(test);
     let _ = fs::remove_dir_all(&path);
     fs::create_dir_all(&path).unwrap();
     path
