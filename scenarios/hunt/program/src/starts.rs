@@ -36,7 +36,7 @@ impl Starts {
         lock(&self.idle).clear();
     }
 
-    pub(crate) fn add_flags(&self, serve: &mut Command) {
+    fn add_flags(&self, serve: &mut Command) {
         if let Some(folder) = &self.images {
             serve.arg("--images").arg(folder.path());
         }
@@ -47,7 +47,8 @@ impl Starts {
 
     pub(crate) fn begin(&self, options: &Options, order: Order<'_>) -> Result<Worker, Problem> {
         let idle = lock(&self.idle).pop();
-        idle.and_then(|worker| worker.begin(order).ok()).map_or_else(|| Worker::start(options, self, order), Ok)
+        let start = || Worker::start(options, |serve| self.add_flags(serve), order);
+        idle.and_then(|worker| worker.begin(order).ok()).map_or_else(start, Ok)
     }
 
     pub(crate) fn keep(&self, worker: Worker) {

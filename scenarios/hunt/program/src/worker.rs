@@ -10,7 +10,6 @@ use tribunal_hosts::process::{Process, Watchdog, scratch};
 use tribunal_service::run::episodes::{abandon_file, brief_file, stop_file};
 use tribunal_service::run::observed::NextTrial;
 
-use crate::starts::Starts;
 use crate::{Options, Problem};
 
 pub(crate) const OBSERVED: &str = "observed.json";
@@ -46,7 +45,11 @@ impl Order<'_> {
 }
 
 impl Worker {
-    pub(crate) fn start(options: &Options, starts: &Starts, order: Order<'_>) -> Result<Worker, Problem> {
+    pub(crate) fn start(
+        options: &Options,
+        add_flags: impl FnOnce(&mut Command),
+        order: Order<'_>,
+    ) -> Result<Worker, Problem> {
         let folder = scratch().map_err(Problem::Tool)?;
         order.write_to(&folder.0)?;
         let path = |name| folder.0.path().join(name);
@@ -59,7 +62,7 @@ impl Worker {
             .arg("--observed")
             .arg(path(OBSERVED));
         serve.args(order.has_early_starts.then_some("--early-starts")).stdin(Stdio::null());
-        starts.add_flags(&mut serve);
+        add_flags(&mut serve);
         // A killed program cannot remove its temporary files.
         serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.0.path());
         // The files are emptied for the next trial while the worker has them open.
