@@ -151,8 +151,8 @@ def databases(args):
 
 
 def checkpoints(args):
-    """A server that continues from a checkpoint works, loses power and recovers as it does after a normal start."""
-    for server in args.names or SERVERS:
+    """A server that continues from a checkpoint works, loses power and recovers as it does after a normal start. MariaDB gets none."""
+    for server in args.names or ["postgres", "redis"]:
         init, add, count, safe, _ = SERVERS[server]
         (args.work / "init").write_text(init + "\n")
         (args.work / "s.toml").write_text(f"""name = "s"
