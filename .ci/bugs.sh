@@ -160,19 +160,23 @@ found_at_pin() {
     printf '%-24s %s\n' "$bug" "$property"
 }
 
-# The walk over all planted bugs takes minutes, so .ci/run takes these, whose properties have excuses.
-readonly QUICK_WALK=(KAFKA-4529 KAFKA-5231 KAFKA-10706 KAFKA-13636 KAFKA-15583 early-retention early-retry forgotten-keys
+# Adding causes to all planted bugs takes minutes, so .ci/run takes these, whose properties have excuses.
+readonly EXCUSABLE_BUGS=(KAFKA-4529 KAFKA-5231 KAFKA-10706 KAFKA-13636 KAFKA-15583 early-retention early-retry forgotten-keys
     lost-producers lost-timeout two-pollers)
 
 pinned_bugs() {
-    for_each_bug found_at_pin && despite_excuses planted "${QUICK_WALK[@]}"
+    for_each_bug found_at_pin && despite_excuses harms && despite_excuses planted "${EXCUSABLE_BUGS[@]}" --trials 2
 }
 
-# Requires that known bugs are still found when the cause of each excuse is added in a harmless form.
+# Requires that harm is still reported when random causes of excuses are added.
 despite_excuses() {
-    python3 "$PINNED/excuses.py" "$release" "$work/excuses" "$@"
+    tests/interop/install.sh python_clients &&
+        python3 "$PINNED/excuses.py" "$release" "$work/excuses" "$@" --python "$(realpath -m "$target/interop/python/bin")/python3"
 }
 
 excused_defects() {
-    despite_excuses planted && despite_excuses kafka && despite_excuses libraries
+    local seed
+    seed=$(date -u +%Y%m%d)
+    despite_excuses harms --seed "$seed" && despite_excuses planted --seed "$seed" --trials 12 &&
+        despite_excuses kafka --seed "$seed" --trials 6 && despite_excuses libraries --seed "$seed" --trials 4
 }

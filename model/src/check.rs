@@ -3,6 +3,7 @@
 use tribunal_common::Obs;
 use tribunal_contract::{NodeId, Time};
 
+use crate::history::Evidence;
 use crate::{
     Deliveries, Excused, Excuses, Groups, History, Invariants, Judgement, Listeners, Names, Objectives, Outboxes,
     Progress, Promises, Property, Refinement, Service, StaticMembers, Transactions, Truth, Violation,
@@ -147,6 +148,9 @@ impl<A: Check, B: Check> Checks<A, B> {
             _ => {}
         }
         let seen = Seen { at, node, speaker, obs, auditor, truth: self.invariants.truth() };
+        if !self.has_truth && self.has_history {
+            self.excuses.observe_polled(&seen);
+        }
         each!(self, |check| Check::observe(check, &seen, &mut self.found));
     }
 
@@ -178,7 +182,7 @@ impl<A: Check, B: Check> Checks<A, B> {
         self.finish_and_count(at, is_complete, promises, names, None).0
     }
 
-    /// The same. With a `prober`, promises and ground truth it also returns [`History::count_sends`], which then costs little.
+    /// The same. With a `prober` and promises it also returns [`History::count_sends`], which then costs little.
     pub fn finish_and_count(
         &mut self,
         at: Time,
@@ -189,14 +193,12 @@ impl<A: Check, B: Check> Checks<A, B> {
     ) -> (Judgement, Option<crate::SendCounts>) {
         self.found.violations.extend(self.invariants.finish());
         let end = End { at, is_complete, names, truth: self.has_truth.then_some(self.invariants.truth()) };
-        let judgement = promises.map(|promises| match end.truth {
-            Some(truth) => {
-                let (mut judgement, counts) =
-                    self.history.judge_and_count(promises, names, end.truth, end.truth, prober);
-                self.history.judge_deleted_topics(promises, names, truth, &mut judgement.violations);
-                (judgement, counts)
-            }
-            None => (self.history.judge_polled(promises, names, Some(self.invariants.truth())), None),
+        let evidence =
+            Evidence { truth: end.truth, events: Some(self.invariants.truth()), excuses: Some(&self.excuses) };
+        let judgement = promises.map(|promises| {
+            let (mut judgement, counts) = self.history.judge_and_count(promises, names, evidence, prober);
+            self.history.judge_deleted_topics(promises, names, evidence, &mut judgement.violations);
+            (judgement, counts)
         });
         let (mut judgement, counts) = judgement.unwrap_or_default();
         self.found.violations.append(&mut judgement.violations);

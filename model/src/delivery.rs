@@ -60,6 +60,8 @@ pub struct Compared {
     pub missing: usize,
     /// The number of surplus arrivals.
     pub duplicates: usize,
+    /// The number of inputs that have first arrived behind a later one of their key, whatever the delivery promises.
+    pub reordered: usize,
     /// The number of outputs that match no input.
     pub unmatched: usize,
     /// The identities that have arrived too seldom.
@@ -156,7 +158,8 @@ impl Comparison {
             FilteredOut => self.filter.is_some(),
             other => promised.contains(&other),
         });
-        checks.extend(promised.contains(&OrderPerKey).then(|| ProgramCheck::new(OrderPerKey, sent, self.disorder())));
+        let (reordered, disorder) = self.disorder();
+        checks.extend(promised.contains(&OrderPerKey).then(|| ProgramCheck::new(OrderPerKey, sent, disorder)));
         let mut last_arrived = SortedMap::new();
         for (partition, offset) in self.inputs.values().filter(|same| same.arrived >= same.sent).map(|same| same.place)
         {
@@ -175,7 +178,7 @@ impl Comparison {
         let warning = (self.filter.is_some() && all > 0 && excluded == 0).then(|| {
             format!("every record of {from} has {filter}, so `filter` excludes none; check it and the workload")
         });
-        Compared { checks, missing, duplicates, unmatched, absent, repeated, last_arrived, warning, summary }
+        Compared { checks, missing, duplicates, reordered, unmatched, absent, repeated, last_arrived, warning, summary }
     }
 
     /// Returns the identities that match no input.
@@ -205,9 +208,11 @@ impl Comparison {
         ))
     }
 
-    /// The first record that arrives out of order. Only the first arrival counts, and Kafka orders only within a partition.
-    fn disorder(&self) -> Option<String> {
+    /// The number of overtaken records, and the first that arrives out of order. Only the first arrival counts, and Kafka orders only
+    /// within a partition.
+    fn disorder(&self) -> (usize, Option<String>) {
         let (to, mut seen, mut last) = (&self.to, SortedSet::new(), SortedMap::new());
+        let (mut overtaken, mut wrong) = (0, None);
         for (partition, id) in &self.outputs {
             let Some(Identical { required: 1, key: Some(key), place: (source, offset), .. }) = self.inputs.get(id)
             else {
@@ -216,29 +221,28 @@ impl Comparison {
             if !seen.insert(id) {
                 continue;
             }
-            match last.insert((source, key), (partition, offset, id)) {
-                Some((other, ..)) if other != partition => {
-                    return Some(format!(
-                        "the records of key {} are spread over {to}/{other} and {to}/{partition}",
-                        shown(key)
-                    ));
+            let newest = last.entry((source, key)).or_insert((partition, offset, id));
+            match *newest {
+                (other, ..) if other != partition => {
+                    let key = shown(key);
+                    wrong.get_or_insert_with(|| {
+                        format!("the records of key {key} are spread over {to}/{other} and {to}/{partition}")
+                    });
                 }
-                Some((_, later, first)) if later > offset => {
-                    return Some(format!(
-                        "{} overtook {} of key {} in {to}/{partition}",
-                        shown(first),
-                        shown(id),
-                        shown(key)
-                    ));
+                (_, later, first) if later > offset => {
+                    overtaken += 1;
+                    wrong.get_or_insert_with(|| {
+                        format!("{} overtook {} of key {} in {to}/{partition}", shown(first), shown(id), shown(key))
+                    });
                 }
-                _ => {}
+                _ => *newest = (partition, offset, id),
             }
         }
         let unchecked = match self.from {
             Some(_) => "no input has both a key and a unique identity; give the workload `keys`",
             None => "no output has a key; leave out `order_per_key`",
         };
-        (seen.is_empty() && !self.outputs.is_empty()).then(|| unchecked.to_owned())
+        (overtaken, wrong.or_else(|| (seen.is_empty() && !self.outputs.is_empty()).then(|| unchecked.to_owned())))
     }
 }
 

@@ -88,9 +88,48 @@ pub struct SharePartition {
     session_ends: SortedMap<Str, Time>,
     /// The times of the fetches whose responses were not seen. Each may have used an attempt.
     unanswered: Vec<Time>,
+    /// When each member last closed its session, as its broker has confirmed.
+    closes: SortedMap<Str, Time>,
+    /// When the last fetch arrived that got no record, and the state from which it was served.
+    empty_fetch: Option<(Time, Load)>,
 }
 
+/// The time that a leader gets to store the release of a closed session's records.
+const RELEASED_WITHIN: Span = Span::from_secs(5);
+
 impl SharePartition {
+    /// The broker has confirmed a member's request to close its session, which arrived at this time.
+    pub fn close(&mut self, member: Str, asked: Time) {
+        self.closes.insert(member, asked);
+    }
+
+    /// A fetch that asked for records has got none.
+    pub fn fetch_nothing(&mut self, asked: Time, load: Load) {
+        self.empty_fetch = Some((asked, load));
+    }
+
+    /// Closing a session releases its records. If this record stayed locked while another member asked for it, returns the time
+    /// since the close and the end of a sentence. Call it before [`SharePartition::deliver`].
+    pub fn stayed_locked(&self, offset: i64, new: &Delivery) -> Option<(Span, String)> {
+        let old = self.records.get(&offset)?.holder.as_ref().filter(|old| old.load == new.load)?;
+        let closed = *self.closes.get(&old.member).filter(|closed| old.at <= **closed)?;
+        self.empty_fetch.filter(|(asked, load)| *load == new.load && closed + RELEASED_WITHIN < *asked)?;
+        let locked = rounded(new.at.since(closed));
+        Some((
+            locked,
+            format!("stayed locked for {locked:?} after {} had closed, while other members got nothing", old.name),
+        ))
+    }
+
+    /// Checks that no record of an aborted batch was delivered in this time, in which the group had `read_committed`.
+    pub fn check_aborted(&self, offsets: Range<i64>, time: Range<Time>) -> Option<(i64, Broken)> {
+        self.records.range(offsets).find_map(|(offset, record)| {
+            let delivery = record.deliveries.iter().find(|one| time.contains(&one.asked) && time.contains(&one.at))?;
+            let what = format!("comes to {} with read_committed, although its transaction is aborted", delivery.name);
+            Some((*offset, (Property::TransactionIsolation, what)))
+        })
+    }
+
     /// Checks a delivery. `limit` is the most deliveries of a record.
     pub fn deliver(&mut self, offset: i64, new: Delivery, limit: i16) -> Option<Broken> {
         let (record, Delivery { name, count, .. }) = (self.records.entry(offset).or_default(), &new);

@@ -150,11 +150,22 @@ impl Transactions {
             _ => None,
         };
         let Some((property, partition, detail)) = broken else { return Ok(()) };
-        let case = partition.map(|id| match obs {
-            Obs::Client(ClientObs::Polled { offset, .. }) => Case::Records(id, *offset),
-            _ => Case::TransactionsIn(id),
-        });
-        if case.is_some_and(|case| truth.excuses(property, case)) {
+        let is_excused = |id| match obs {
+            Obs::Client(ClientObs::Polled { offset, .. }) => {
+                // The ledger has the newest leader's record at this offset, and the reader may have got a lost one.
+                truth.excuses(property, Case::ReusedOffset(id, *offset))
+                    || self.feels_loss(id, None, *offset, truth) && truth.excuses(property, Case::Records(id, *offset))
+            }
+            Obs::TransactionWritten { producer, offsets: (offset, _), .. }
+            | Obs::TransactionMarked { producer, offset, .. } => {
+                self.is_excused_by_loss(property, id, (Some(producer.0), *offset), truth)
+            }
+            Obs::TransactionMoved { producer, .. } => {
+                self.is_excused_by_loss(property, id, (Some(producer.0), i64::MAX), truth)
+            }
+            _ => self.is_excused_by_loss(property, id, (None, aborted.map_or(0, |(_, offset)| offset)), truth),
+        };
+        if partition.is_some_and(is_excused) {
             return Ok(());
         }
         let entity = match obs {
@@ -174,6 +185,26 @@ impl Transactions {
         let subject = Subject { records: record.map(|(id, offset)| (id, offset, offset)), entity };
         let subjects = Vec::from_iter((subject != Subject::default()).then_some(subject));
         Err(Box::new(Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects }))
+    }
+
+    /// `lost-transaction-records`, for a transaction of this producer or of any, at this offset.
+    fn is_excused_by_loss(
+        &self,
+        property: Property,
+        id: TopicIdPartition,
+        (producer, offset): (Option<i64>, i64),
+        truth: &Truth,
+    ) -> bool {
+        self.feels_loss(id, producer, offset, truth) && truth.excuses(property, Case::TransactionsIn(id))
+    }
+
+    fn feels_loss(&self, id: TopicIdPartition, producer: Option<i64>, offset: i64, truth: &Truth) -> bool {
+        let lost = truth.partition(id).and_then(|partition| partition.lost());
+        let Some(((lost, ledger), (leader, _))) = lost.zip(self.ledgers.get(&id)).zip(truth.newest_leader(id)) else {
+            return false;
+        };
+        let lacks = |base, epoch| (lost.from..lost.to).contains(&base) && !truth.has_batch(id, leader, base, epoch);
+        ledger.feels_loss(producer, offset, lacks)
     }
 
     /// The transactional id of a producer.
@@ -367,7 +398,7 @@ impl Transactions {
         // Replicas differ in what they know of transactions that began in deleted records.
         if (least..=most).contains(&stable)
             || stable.min(most) < committed.start
-            || truth.excuses(Property::LastStableOffset, Case::TransactionsIn(id))
+            || self.is_excused_by_loss(Property::LastStableOffset, id, (None, stable.min(most)), truth)
         {
             return None;
         }

@@ -196,17 +196,26 @@ impl Finding {
 impl FailureRecord {
     /// The finding in the first failure's folder. If that is gone or has another run by now, what the record itself knows.
     pub fn finding(&self) -> Finding {
-        let first = &self.first;
-        let stored = || {
-            let folder = RunFolder::open(first.folder.as_ref()).ok().filter(|_| !first.folder.is_empty())?;
-            // The hunt's run has ended at its first violation, so it has counted fewer cases.
-            let detail = first.detail.split(" (").next()?;
-            folder.read_verdict().ok()?.violations.iter().find(|one| one.detail.starts_with(detail))?;
-            folder.read_answer().ok()?.findings.into_iter().find(|finding| finding.properties.contains(&self.property))
-        };
-        stored().unwrap_or_else(|| Finding {
-            harm: first.detail.clone(),
-            ..Finding::of_violation(&self.property, "", &first.chain)
+        let mut stored = self.answer().into_iter().flat_map(|answer| answer.findings);
+        stored.find(|finding| finding.properties.contains(&self.property)).unwrap_or_else(|| Finding {
+            harm: self.first.detail.clone(),
+            ..Finding::of_violation(&self.property, "", &self.first.chain)
         })
+    }
+
+    /// The lines of that finding for a terminal, and the key figures of its whole run.
+    #[doc(hidden)]
+    pub fn lines(&self) -> Vec<String> {
+        let figures = self.answer().and_then(|answer| answer.figures).map(|figures| format!("  {}", figures.line()));
+        self.finding().lines("").into_iter().chain(figures).collect()
+    }
+
+    fn answer(&self) -> Option<Answer> {
+        let first = &self.first;
+        let folder = RunFolder::open(first.folder.as_ref()).ok().filter(|_| !first.folder.is_empty())?;
+        // The hunt's run has ended at its first violation, so it has counted fewer cases.
+        let detail = first.detail.split(" (").next()?;
+        folder.read_verdict().ok()?.violations.iter().find(|one| one.detail.starts_with(detail))?;
+        folder.read_answer().ok()
     }
 }

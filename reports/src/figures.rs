@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tribunal_contract::StableSort;
 
 use crate::thousands;
-use crate::words::{count, duration};
+use crate::words::{count, duration, percent};
 
 /// What the clients of a run's workload experienced. Times are seconds since the workload's zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -17,6 +17,16 @@ pub struct KeyFigures {
     pub lost: Option<u64>,
     /// The surplus copies of records in the final logs. `None` as for `lost`.
     pub duplicated: Option<u64>,
+    /// The records that are in the log behind one that their producer has sent later, or that a service has passed on behind a later
+    /// one of their key.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub reordered: u64,
+    /// The failed sends whose records are in the log all the same.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub failed_but_written: u64,
+    /// The share of the sends that were acknowledged within 0.5 s, from 0 to 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub availability: Option<f64>,
     /// The records that a group or consumer polled more than once, added over all of them.
     pub redelivered: u64,
     /// The acknowledged records that a group or consumer went past without processing them, added over all of them. `None` if the
@@ -85,7 +95,7 @@ pub struct Outage {
     pub length_s: f64,
 }
 
-/// A key figure of which less is better.
+/// A key figure. Less is better, except for a share.
 pub(crate) struct Figure {
     /// Its name in JSON.
     key: &'static str,
@@ -102,13 +112,22 @@ enum Kind {
     Rare,
     Seconds,
     Lag,
+    /// A part of 1, of which more is better.
+    Share,
 }
 
-const FIGURES: [Figure; 14] = [
+const FIGURES: [Figure; 17] = [
     Figure { key: "lost", name: "lost", of: |run| Some(run.lost? as f64), kind: Kind::Records },
     Figure { key: "duplicated", name: "duplicated", of: |run| Some(run.duplicated? as f64), kind: Kind::Records },
+    Figure { key: "reordered", name: "reordered", of: |run| Some(run.reordered as f64), kind: Kind::Rare },
     Figure { key: "skipped", name: "skipped", of: |run| Some(run.skipped? as f64), kind: Kind::Rare },
     Figure { key: "failed", name: "failed", of: |run| Some(run.failed as f64), kind: Kind::Rare },
+    Figure {
+        key: "failed_but_written",
+        name: "failed but written",
+        of: |run| Some(run.failed_but_written as f64),
+        kind: Kind::Rare,
+    },
     Figure { key: "redelivered", name: "redelivered", of: |run| Some(run.redelivered as f64), kind: Kind::Rare },
     Figure { key: "unsent", name: "unsent", of: |run| Some(run.unsent as f64), kind: Kind::Rare },
     Figure {
@@ -123,6 +142,7 @@ const FIGURES: [Figure; 14] = [
         of: |run| Some(run.replaced_clients as f64),
         kind: Kind::Rare,
     },
+    Figure { key: "availability", name: "availability", of: |run| run.availability, kind: Kind::Share },
     Figure {
         key: "write_outage_s",
         name: "longest outage",
@@ -148,7 +168,11 @@ const FIGURES: [Figure; 14] = [
 
 impl Figure {
     fn shown(&self, value: f64) -> String {
-        if self.kind == Kind::Seconds { duration(value) } else { thousands(value as u64) }
+        match self.kind {
+            Kind::Seconds => duration(value),
+            Kind::Share => percent(value),
+            Kind::Lag | Kind::Rare | Kind::Records => thousands(value as u64),
+        }
     }
 }
 
@@ -203,7 +227,8 @@ impl SeedFigures {
     fn spreads(&self) -> impl Iterator<Item = (&'static Figure, Spread)> {
         FIGURES.iter().enumerate().filter_map(|(place, figure)| {
             let values = || self.runs.iter().map(|(_, values)| values[place]).filter(|value| !value.is_nan());
-            let [_, median, worst] = range_and_median(values())?;
+            let [least, median, most] = range_and_median(values())?;
+            let worst = if figure.kind == Kind::Share { least } else { most };
             let (seed, _) = self.runs.iter().find(|(_, values)| values[place] == worst)?;
             let total = matches!(figure.kind, Kind::Records | Kind::Rare).then(|| values().sum::<f64>() as u64);
             Some((figure, Spread { median, worst, worst_seed: format!("{seed:#x}"), total }))

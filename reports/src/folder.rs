@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,10 +19,20 @@ use crate::verdict::{FORMAT, VerdictRecord};
 use crate::{Answer, Conditions, stored};
 
 /// The folder of one run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct RunFolder {
     path: PathBuf,
+    /// The locked folder, if this command has claimed it.
+    _lock: Option<Arc<fs::File>>,
 }
+
+impl PartialEq for RunFolder {
+    fn eq(&self, other: &RunFolder) -> bool {
+        self.path == other.path
+    }
+}
+
+impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
 const FILES: [&str; 20] = [
@@ -56,8 +67,9 @@ fn is_attachment(name: &str) -> bool {
     let exports = [Format::Csv, Format::Edn, Format::Jsonl, Format::Perfetto, Format::Shiviz].map(Format::file);
     matches!(log, Some(("broker" | "driver", node)) if node.parse::<u32>().is_ok())
         || exports.contains(&name)
-        || ["broker-files.txt", "charts", "kafka-homes.json", "stacks.txt", "system-calls.txt", "trace.part"]
-            .contains(&name)
+        || ["broker-files.txt", "charts", "kafka-homes.json", "stacks.txt", "system-calls.txt"].contains(&name)
+        || name == "trace.part"
+        || name.starts_with('.') && name.ends_with(".part")
 }
 
 impl RunFolder {
@@ -74,9 +86,11 @@ impl RunFolder {
     pub fn create(path: &Path) -> Result<RunFolder, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
         // In a folder that has had no run, files of these names are a user's.
-        if ["run.json", "trace.part", "verdict.json"].iter().any(|file| path.join(file).exists()) {
-            let entries = fs::read_dir(path).map_err(ReportError::io(path))?.flatten();
-            for entry in entries.filter(|entry| entry.file_name().to_str().is_some_and(is_attachment)) {
+        let entries = Vec::from_iter(fs::read_dir(path).map_err(ReportError::io(path))?.flatten());
+        let is_of_run =
+            |name: &str| ["run.json", "verdict.json"].contains(&name) || is_attachment(name) && name.ends_with(".part");
+        if entries.iter().any(|entry| entry.file_name().to_str().is_some_and(is_of_run)) {
+            for entry in entries.iter().filter(|entry| entry.file_name().to_str().is_some_and(is_attachment)) {
                 let path = entry.path();
                 let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
                 removed.map_err(ReportError::io(&path))?;
@@ -91,7 +105,39 @@ impl RunFolder {
                 _ => (),
             }
         }
-        Ok(RunFolder { path: path.to_owned() })
+        Ok(RunFolder { path: path.to_owned(), _lock: None })
+    }
+
+    /// The same, after any other command that has claimed the folder is done with it. The claim ends with the last clone.
+    #[doc(hidden)]
+    pub fn claim(path: &Path) -> Result<RunFolder, ReportError> {
+        let lock = RunFolder::wait_for(path)?;
+        Ok(RunFolder { _lock: lock.map(Arc::new), ..RunFolder::create(path)? })
+    }
+
+    /// The same without waiting. `None` if another command has the folder.
+    #[doc(hidden)]
+    pub fn try_claim(path: &Path) -> Result<Option<RunFolder>, ReportError> {
+        fs::create_dir_all(path).map_err(ReportError::io(path))?;
+        let lock = fs::File::open(path).ok();
+        if lock.as_ref().is_some_and(|lock| matches!(lock.try_lock(), Err(fs::TryLockError::WouldBlock))) {
+            return Ok(None);
+        }
+        Ok(Some(RunFolder { _lock: lock.map(Arc::new), ..RunFolder::create(path)? }))
+    }
+
+    /// Creates any folder, and locks it until the result is dropped. Some file systems have no locks.
+    #[doc(hidden)]
+    pub fn wait_for(path: &Path) -> Result<Option<fs::File>, ReportError> {
+        fs::create_dir_all(path).map_err(ReportError::io(path))?;
+        Ok(fs::File::open(path).ok().filter(|lock| lock.lock().is_ok()))
+    }
+
+    /// Removes the files of a run that could not be written whole.
+    #[doc(hidden)]
+    pub fn discard(self) {
+        _ = RunFolder::create(&self.path);
+        _ = fs::remove_dir(&self.path);
     }
 
     /// Opens the folder of an earlier run.
@@ -100,7 +146,7 @@ impl RunFolder {
     /// If it has no `verdict.json`. The error names the folders of runs inside it.
     pub fn open(path: &Path) -> Result<RunFolder, ReportError> {
         if path.join("verdict.json").is_file() {
-            return Ok(RunFolder { path: path.to_owned() });
+            return Ok(RunFolder { path: path.to_owned(), _lock: None });
         }
         let corrupt = |why: String| ReportError::Corrupt { path: path.to_owned(), why };
         if !path.exists() {
@@ -134,7 +180,7 @@ impl RunFolder {
     /// If it cannot be written.
     pub fn write_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), ReportError> {
         let path = self.path.join(name);
-        fs::write(&path, bytes).map_err(ReportError::io(&path))
+        crate::whole_file::write(&path, bytes).map_err(ReportError::io(&path))
     }
 
     /// Begins `history.jsonl`.

@@ -365,10 +365,8 @@ impl HuntRecord {
 pub(crate) fn write_record(record: &impl Serialize, path: &Path) -> Result<(), ReportError> {
     let text = serde_json::to_string_pretty(record)
         .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
-    let fresh = path.with_added_extension("new");
     std::fs::create_dir_all(path.parent().unwrap_or(Path::new(""))).map_err(ReportError::io(path))?;
-    std::fs::write(&fresh, text + "\n").map_err(ReportError::io(&fresh))?;
-    std::fs::rename(&fresh, path).map_err(ReportError::io(path))
+    crate::whole_file::write(path, text + "\n").map_err(ReportError::io(path))
 }
 
 pub(crate) fn read_part<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, ReportError> {

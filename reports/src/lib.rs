@@ -64,6 +64,8 @@ mod tables;
 mod text;
 mod verdict;
 #[doc(hidden)]
+pub mod whole_file;
+#[doc(hidden)]
 pub mod words;
 
 pub use answer::{Answer, Finding, NodePlacement, Stack, Step, TopicFigures};

@@ -94,7 +94,7 @@ fn replay(failure: &FailureRecord) -> String {
 }
 
 fn body(failure: &FailureRecord) -> String {
-    let text = failure.finding().lines("").join("\n").trim_start().to_owned() + "\n";
+    let text = failure.lines().join("\n").trim_start().to_owned() + "\n";
     text + &format!("seeds: {}\nreplay: {}\n", failure.seeds.len(), replay(failure))
 }
 

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
+use crate::whole_file::part_beside;
+
 /// The files that may be compressed.
 pub const LARGE: [&str; 5] = ["groups.jsonl", "history.jsonl", "observations.jsonl", "series.csv", "trace.bin"];
 
@@ -39,12 +41,15 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// A file that is being written, and can change to the compressed form midway.
+/// A file that is being written, and can change to the compressed form midway. It gets its name when it is complete.
 pub struct Sink {
     path: PathBuf,
+    /// Where it is until then. `None` afterwards.
+    part: Option<PathBuf>,
     file: File,
     encoder: Option<zstd::Encoder<'static, File>>,
     length: u64,
+    has_failed: bool,
 }
 
 impl std::fmt::Debug for Sink {
@@ -56,7 +61,9 @@ impl std::fmt::Debug for Sink {
 impl Sink {
     /// Creates a plain file.
     pub fn create(path: &Path) -> io::Result<Sink> {
-        Ok(Sink { path: path.to_owned(), file: File::create(path)?, encoder: None, length: 0 })
+        let part = part_beside(path);
+        let file = File::create(&part)?;
+        Ok(Sink { path: path.to_owned(), part: Some(part), file, encoder: None, length: 0, has_failed: false })
     }
 
     /// The bytes written so far, before compression.
@@ -66,36 +73,53 @@ impl Sink {
 
     /// Compresses what has been written and all that follows.
     pub fn compress(&mut self) -> io::Result<()> {
-        if self.encoder.is_none() {
-            self.file = File::create(compressed(&self.path))?;
+        if let Some(part) = self.part.as_ref().filter(|_| self.encoder.is_none()) {
+            self.has_failed = true;
+            let mut plain = File::open(part)?;
+            fs::remove_file(part)?;
+            (self.file, self.path) = (File::create(part)?, compressed(&self.path));
             let encoder = self.encoder.insert(zstd::Encoder::new(self.file.try_clone()?, 1)?);
             encoder.include_checksum(true)?;
-            io::copy(&mut File::open(&self.path)?, encoder)?;
-            fs::remove_file(&self.path)?;
+            io::copy(&mut plain, encoder)?;
+            self.has_failed = false;
         }
         Ok(())
     }
 
     /// Completes the file.
     pub fn finish(&mut self) -> io::Result<()> {
-        self.encoder.as_mut().map_or(Ok(()), zstd::Encoder::do_finish)
+        self.encoder.as_mut().map_or(Ok(()), zstd::Encoder::do_finish)?;
+        self.part.iter().try_for_each(|part| fs::rename(part, &self.path))?;
+        self.part = None;
+        Ok(())
     }
 
     /// Completes the file and moves it to `path`, behind a header. Frames of zstd may follow each other.
     pub fn finish_as(mut self, path: &Path, header: &[u8]) -> io::Result<()> {
-        self.finish()?;
-        let (from, to, header) = match self.encoder {
-            Some(_) => (compressed(&self.path), compressed(path), zstd::encode_all(header, 1)?),
-            None => (self.path, path.to_owned(), header.to_vec()),
+        self.has_failed = true;
+        self.encoder.as_mut().map_or(Ok(()), zstd::Encoder::do_finish)?;
+        let (mut whole, header) = match self.encoder {
+            Some(_) => (Sink::create(&compressed(path))?, zstd::encode_all(header, 1)?),
+            None => (Sink::create(path)?, header.to_vec()),
         };
-        io::copy(&mut header.chain(File::open(&from)?), &mut File::create(to)?)?;
-        fs::remove_file(from)
+        whole.has_failed = true;
+        io::copy(&mut header.chain(File::open(self.part.get_or_insert(self.path.clone()))?), &mut whole.file)?;
+        whole.finish()
+    }
+}
+
+impl Drop for Sink {
+    fn drop(&mut self) {
+        if self.has_failed || self.finish().is_err() {
+            self.part.iter().for_each(|part| _ = fs::remove_file(part));
+        }
     }
 }
 
 impl Write for Sink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.encoder.as_mut().map_or_else(|| self.file.write(bytes), |encoder| encoder.write(bytes))?;
+        let written = self.encoder.as_mut().map_or_else(|| self.file.write(bytes), |encoder| encoder.write(bytes));
+        let written = written.inspect_err(|_| self.has_failed = true)?;
         self.length += written as u64;
         Ok(written)
     }

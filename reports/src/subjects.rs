@@ -18,6 +18,9 @@ pub struct SubjectRecord {
     pub leader_epoch: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offsets: Option<[i64; 2]>,
+    /// The first and the last offset of every case. Single records that follow each other form one pair.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub all_offsets: Vec<[i64; 2]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -23,6 +23,13 @@ pub fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
     }
 }
 
+/// A share of 1 in percent. It is rounded down, and has as many digits as it needs not to look like 100%.
+pub fn percent(share: f64) -> String {
+    let digits = (1..4).find(|digits| share * 100.0 < 100.0 - 10_f64.powi(-digits)).unwrap_or(4);
+    let scale = 10_f64.powi(digits);
+    format!("{}%", (share * 100.0 * scale + 1e-6).floor() / scale)
+}
+
 /// A duration in the unit that suits it.
 pub fn duration(seconds: f64) -> String {
     if seconds < 0.9995 { format!("{:.0} ms", seconds * 1e3) } else { format!("{seconds:.1} s") }

@@ -115,6 +115,23 @@ pub enum Case<'a> {
     SettingsOf(Uuid),
     /// A record that consumers have read from polled brokers, by its offset.
     PolledRecord(TopicIdPartition, i64),
+    /// A record whose offset may have been given twice.
+    ReusedOffset(TopicIdPartition, i64),
+    /// A workload's own records in a partition, with an anomaly at this time. No program can harm them.
+    HistoryOfWorkload(TopicIdPartition, Time),
+    /// A record that was sent before its producer's first acknowledgement from this topic.
+    FirstRecordsOf(Uuid),
+    /// The same as [`Case::PipelineInput`], for the input at this offset.
+    PipelineRecord {
+        /// The pipeline.
+        pipeline: &'a Pipeline,
+        /// The input's partition and offset.
+        place: (TopicIdPartition, i64),
+        /// The time of its send.
+        sent: Time,
+        /// Whether there are too many outputs.
+        is_surplus: bool,
+    },
 }
 
 /// The observed event that makes a row apply.
@@ -204,20 +221,25 @@ impl Truth {
         let clocks = |error: Span, most: Span| (Span::ZERO < most && error <= most).then_some(Cause::Clocks(most));
         match (rule, case) {
             (Excuse::LostRecords, Case::Records(own, last)) => loss(&|id, lost| id == own && lost.from <= last),
+            (Excuse::LostRecords, Case::ReusedOffset(own, offset)) => {
+                loss(&|id, lost| id == own && (lost.from..lost.to).contains(&offset))
+            }
             (Excuse::LostTransactionRecords, Case::TransactionsIn(own)) => loss(&|id, _| id == own),
             (Excuse::LostDecision, Case::DecisionOf(name)) => loss(&|id, _| self.may_store_transaction(id, name)),
             (Excuse::LostPipelineRecords, Case::Pipeline(pipeline)) => {
                 self.cause(rule, property, Case::PipelineInput { pipeline, sent: None, is_surplus: true }, time)
             }
             (Excuse::LostPipelineRecords, Case::PipelineInput { pipeline, sent, is_surplus }) => loss(&|id, lost| {
-                let has_results =
-                    pipeline.to == id.topic || self.may_store(id, &Entity::Group(pipeline.name.as_str().into()));
-                // A lost marker holds back all later results, but only earlier inputs can be processed again.
-                let is_touched = !is_surplus || sent.is_none_or(|(_, at)| at <= lost.until);
-                pipeline.from.contains(&id.topic) && sent.is_none_or(|(own, _)| own == id)
-                    || has_results && is_touched
-                    || self.may_store_transaction(id, None)
+                let is_input = pipeline.from.contains(&id.topic) && sent.is_none_or(|(own, _)| own == id);
+                is_input || self.has_lost_results(pipeline, (id, lost), sent.map(|(_, at)| at), is_surplus)
             }),
+            // A group may read the kept inputs again, and skip new ones below the position that it had.
+            (Excuse::LostPipelineRecords, Case::PipelineRecord { pipeline, place, sent, is_surplus }) => {
+                loss(&|id, lost| {
+                    id == place.0 && place.1 < lost.to
+                        || self.has_lost_results(pipeline, (id, lost), Some(sent), is_surplus)
+                })
+            }
             (Excuse::LostListenerRecords, Case::Listener(own)) => {
                 // Keys and values come from the final reads, so a later loss changes them too.
                 if matches!(property, Property::DeadLetterIntact | Property::KeyOrder) && *time != ANY_TIME {
@@ -274,11 +296,11 @@ impl Truth {
                 (was_refused && excess <= backoff.times(BACKOFFS_TO_RENUMBER))
                     .then_some(Cause::RefusedSequence(producer))
             }
-            (Excuse::DeletedTopic, Case::History(id, at)) => {
+            (Excuse::DeletedTopic, Case::History(id, at) | Case::HistoryOfWorkload(id, at)) => {
                 let is_earlier = self.events.get(&RunEvent::DeletingTopic(id.topic)).is_some_and(|one| at < one.first);
                 noted(RunEvent::DeletedTopic(id.topic)).filter(|_| !is_earlier || !DECIDED_EARLY.contains(&property))
             }
-            (Excuse::RecreatedTopicOrder, Case::History(id, _)) => noted(RunEvent::RecreatedTopic(id.topic)),
+            (Excuse::RecreatedTopicOrder, Case::FirstRecordsOf(topic)) => noted(RunEvent::RecreatedTopic(topic)),
             (Excuse::ProgramRecords, Case::History(id, _)) => noted(RunEvent::ProgramWrites(id)),
             (Excuse::ProgramWeakAcks, Case::History(id, _)) => noted(RunEvent::ProgramWritesWeakly(id)),
             (Excuse::ProgramCompaction, Case::History(id, _)) => noted(RunEvent::ProgramMayCompact(id)),
@@ -329,6 +351,20 @@ impl Truth {
             }
             _ => None,
         }
+    }
+
+    /// Whether a loss in this partition has touched the output, the offsets or the transactions for an input that was `sent` then.
+    fn has_lost_results(
+        &self,
+        pipeline: &Pipeline,
+        (id, lost): (TopicIdPartition, Lost),
+        sent: Option<Time>,
+        is_surplus: bool,
+    ) -> bool {
+        let has_results = pipeline.to == id.topic || self.may_store(id, &Entity::Group(pipeline.name.as_str().into()));
+        // A lost marker holds back all later results, but only earlier inputs can be processed again.
+        let is_touched = !is_surplus || sent.is_none_or(|at| at <= lost.until);
+        has_results && is_touched || self.may_store_transaction(id, None)
     }
 
     /// A time by which the last DeleteRecords for the partition's high watermark had its response.

@@ -1,11 +1,10 @@
 //! The rows whose events the clients' history shows.
 
-use tribunal_common::TopicIdPartition;
 use tribunal_contract::{Span, Time};
 
-use super::{Excuse, Excused};
+use super::{Excuse, Excused, Excuses, Record};
 use crate::Property::{self, *};
-use crate::{History, Kept, Names, OpKind, Violation};
+use crate::{Kept, Names};
 
 /// The properties that a part of a history decides without final reads. `deleted-topic` does not cover their anomalies from
 /// before the deletion.
@@ -74,27 +73,15 @@ pub(crate) fn excuse_old_record(partition: &str, age: Span, kept: Kept) -> Optio
     })
 }
 
-/// The lowest offset that the truncation behind a `lost-write` can have removed. It follows the last record that was acknowledged
-/// earlier and is not lost.
-pub(crate) fn truncated_from(history: &History, lost: &Violation) -> Option<(TopicIdPartition, i64)> {
-    let id = lost.partition?;
-    let first = lost.subjects.iter().filter_map(|subject| Some(subject.records?.1)).min().unwrap_or(0);
-    let kept = history.ops().iter().filter(|op| op.at < lost.at).filter_map(|op| match op.kind {
-        OpKind::Acknowledged { partition, offset, .. } if offset < first && history.partition(partition) == id => {
-            Some(offset)
-        }
-        _ => None,
-    });
-    Some((id, kept.max().map_or(0, |last| last + 1)))
-}
-
-/// The anomalies among `all` that are not `left` once the offsets of partitions with a lost write may be used again.
-pub(crate) fn excuse_truncated(all: &[Violation], left: &[Violation], names: &Names) -> Vec<Excused> {
-    let is_gone =
-        |one: &&Violation| left.iter().all(|other| (other.property, other.partition) != (one.property, one.partition));
-    let excuse = |one: &Violation| {
-        let partition = one.partition.map_or("a partition".to_owned(), |id| names.of_partition(id));
-        Excuse::TruncatedLog.applies(one.property, format!("{partition} has lost a write"))
-    };
-    all.iter().filter(is_gone).map(excuse).collect()
+/// `truncated-log`: the record `is_lost` by the history, or an unclean leader has lacked it. Deleted records show only that.
+pub(crate) fn excuse_truncated(
+    property: Property,
+    record: &Record,
+    is_lost: bool,
+    excuses: Option<&Excuses>,
+    names: &Names,
+) -> Option<Excused> {
+    let lost = is_lost.then(|| format!("{} has lost a write", names.of_partition(record.partition)));
+    let event = lost.or_else(|| excuses?.losses.unclean(None, record, names))?;
+    Some(Excuse::TruncatedLog.applies(property, event))
 }

@@ -18,6 +18,10 @@ pub struct Disturbance {
     pub loses_requests: bool,
     /// Whether it gives a client an error that cannot be retried.
     pub refuses: bool,
+    /// Whether it moves a clock, so that a timeout may expire early.
+    pub moves_clock: bool,
+    /// Whether it only stops clients, and leaves the brokers alone.
+    pub stops_clients: bool,
 }
 
 /// What one client may have met.
@@ -60,6 +64,18 @@ impl DisturbedClient<'_> {
         (got_error || self.during(time).next().is_some())
             .then(|| self.count(Property::NoNeedlessStop, if got_error { "an error" } else { "a fault" }))
             .is_some()
+    }
+
+    /// Whether its own limits may have ended early in this time.
+    pub(crate) fn met_moved_clock(&self, time: &Range<Time>) -> bool {
+        let is_moved = self.faults.iter().any(|fault| fault.moves_clock && fault.began <= time.end);
+        is_moved.then(|| self.count(Property::NoNeedlessStop, "a moved clock")).is_some()
+    }
+
+    /// Whether a fault may have kept the brokers from serving it in this time.
+    pub(crate) fn met_disturbed_brokers(&self, time: &Range<Time>) -> bool {
+        let is_disturbed = self.during(time).any(|fault| !fault.stops_clients);
+        is_disturbed.then(|| self.count(Property::ServedInTime, "a fault")).is_some()
     }
 
     fn during(&self, time: &Range<Time>) -> impl Iterator<Item = &Disturbance> {

@@ -1,12 +1,34 @@
 //! The records that each new leader lacked.
+//!
+//! A record is known by its offset and the leader epoch in which it was written. An election names the records of earlier epochs
+//! that were still in the log and that its leader lacks. It never names one that is written later at the same offset.
 
 use std::ops::Range;
 
-use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_common::{BatchMark, ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::Records;
 use crate::{Excuse, Names, Property, RunEvent, Seen, Truth, Violation};
+
+/// One record of a partition. An offset alone names none, because after a loss it is given to another.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Record {
+    pub(crate) partition: TopicIdPartition,
+    pub(crate) offset: i64,
+    pub(crate) origin: Origin,
+}
+
+/// What tells a record from others at its offset.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Origin {
+    /// It was sent at the first time, and a client knew its offset at the second.
+    Seen { sent: Time, known: Time, producer: Option<NodeId> },
+    /// It was written in this leader epoch.
+    Epoch(i32),
+    /// Nothing does, so it stands for any of them.
+    Unknown,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Losses {
@@ -16,8 +38,11 @@ pub(super) struct Losses {
 
 #[derive(Debug, Default)]
 struct Partition {
-    /// The offsets that were written in each leader epoch.
-    written: SortedMap<i32, Range<i64>>,
+    written: SortedMap<i32, Written>,
+    /// What polled brokers have written as leaders before a poll has shown their epoch.
+    unplaced: SortedMap<NodeId, Written>,
+    /// The epoch of each polled replica's last batch.
+    last_epochs: SortedMap<NodeId, i32>,
     elections: Vec<Election>,
     /// By leader epoch: when an unclean election happened, when all replicas were in sync again, and the excuse for it.
     unclean: SortedMap<i32, (Time, Option<Time>, Excuse)>,
@@ -30,48 +55,132 @@ struct Partition {
     resets: Vec<(Time, i64)>,
 }
 
+/// The records of one leader epoch.
+#[derive(Debug)]
+struct Written {
+    start: i64,
+    /// Each new end, with the time at which the first replica reached it.
+    ends: Vec<(Time, i64)>,
+}
+
 #[derive(Debug)]
 struct Election {
     at: Time,
     node: NodeId,
     epoch: i32,
-    end: i64,
-    /// The epoch of the leader's last batch, if it has one.
+    /// The log end with which the leader began is at least the first and at most the second. They differ only for polled brokers.
+    least_end: i64,
+    most_end: i64,
+    /// The epoch of the leader's last batch, if that is known.
     last_epoch: Option<i32>,
+    /// When each producer got its first acknowledgement from this leader or a later one.
+    first_acknowledgements: SortedMap<NodeId, Time>,
 }
 
-impl Partition {
-    /// The offsets of earlier epochs that a leader did not have.
-    fn lacked(&self, election: &Election) -> impl Iterator<Item = Range<i64>> {
-        self.written
-            .range(..election.epoch)
-            .map(|(epoch, all)| {
-                if election.last_epoch.is_some_and(|last| last < *epoch) {
-                    all.clone()
-                } else {
-                    election.end.max(all.start)..all.end
-                }
-            })
-            .filter(|lost| !lost.is_empty())
+impl Written {
+    fn from(start: i64) -> Written {
+        Written { start, ends: Vec::new() }
     }
 
-    /// The elected replica may fail before it leads, and pass its log on in a later epoch.
-    fn is_unclean(&self, election: &Election, rule: Excuse) -> bool {
-        self.unclean.range(..=election.epoch).next_back().is_some_and(|(epoch, (.., own))| {
-            *own == rule && self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch))
-        })
+    fn end(&self) -> i64 {
+        self.ends.last().map_or(self.start, |(_, end)| *end)
+    }
+
+    fn add(&mut self, at: Time, batch: &BatchMark) {
+        if batch.last >= self.end() {
+            self.ends.push((at, batch.last + 1));
+        }
+    }
+
+    fn time_of(&self, offset: i64) -> Option<Time> {
+        let (at, _) = self.ends.get(self.ends.partition_point(|(_, end)| *end <= offset))?;
+        (self.start <= offset).then_some(*at)
     }
 }
 
 impl Election {
+    fn lacks_from(&self, end: i64, (epoch, offset): (i32, i64)) -> bool {
+        epoch < self.epoch && (offset >= end || self.last_epoch.is_some_and(|last| last < epoch))
+    }
+
     fn text(&self, id: TopicIdPartition, names: &Names) -> String {
         format!(
             "{} leads {} from {} s with log end {}",
             names.of_node(self.node),
             names.of_partition(id),
             names.seconds(self.at),
-            self.end
+            self.least_end
         )
+    }
+}
+
+impl Partition {
+    /// The leader epochs in which a record may have been written. It has two only if it was on its way during an election.
+    fn epochs_of(&self, record: &Record) -> Vec<i32> {
+        let all = self.written.iter().filter_map(|(epoch, own)| Some((*epoch, own.time_of(record.offset)?)));
+        match record.origin {
+            Origin::Epoch(epoch) => vec![epoch],
+            Origin::Unknown => all.map(|(epoch, _)| epoch).collect(),
+            Origin::Seen { sent, known, .. } => {
+                let fitting = Vec::from_iter(all.filter(|(_, at)| (sent..=known).contains(at)).map(|(epoch, _)| epoch));
+                // Polls do not show every append. The record is then no older than the leader at the time of its send.
+                let oldest = self.elections.iter().filter(|one| one.at <= sent).map(|one| one.epoch).max();
+                let later = self.elections.iter().filter(|one| (sent..=known).contains(&one.at)).map(|one| one.epoch);
+                if fitting.is_empty() { later.chain([oldest.unwrap_or(-1)]).collect() } else { fitting }
+            }
+        }
+    }
+
+    /// Whether this leader is the first that lacks the record.
+    fn takes(&self, election: &Election, record: (i32, i64)) -> bool {
+        let had_lost = |other: &Election| other.epoch < election.epoch && other.lacks_from(other.most_end, record);
+        election.lacks_from(election.least_end, record) && !self.elections.iter().any(had_lost)
+    }
+
+    fn takes_any(&self, election: &Election) -> bool {
+        self.written.iter().any(|(epoch, own)| election.lacks_from(election.least_end, (*epoch, own.end() - 1)))
+    }
+
+    /// The elections that `fits` accepts and that name the record.
+    fn taker(&self, record: &Record, fits: impl Fn(&Election) -> bool) -> Option<&Election> {
+        let epochs = self.epochs_of(record);
+        let takes = |one: &Election| epochs.iter().any(|epoch| self.takes(one, (*epoch, record.offset)));
+        self.elections.iter().find(|one| fits(one) && takes(one))
+    }
+
+    /// The elected replica may fail before it leads, and pass its log on in a later epoch.
+    fn rule_of(&self, election: &Election) -> Option<Excuse> {
+        let (epoch, (.., rule)) = self.unclean.range(..=election.epoch).next_back()?;
+        self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch)).then_some(*rule)
+    }
+
+    fn start_leader(
+        &mut self,
+        (at, node): (Time, NodeId),
+        epoch: i32,
+        end: i64,
+        truth: Option<&crate::truth::Partition>,
+    ) {
+        let last_epoch = match truth {
+            Some(truth) => truth.replica(node).and_then(|own| own.log.last()).map(|batch| batch.mark.epoch),
+            None => self.last_epochs.get(&node).copied().filter(|last| *last < epoch),
+        };
+        let (mut least_end, most_end) = (end, if truth.is_some() { end } else { i64::MAX });
+        if let Some(early) = self.unplaced.remove(&node) {
+            least_end = least_end.min(early.start);
+            self.last_epochs.insert(node, epoch);
+            self.written.insert(epoch, early);
+        }
+        let first_acknowledgements = SortedMap::new();
+        self.elections.push(Election { at, node, epoch, least_end, most_end, last_epoch, first_acknowledgements });
+    }
+
+    /// A polled leader has shown that it began with at most this log end.
+    fn bound_end(&mut self, node: NodeId, end: i64, is_certain: bool) {
+        if let Some(own) = self.elections.last_mut().filter(|own| own.node == node) {
+            own.least_end = own.least_end.min(end);
+            own.most_end = own.most_end.min(if is_certain { end } else { i64::MAX });
+        }
     }
 }
 
@@ -83,25 +192,26 @@ impl Losses {
     pub(super) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {
         match obs {
             Obs::Appended { log, batch, .. } => {
-                let all = self
-                    .partitions
-                    .entry(*log)
-                    .or_default()
-                    .written
-                    .entry(batch.epoch)
-                    .or_insert(batch.base..batch.base);
-                all.end = all.end.max(batch.last + 1);
+                let known = self.partitions.entry(*log).or_default();
+                if batch.epoch < 0 {
+                    return known.unplaced.entry(node).or_insert(Written::from(batch.base)).add(at, batch);
+                }
+                known.written.entry(batch.epoch).or_insert(Written::from(batch.base)).add(at, batch);
+                if truth.partition(*log).is_none() {
+                    known.last_epochs.insert(node, batch.epoch);
+                    if known.elections.last().is_some_and(|last| last.epoch == batch.epoch) {
+                        // The response to a retry may have an offset of the leader before.
+                        known.bound_end(node, batch.base, false);
+                    }
+                }
             }
             &Obs::LeaderStarted { partition, epoch, end } => {
-                let last_epoch =
-                    truth.partition(partition).and_then(|known| Some(known.replica(node)?.log.last()?.mark.epoch));
-                self.partitions.entry(partition).or_default().elections.push(Election {
-                    at,
-                    node,
-                    epoch,
-                    end,
-                    last_epoch,
-                });
+                let known = self.partitions.entry(partition).or_default();
+                known.start_leader((at, node), epoch, end, truth.partition(partition));
+            }
+            // Kafka gives no high watermark below the log end with which a leader began (KIP-207).
+            &Obs::HighWatermark { partition, value, leader: true } if truth.partition(partition).is_none() => {
+                self.partitions.entry(partition).or_default().bound_end(node, value, true)
             }
             Obs::PartitionCommitted { state, .. } => {
                 let unclean = &mut self.partitions.entry(state.partition).or_default().unclean;
@@ -130,13 +240,20 @@ impl Losses {
             // A power loss can take a replica back behind what others have compacted.
             Obs::FollowerStarted { partition, .. } | Obs::FollowerTruncated { partition, .. } => {
                 let known = self.partitions.entry(*partition).or_default();
+                known.unplaced.remove(&node);
                 known.missed.extend(
                     Some((node, at, truth.log_end(*partition, node)..known.cleaned))
                         .filter(|(.., offsets)| !offsets.is_empty()),
                 );
             }
-            Obs::Client(ClientObs::Acknowledged { partition, offset, .. }) if self.weak.contains(&node) => {
-                _ = self.partitions.entry(*partition).or_default().weakly_acknowledged.insert(*offset)
+            Obs::Client(ClientObs::Acknowledged { partition, offset, .. }) => {
+                let known = self.partitions.entry(*partition).or_default();
+                if self.weak.contains(&node) {
+                    known.weakly_acknowledged.insert(*offset);
+                }
+                if !known.unclean.is_empty() {
+                    known.elections.iter_mut().for_each(|one| _ = one.first_acknowledgements.entry(node).or_insert(at));
+                }
             }
             Obs::Client(ClientObs::Reset { partition, offset, .. }) => {
                 self.partitions.entry(*partition).or_default().resets.push((at, *offset))
@@ -145,38 +262,61 @@ impl Losses {
         }
     }
 
-    pub(super) fn unreplicated(&self, (id, offset, _): Records, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&id).filter(|known| known.weakly_acknowledged.contains(&offset))?;
-        Some(known.elections.iter().find(|one| known.lacked(one).any(|lost| lost.contains(&offset)))?.text(id, names))
+    /// The election that has lost a record which was acknowledged with `acks=1`.
+    pub(super) fn unreplicated(&self, record: &Record, names: &Names) -> Option<String> {
+        let known = self.partitions.get(&record.partition)?;
+        let is_weak = known.weakly_acknowledged.contains(&record.offset)
+            && !matches!(record.origin, Origin::Seen { producer: Some(own), .. } if !self.weak.contains(&own));
+        Some(known.taker(record, |_| is_weak)?.text(record.partition, names))
     }
 
-    pub(super) fn unclean(
-        &self,
-        rule: Excuse,
-        (id, first, last): Records,
-        property: Property,
-        names: &Names,
-    ) -> Option<String> {
-        let known = self.partitions.get(&id)?;
+    /// The election of this rule, or else of either rule for elections outside the ISR, that has lost the record.
+    pub(super) fn unclean(&self, rule: Option<Excuse>, record: &Record, names: &Names) -> Option<String> {
+        let known = self.partitions.get(&record.partition)?;
+        let fits = |one: &Election| known.rule_of(one).is_some_and(|own| rule.is_none_or(|rule| rule == own));
+        Some(known.taker(record, fits)?.text(record.partition, names))
+    }
+
+    /// The election during which a record was on its way. A leader that lacks a producer's last batches refuses its next ones, or
+    /// accepts any, and the producer numbers them anew.
+    pub(super) fn unclean_in_flight(&self, rule: Excuse, record: &Record, names: &Names) -> Option<String> {
+        let Origin::Seen { sent, known: seen, producer: Some(producer) } = record.origin else { return None };
+        let known = self.partitions.get(&record.partition)?;
         let covers = |one: &&Election| {
-            // A member that was beyond the new end reads again from where it is reset to.
-            let reset = known
-                .resets
-                .iter()
-                .filter(|(at, _)| *at >= one.at && property == Property::GroupRepeated)
-                .map(|(_, to)| *to)
-                .min();
-            known.is_unclean(one, rule)
-                && known.lacked(one).any(|lost| first < lost.end && last >= lost.start.min(reset.unwrap_or(i64::MAX)))
+            let first = one.first_acknowledgements.get(&producer);
+            known.rule_of(one) == Some(rule)
+                && one.at <= seen
+                && first.is_none_or(|first| sent <= *first)
+                && known.takes_any(one)
         };
-        Some(known.elections.iter().find(covers)?.text(id, names))
+        Some(known.elections.iter().find(covers)?.text(record.partition, names))
     }
 
+    /// The election after which a group has processed a record again. A member that was beyond the new end reads the records
+    /// that the leader has kept again, from where it is reset to. A later election may also bring lost records back.
+    pub(super) fn unclean_repeat(&self, rule: Excuse, (id, offset, _): Records, names: &Names) -> Option<String> {
+        let known = self.partitions.get(&id)?;
+        let is_own = |one: &Election| known.rule_of(one) == Some(rule);
+        let rereads = |one: &&Election| {
+            let is_reset = known.resets.iter().any(|(at, to)| *at >= one.at && *to <= offset);
+            is_own(one) && offset < one.most_end && is_reset && known.takes_any(one)
+        };
+        let taker = |epoch| known.taker(&Record { partition: id, offset, origin: Origin::Epoch(epoch) }, is_own);
+        let epochs = known.epochs_of(&Record { partition: id, offset, origin: Origin::Unknown });
+        let of_all = || epochs.into_iter().map(taker).collect::<Option<Vec<_>>>()?.pop();
+        Some(known.elections.iter().find(rereads).or_else(of_all)?.text(id, names))
+    }
+
+    /// The election after which the replicas of a partition still differ at this time.
     pub(super) fn diverged(&self, rule: Excuse, id: TopicIdPartition, at: Time, names: &Names) -> Option<String> {
-        let (epoch, (since, ..)) =
-            self.partitions.get(&id)?.unclean.iter().find(|(_, (since, until, own))| {
-                *own == rule && *since <= at && until.is_none_or(|until| at <= until)
-            })?;
+        let known = self.partitions.get(&id)?;
+        let (epoch, (since, ..)) = known.unclean.iter().find(|(epoch, (since, until, own))| {
+            let leader = known.elections.iter().filter(|one| one.epoch >= **epoch).min_by_key(|one| one.epoch);
+            *own == rule
+                && *since <= at
+                && until.is_none_or(|until| at <= until)
+                && leader.is_none_or(|leader| known.takes_any(leader))
+        })?;
         Some(format!(
             "{} gets the leader of epoch {epoch} from outside its ISR at {} s",
             names.of_partition(id),

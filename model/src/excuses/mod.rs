@@ -30,10 +30,22 @@ use tribunal_protocol::Message;
 pub use self::cases::Case;
 pub use self::clocks::ClockUse;
 pub(crate) use self::clocks::Clocks;
+pub(crate) use self::losses::{Origin, Record};
 pub use self::rules::{Basis, Excuse, Excused};
 pub use self::settings::holds_up_a_broker;
 pub use self::uses::{ExcuseUse, ExcuseUses};
-use crate::{Check, Findings, Seen, Subject, Truth, Violation};
+use crate::{Check, Findings, Names, Property, RunEvent, Seen, Subject, Truth, Violation};
+
+/// The properties whose checks name the record of each case, and so apply the excuses for losses themselves.
+const BY_RECORD: [Property; 7] = [
+    Property::Duplicate,
+    Property::InconsistentOffsets,
+    Property::LostWrite,
+    Property::NonmonotonicPoll,
+    Property::PollSkip,
+    Property::SendOrder,
+    Property::Unseen,
+];
 
 /// The events of a run for the excuses that its scenario accepts.
 #[derive(Debug, Default)]
@@ -97,42 +109,116 @@ impl Excuses {
     /// Removes the anomalies of a finished history that a standing excuse covers, and counts their cases.
     pub fn sift_history(anomalies: &mut Vec<Violation>, truth: &Truth) {
         anomalies.retain(|one| {
-            let is_excused =
-                |id| (0..one.subjects.len().max(1)).all(|_| truth.excuses(one.property, Case::History(id, one.at)));
+            let is_of_workload = Excuses::is_about_workload(one, truth);
+            let case =
+                |id| if is_of_workload { Case::HistoryOfWorkload(id, one.at) } else { Case::History(id, one.at) };
+            let is_excused = |id| (0..one.subjects.len().max(1)).all(|_| truth.excuses(one.property, case(id)));
             !one.partition.is_some_and(is_excused)
         });
     }
 
+    /// Whether a violation is about the records of a workload beside a program, which the program cannot have harmed.
+    #[doc(hidden)]
+    pub fn is_about_workload(violation: &Violation, truth: &Truth) -> bool {
+        let is_noted = |event| truth.events.contains_key(&event);
+        // Compaction that the scenario does not give removes records unseen.
+        let may_lack = matches!(violation.property, Property::LostWrite | Property::Unseen)
+            && violation.partition.is_some_and(|id| is_noted(RunEvent::ProgramMayCompact(id)));
+        (BY_RECORD.contains(&violation.property) || violation.property == Property::NonmonotonicSend)
+            && violation.node.is_some_and(|node| is_noted(RunEvent::WorkloadProducer(node)))
+            && !may_lack
+    }
+
+    /// The accepted excuse for losses that names this record.
+    pub(crate) fn naming(&self, property: Property, record: &Record, names: &Names) -> Option<Excused> {
+        let is_renumbered = matches!(property, Property::Duplicate | Property::SendOrder);
+        self.accepted_for(property).find_map(|rule| {
+            let event = match rule {
+                Excuse::UnreplicatedWrite => self.losses.unreplicated(record, names),
+                Excuse::RaisedMinInsync | Excuse::UncleanElection => self
+                    .losses
+                    .unclean(Some(rule), record, names)
+                    .or_else(|| self.losses.unclean_in_flight(rule, record, names).filter(|_| is_renumbered)),
+                _ => None,
+            };
+            Some(rule.applies(property, event?))
+        })
+    }
+
+    fn accepted_for(&self, property: Property) -> impl Iterator<Item = Excuse> {
+        self.accepted.iter().copied().filter(move |rule| rule.properties().contains(&property))
+    }
+
+    /// Takes an observation of polled brokers, whose elections `truncated-log` needs even if no excuse is accepted.
+    pub(crate) fn observe_polled(&mut self, seen: &Seen<'_>) {
+        if !self.follows_requests {
+            self.losses.observe(seen);
+        }
+    }
+
     /// Moves the cases of a violation that an excuse covers to `excused`. Returns whether any case remains.
+    ///
+    /// A subject has only offsets, so it stands for any record that has had them.
     pub fn sift(&self, violation: &mut Violation, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
-        let rules = || self.accepted.iter().filter(|rule| rule.properties().contains(&violation.property));
+        self.sift_records(violation, Some(Origin::Unknown), truth, excused)
+    }
+
+    /// The same for the records that were written in one leader epoch.
+    #[doc(hidden)]
+    pub fn sift_epoch(&self, violation: &mut Violation, epoch: i32, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
+        let origin = if epoch < 0 { Origin::Unknown } else { Origin::Epoch(epoch) };
+        self.sift_records(violation, Some(origin), truth, excused)
+    }
+
+    /// The same for a result of [`crate::Checks::finish`], whose history has already left out the records that a loss excuses.
+    #[doc(hidden)]
+    pub fn sift_judged(&self, violation: &mut Violation, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
+        let origin = (!BY_RECORD.contains(&violation.property)).then_some(Origin::Unknown);
+        self.sift_records(violation, origin, truth, excused)
+    }
+
+    fn sift_records(
+        &self,
+        violation: &mut Violation,
+        origin: Option<Origin>,
+        truth: &Truth,
+        excused: &mut Vec<Excused>,
+    ) -> bool {
+        let (property, names) = (violation.property, truth.names());
+        let of_loss = |(partition, first, last): Records| {
+            let origin = origin.filter(|_| property != Property::GroupRepeated)?;
+            [first, last]
+                .into_iter()
+                .find_map(|offset| self.naming(property, &Record { partition, offset, origin }, names))
+        };
         let cover = |subject: Option<&Subject>| {
-            rules().find_map(|&rule| {
-                let (records, names) = (subject.and_then(|subject| subject.records), truth.names());
-                let event = match rule {
-                    Excuse::UnreplicatedWrite => self.losses.unreplicated(records?, names),
-                    Excuse::RaisedMinInsync if let Some(event) = losses::unsafely_eligible(violation, truth) => {
-                        Some(event)
-                    }
-                    Excuse::RaisedMinInsync | Excuse::UncleanElection if subject.is_none() => {
-                        self.losses.diverged(rule, violation.partition?, violation.at, names)
-                    }
-                    Excuse::RaisedMinInsync | Excuse::UncleanElection => {
-                        self.losses.unclean(rule, records?, violation.property, names)
-                    }
-                    Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
-                    Excuse::LateRequest => self.late.covers(records?, names),
-                    Excuse::OversizedDeadLetter => records.map(|(id, offset, _)| {
-                        format!(
-                            "the dead letter of offset {offset} of {} is refused for its size",
-                            names.of_partition(id)
-                        )
-                    }),
-                    Excuse::SupersededMemberId => self.members.superseded(subject?, names),
-                    Excuse::SkippedAssignment => self.members.skipped(subject?, names),
-                    _ => None,
-                };
-                Some(rule.applies(violation.property, event?))
+            let records = subject.and_then(|subject| subject.records);
+            records.and_then(of_loss).or_else(|| {
+                self.accepted_for(property).find_map(|rule| {
+                    let event = match rule {
+                        Excuse::RaisedMinInsync if let Some(event) = losses::unsafely_eligible(violation, truth) => {
+                            Some(event)
+                        }
+                        Excuse::RaisedMinInsync | Excuse::UncleanElection if subject.is_none() => {
+                            self.losses.diverged(rule, violation.partition?, violation.at, names)
+                        }
+                        Excuse::RaisedMinInsync | Excuse::UncleanElection if property == Property::GroupRepeated => {
+                            self.losses.unclean_repeat(rule, records?, names)
+                        }
+                        Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
+                        Excuse::LateRequest => self.late.covers(records?, names),
+                        Excuse::OversizedDeadLetter => records.map(|(id, offset, _)| {
+                            format!(
+                                "the dead letter of offset {offset} of {} is refused for its size",
+                                names.of_partition(id)
+                            )
+                        }),
+                        Excuse::SupersededMemberId => self.members.superseded(subject?, names),
+                        Excuse::SkippedAssignment => self.members.skipped(subject?, names),
+                        _ => None,
+                    };
+                    Some(rule.applies(property, event?))
+                })
             })
         };
         if violation.subjects.is_empty() {

@@ -61,7 +61,7 @@ excuses! {
         [InconsistentOffsets, LostWrite, Unseen];
     UncleanElection = "unclean-election", false, Kafka,
         "A replica outside the ISR is elected.",
-        "The records that it lacks, and its partition's replicas until all are in sync again.",
+        "The records of earlier leaders that it is the first to lack, and the order and copies of those that were on their way. No later record at their offsets. If it lacks any, the state of its partition's replicas until all are in sync again.",
         "unclean.leader.election.enable",
         [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
             LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
@@ -119,17 +119,17 @@ excuses! {
         "KIP-360; ListOffsets names no topic id",
         [Duplicate, NonmonotonicSend, OffsetLookup];
     TruncatedLog = "truncated-log", true, Kafka,
-        "With brokers in child processes, whose logs are not observed, lost-write is violated.",
-        "The offsets that the partition's producers are told, and the timestamps of its records, after the last record that was acknowledged before the loss and is kept.", "KIP-320",
+        "With brokers in child processes, whose logs are not observed, lost-write is violated or an unclean leader lacks records.",
+        "The offsets that were acknowledged for the lost records, and the timestamps and the deletion of the records at those offsets.", "KIP-320",
         [InconsistentOffsets, IntNonmonotonicSend, NonmonotonicSend, RetainedAsSet];
     LostRecords = "lost-records", true, Kafka,
         "A partition loses committed records, and gives their offsets to others.",
-        "That partition, from the time of the loss and its first offset on. lost-write reports the loss itself.", "unclean.leader.election.enable",
+        "The offsets that were acknowledged for the lost records, the deletion of those offsets by a replica that still had them, and reads of the transactions that have lost a batch. From the first lost offset on, first positions and the high watermarks of replicas. lost-write reports the loss itself.", "unclean.leader.election.enable",
         [CompactionBelowHighWatermark, IntNonmonotonicSend, NonmonotonicSend, OffsetLookup, RetainedAsSet, TransactionIsolation,
             ValidHighWatermark];
     LostTransactionRecords = "lost-transaction-records", true, Kafka,
-        "A partition loses committed records, which may be markers or records of transactions.",
-        "The transactions in that partition. A hanging one is covered only in __consumer_offsets.", "KIP-98, KIP-664",
+        "A partition loses committed markers or records of transactions.",
+        "The transactions of their producers in that partition, up to the second marker after the loss. A hanging one is covered only in __consumer_offsets.", "KIP-98, KIP-664",
         [HangingTransaction, LastStableOffset, TransactionAtomicity, TransactionEpochs, TransactionMarkers];
     LostDecision = "lost-decision", true, Kafka,
         "A partition of __transaction_state loses committed records.",
@@ -137,7 +137,7 @@ excuses! {
         [HangingTransaction, TransactionAtomicity, TransactionEpochs];
     LostPipelineRecords = "lost-pipeline-records", true, Kafka,
         "A pipeline's input, its output, its group's offsets or __transaction_state loses committed records.",
-        "For an input partition, the outputs of its records. For the output or the offsets, repeated outputs of earlier inputs, and missing ones, which a lost marker can hold back. For __transaction_state, the whole output.", "KIP-98",
+        "For an input partition, the outputs of its records below the end of the loss. For the output or the offsets, repeated outputs of earlier inputs, and missing ones, which a lost marker can hold back. For __transaction_state, the whole output.", "KIP-98",
         [ExactlyOnce];
     LostListenerRecords = "lost-listener-records", true, Limit,
         "A partition that a listener reads or writes loses committed records, or with brokers in child processes may have lost some.",
@@ -153,7 +153,7 @@ excuses! {
         [OffsetLookup];
     DeletedTopic = "deleted-topic", true, Kafka,
         "A topic is deleted.",
-        "The history of its records. With Tribunal's simulated brokers and no program, what clients saw before the deletion is still checked. A program's requests may name no topic id, so for a program it also covers a later topic with that name.",
+        "The history of its records. Without a program, what clients saw before the deletion is still checked. A program's requests may name no topic id, so for a program it also covers a later topic with that name.",
         "DeleteTopics",
         [AbortedRead, AttemptsBounded, DeadLetterIntact, DeletedKeyReturns, Duplicate, ExactlyOnce, FracturedRead, G0, G0Process,
             G0Realtime, G1c, G1cProcess, G1cRealtime, G2Item, GSingle, GroupMissed, GroupRepeated, GroupSkipped, InconsistentOffsets,
@@ -162,7 +162,7 @@ excuses! {
             SendOrder, Unseen];
     RecreatedTopicOrder = "recreated-topic-order", true, Kafka,
         "A topic is deleted and created again, so that its leaders accept any first sequence number.",
-        "The order of the records in the new topic's logs. nonmonotonic-send still checks the acknowledgements.", "KIP-360",
+        "The order of the records that a producer sent before its first acknowledgement from the new topic.", "KIP-360",
         [SendOrder];
     SaturatedLink = "saturated-link", true, Kafka,
         "A message waits 250 ms or more for bandwidth.",
@@ -176,7 +176,7 @@ excuses! {
         [NoProgress];
     ProgramWeakAcks = "program-weak-acks", true, Kafka,
         "A partition of a user's program has records that were written without acks=all.",
-        "The offsets of that partition, which a failover may give to other records.", "the producer setting acks",
+        "The offsets of that partition, which a failover may give to other records. A workload's own records are still checked for duplicates.", "the producer setting acks",
         [Duplicate, InconsistentOffsets, IntPollSkip, PollSkip];
     RefusedCommit = "refused-commit", true, Kafka,
         "A coordinator refuses a commit or a heartbeat of a client library that gives up a partition, or the commit's version is too new to read.",
@@ -277,7 +277,7 @@ excuses! {
         [IntPollSkip, PollSkip];
     ProgramRecords = "program-records", true, Limit,
         "A user's program writes to a partition.",
-        "The anomalies of that partition that a program can cause itself.", "requests do not show what a program intends",
+        "The anomalies of that partition that a program can cause itself. A workload's own records are still checked.", "requests do not show what a program intends",
         [AttemptsBounded, DeadLetterIntact, ExactlyOnce, FracturedRead, G0, G0Process, G0Realtime, G1c, G1cProcess, G1cRealtime,
             G2Item, GSingle, GroupMissed, GroupRepeated, GroupSkipped, IntNonmonotonicSend, IntSendSkip, KeyOrder, MessageKept,
             NonmonotonicSend, OffsetLookup, OneSender, PrecommittedRead, ReaderSkipped, RetryDelayed, SendOrder, Unseen];
@@ -287,7 +287,7 @@ excuses! {
         [KeyOrder];
     DisturbedClient = "disturbed-client", true, Kafka,
         "A client library meets a fault, or an error of a broker.",
-        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. A failure of the client before its next success; a fatal one only after an error that cannot be retried. The key figures still count both.",
+        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. A failure of the client before its next success; a fatal one, or a send that fails early, only after an error that cannot be retried. A share group's record that stays locked while a broker is disturbed. The key figures still count both.",
         "request.timeout.ms, retries",
         [NoNeedlessStop, ServedInTime];
 }

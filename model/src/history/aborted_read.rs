@@ -4,7 +4,8 @@
 //!
 //! A failure that leaves open whether the record was written proves nothing.
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::{OpKind, Promises};
 use crate::{Property, Violation};
 

@@ -1,6 +1,7 @@
 //! The sorted lists that all validations share: the sends of each value, the values known at each offset, the polls.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use tribunal_common::TransactionOutcome;
 use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
@@ -8,9 +9,9 @@ use tribunal_protocol::Uuid;
 
 use super::by_id::ById;
 use super::compacted::Compacted;
-use super::{History, Op, OpKind, PartitionRef, ValueRef};
+use super::{Evidence, History, Op, OpKind, PartitionRef, ValueRef};
 use crate::truth::{Leadership, Lost};
-use crate::{Case, CauseStep, Names, Property, Truth, Violation};
+use crate::{Case, CauseStep, Excuses, Names, Property, Truth, Violation};
 
 /// An acknowledged send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +45,8 @@ pub(super) struct Read {
 pub(super) struct Sends {
     pub(super) count: u32,
     pub(super) producer: NodeId,
+    /// Time of the first send.
+    pub(super) first: Time,
     /// Time of the first send that definitely failed, if any. A value that was sent only once must then never be
     /// polled.
     pub(super) failed: Option<Time>,
@@ -66,6 +69,10 @@ pub(super) struct Analysis<'a> {
     pub(super) history: &'a History,
     pub(super) names: &'a Names,
     pub(super) truth: Option<&'a Truth>,
+    pub(super) events: Option<&'a Truth>,
+    pub(super) excuses: Option<&'a Excuses>,
+    /// Without ground truth: the offsets of each partition from its first loss to its last.
+    pub(super) lost_offsets: SortedMap<PartitionRef, Range<i64>>,
     /// The sends of each value, indexed by value; the null value comes last. None if nobody sent it.
     sends: Vec<Option<Sends>>,
     /// Sorted by partition, offset, value.
@@ -96,7 +103,7 @@ impl<'a> Analysis<'a> {
     pub(super) fn new(
         history: &'a History,
         names: &'a Names,
-        truth: Option<&'a Truth>,
+        Evidence { truth, events, excuses }: Evidence<'a>,
         compacted: &BTreeMap<Uuid, Span>,
     ) -> Analysis<'a> {
         let mut sent: ById<(ValueRef, Option<usize>, Time)> = ById::new();
@@ -117,7 +124,8 @@ impl<'a> Analysis<'a> {
                     let (last, incarnation) = lives.entry(node).or_insert((id, 0));
                     *incarnation += u32::from(id < *last);
                     *last = id;
-                    let none = Sends { count: 0, producer: node, failed: None, uncommitted: false, aborted: false };
+                    let none =
+                        Sends { count: 0, producer: node, first: at, failed: None, uncommitted: false, aborted: false };
                     sends[history.values().place(value)].get_or_insert(none).count += 1;
                 }
                 OpKind::Acknowledged { id, partition, offset }
@@ -193,6 +201,9 @@ impl<'a> Analysis<'a> {
             history,
             names,
             truth,
+            events,
+            excuses,
+            lost_offsets: SortedMap::new(),
             sends,
             acks,
             without_offset,
@@ -283,6 +294,20 @@ impl<'a> Analysis<'a> {
         self.is_below_start(partition, offset) || self.compacted.may_lack(partition, offset, self.end)
     }
 
+    /// The same for one record. A log start from before its send has deleted another record, whose offset it has got after a loss.
+    pub(super) fn is_record_deleted(&self, ack: &Ack) -> bool {
+        self.is_record_below_start(ack) || self.compacted.may_lack(ack.partition, ack.offset, self.end)
+    }
+
+    pub(super) fn is_record_below_start(&self, ack: &Ack) -> bool {
+        let is_after_send = |moved: &Vec<(Time, NodeId, i64)>| {
+            let mut later = moved.iter().rev().take_while(|(at, ..)| ack.sent <= *at);
+            later.any(|(.., start)| ack.offset < *start)
+        };
+        self.is_below_start(ack.partition, ack.offset)
+            && self.history.moved_starts.get(&self.history.partition(ack.partition)).is_none_or(is_after_send)
+    }
+
     /// Whether compaction may have removed `offset` by `at`.
     pub(super) fn is_compacted(&self, partition: PartitionRef, offset: i64, at: Time) -> bool {
         self.compacted.may_lack(partition, offset, at)
@@ -317,7 +342,7 @@ impl<'a> Analysis<'a> {
             let (old, new) = (pair[0], pair[1]);
             new.agreed <= offset && new.at <= until && (since <= new.at || old.until.is_none_or(|ended| since <= ended))
         };
-        let cuts = |(at, gone): &(Time, core::ops::Range<i64>)| since <= *at && gone.contains(&offset);
+        let cuts = |(at, gone): &(Time, Range<i64>)| since <= *at && gone.contains(&offset);
         self.truth_of(partition)
             .is_some_and(|truth| truth.leaderships.windows(2).any(without) || truth.truncations.iter().any(cuts))
     }
@@ -347,18 +372,20 @@ impl<'a> Analysis<'a> {
         Some(self.truth_of(partition)?.committed.end_by(at))
     }
 
-    /// Whether this offset may have had two records. Without ground truth, only a `lost-write` shows that.
-    pub(super) fn was_taken_back(&self, partition: PartitionRef, offset: i64) -> bool {
-        self.lost(partition).is_some_and(|lost| lost.from <= offset) || self.has_lost_write(partition, offset)
+    /// Whether a leader that was elected after the acknowledgement began without the record. False without ground truth.
+    pub(super) fn is_lacked_by_later_leader(&self, ack: &Ack) -> bool {
+        let mut all = self.truth_of(ack.partition).into_iter().flat_map(|truth| &truth.leaderships);
+        all.any(|one| ack.at < one.at && one.end <= ack.offset) && !self.is_record_deleted(ack)
+    }
+
+    /// The node that has led the partition's newest epoch at this time. None without ground truth.
+    pub(super) fn leader_at(&self, partition: PartitionRef, at: Time) -> Option<NodeId> {
+        let earlier = self.truth_of(partition)?.leaderships.iter().filter(|one| one.at <= at);
+        Some(earlier.max_by_key(|one| one.epoch)?.node)
     }
 
     pub(super) fn lost(&self, partition: PartitionRef) -> Option<Lost> {
         self.truth_of(partition)?.lost()
-    }
-
-    /// Whether a history without ground truth has shown a loss in this partition that may reach back to this offset.
-    pub(super) fn has_lost_write(&self, partition: PartitionRef, offset: i64) -> bool {
-        self.history.lossy.get(&self.history.partition(partition)).is_some_and(|from| *from <= offset)
     }
 
     /// The excuse for an anomaly at this time.
@@ -376,13 +403,14 @@ impl<'a> Analysis<'a> {
         Some(self.truth_of(partition)?.known_to_leaders(asked, at))
     }
 
-    /// The first log start above `offset`, if the record was deleted and no administrator asked for that: the time, the
+    /// The first log start above `offset`, if the record was deleted and no administrator had asked for that: the time, the
     /// replica and the log start.
     pub(super) fn deletion_of(&self, partition: PartitionRef, offset: i64) -> Option<(Time, NodeId, i64)> {
         let truth = self.truth_of(partition)?;
         let starts = &truth.starts;
         let first = starts.get(starts.partition_point(|start| start.start <= offset))?;
-        (offset >= truth.asked_start).then_some((first.at, first.node, first.start))
+        let is_asked = truth.asked_starts.iter().any(|(at, start)| *at <= first.at && offset < *start);
+        (!is_asked).then_some((first.at, first.node, first.start))
     }
 
     pub(super) fn called(&self, partition: PartitionRef) -> String {
@@ -455,57 +483,4 @@ fn bounds(
         }
     }
     bounds
-}
-
-/// The cases of one property. Each partition gets one violation: it tells the first case in full and counts the others.
-pub(super) struct Cases {
-    violations: Vec<(Violation, u64)>,
-}
-
-impl Cases {
-    /// Adds a case that is about the records from one offset to another.
-    pub(super) fn add_of(
-        &mut self,
-        analysis: &Analysis,
-        property: Property,
-        partition: PartitionRef,
-        [one, other]: [i64; 2],
-        tell: impl FnOnce() -> Violation,
-    ) {
-        self.add(analysis, property, partition, tell);
-        let id = analysis.history.partition(partition);
-        let own =
-            self.violations.iter_mut().filter(|(told, _)| told.partition == Some(id) && told.property == property);
-        own.for_each(|(told, _)| told.subjects.push(crate::Subject::between(id, one, other)));
-    }
-
-    pub(super) fn new() -> Cases {
-        Cases { violations: Vec::new() }
-    }
-
-    /// Adds a case. `tell` is called only for the first case of a property and partition, and makes its violation.
-    pub(super) fn add(
-        &mut self,
-        analysis: &Analysis,
-        property: Property,
-        partition: PartitionRef,
-        tell: impl FnOnce() -> Violation,
-    ) {
-        let id = Some(analysis.history.partition(partition));
-        match self.violations.iter_mut().find(|(told, _)| told.partition == id && told.property == property) {
-            Some((_, count)) => *count += 1,
-            None => self.violations.push((tell(), 1)),
-        }
-    }
-
-    pub(super) fn into(self, violations: &mut Vec<Violation>) {
-        violations.extend(self.violations.into_iter().map(|(mut violation, count)| {
-            // No excuse covers a case without a subject.
-            violation.subjects.resize(count as usize, crate::Subject::default());
-            if count > 1 {
-                violation.detail.push_str(&format!(" ({count} such)"));
-            }
-            violation
-        }));
-    }
 }

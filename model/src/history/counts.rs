@@ -5,7 +5,7 @@ use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
 
 use super::analysis::{Ack, Analysis};
 use super::by_id::ById;
-use super::{History, OpKind, Promises, ValueRef, lost_write};
+use super::{Evidence, History, OpKind, Promises, ValueRef, lost_write, send_order};
 use crate::{Names, Truth};
 
 /// The outcomes of a workload's sends.
@@ -20,6 +20,10 @@ pub struct SendCounts {
     pub failed: u64,
     /// The surplus copies of records in the final logs.
     pub duplicated: u64,
+    /// The records that are in the log behind one that their producer has sent later.
+    pub reordered: u64,
+    /// The failed sends whose records are in the log all the same.
+    pub failed_but_written: u64,
     /// The lost records with `acks` above 0, by partition.
     pub losses: SortedMap<TopicIdPartition, LostRecords>,
 }
@@ -51,7 +55,8 @@ impl SendCounts {
 impl History {
     /// Counts the sends of every client but `prober`.
     pub fn count_sends(&self, promises: &Promises, names: &Names, truth: Option<&Truth>, prober: NodeId) -> SendCounts {
-        self.count(&Analysis::new(self, names, truth, &promises.compacted), promises, prober, true)
+        let evidence = Evidence { truth, ..Evidence::default() };
+        self.count(&Analysis::new(self, names, evidence, &promises.compacted), promises, prober, true)
     }
 
     /// The acknowledged records of the partitions that no longer exist, except those of `prober` and those deleted before.
@@ -63,7 +68,8 @@ impl History {
         prober: NodeId,
         has_vanished: impl Fn(TopicIdPartition) -> bool,
     ) -> SortedMap<TopicIdPartition, LostRecords> {
-        let (analysis, mut counts) = (Analysis::new(self, names, None, &promises.compacted), SendCounts::default());
+        let (analysis, mut counts) =
+            (Analysis::new(self, names, Evidence::default(), &promises.compacted), SendCounts::default());
         for ack in analysis.without_offset.iter().chain(&analysis.acks).filter(|ack| ack.producer != prober) {
             let id = self.partition(ack.partition);
             if has_vanished(id) && !analysis.is_below_start(ack.partition, ack.offset.max(0)) {
@@ -85,7 +91,9 @@ impl History {
         let mut counts = SendCounts::default();
         for ack in analysis.without_offset.iter().chain(&analysis.acks).filter(|ack| ack.producer != prober) {
             counts.acknowledged += 1;
-            if has_lost_write && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) {
+            // Without the final reads, only the leaders' logs show a loss at the end of a partition.
+            let is_lacked = || audited.is_none() && analysis.is_lacked_by_later_leader(ack);
+            if has_lost_write && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) || is_lacked() {
                 counts.add_loss(self.partition(ack.partition), ack);
             }
         }
@@ -97,6 +105,10 @@ impl History {
                 OpKind::Acknowledged { offset: ..0, .. } => lacks_offsets = true,
                 _ => {}
             }
+        }
+        counts.reordered = send_order::count_overtaken(analysis, promises, prober);
+        if counts.failed > 0 {
+            counts.failed_but_written = self.written_despite_failure(analysis, prober);
         }
         let has_repeats = audited.as_ref().is_some_and(|audited| audited.chunk_by(|a, b| a == b).count() < polls);
         counts.duplicated =
@@ -119,6 +131,28 @@ impl History {
             }
         }
         counts
+    }
+
+    /// A value counts as often as it was read at more offsets than its other sends explain. An aborted record harms nobody.
+    fn written_despite_failure(&self, analysis: &Analysis, prober: NodeId) -> u64 {
+        let (mut values, mut failures) = (ById::new(), SortedMap::<ValueRef, [u32; 2]>::new());
+        for op in self.ops().iter().filter(|op| op.node != prober) {
+            match op.kind {
+                OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
+                OpKind::Failed { id, .. } if let Some(&value) = values.get(op.node, id) => {
+                    failures.entry(value).or_default()[0] += 1
+                }
+                _ => {}
+            }
+        }
+        for read in analysis.reads.iter().filter(|read| read.value != ValueRef::NULL) {
+            failures.get_mut(&read.value).into_iter().for_each(|[_, copies]| *copies += 1);
+        }
+        let written = failures.iter().filter_map(|(value, [failed, copies])| {
+            let sends = analysis.sends(*value).filter(|sends| !sends.aborted)?;
+            Some(u64::from(copies.saturating_sub(sends.count.saturating_sub(*failed)).min(*failed)))
+        });
+        written.sum()
     }
 
     /// The records that the auditor has read more often than their value was sent.

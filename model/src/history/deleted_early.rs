@@ -4,7 +4,8 @@
 use tribunal_contract::Span;
 
 use super::Promises;
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use crate::{Case, CauseStep, Excused, Kept, Property, Violation};
 
 pub(super) fn check(
@@ -16,8 +17,10 @@ pub(super) fn check(
     let mut cases = Cases::new();
     for ack in &analysis.acks {
         let id = analysis.history.partition(ack.partition);
-        let Some(&Kept { age: Some(age), bytes, .. }) = promises.kept.get(&id.topic) else { continue };
         let Some((at, node, start)) = analysis.deletion_of(ack.partition, ack.offset) else { continue };
+        let Some(Kept { age: Some(age), bytes, .. }) = analysis.history.kept_at(promises, id.topic, at) else {
+            continue;
+        };
         if bytes.is_some() && !promises.by_age.contains(&(id, at)) {
             continue;
         }
@@ -30,12 +33,12 @@ pub(super) fn check(
         if analysis.is_compacted(ack.partition, ack.offset, at) {
             continue;
         }
-        // After a loss, the record may have got an offset that an earlier leader had deleted.
+        // After a loss, the record may have got an offset that an earlier leader or its follower has deleted.
+        let is_of_another_log = |_: &Excused| at < ack.at || analysis.leader_at(ack.partition, at) != Some(node);
+        let reused = analysis.excuse(Property::RetainedAsSet, Case::ReusedOffset(id, ack.offset), at.max(ack.at));
         let too_young = Case::AgeError(Some(id.topic), age - lived);
         let by_age = || analysis.truth?.excuse_for(Property::RetainedAsSet, too_young, ack.sent..=at);
-        if let Some(one) =
-            analysis.excuse(Property::RetainedAsSet, Case::Records(id, start), at.max(ack.at)).or_else(by_age)
-        {
+        if let Some(one) = reused.filter(is_of_another_log).or_else(by_age) {
             excused.push(one);
             continue;
         }

@@ -4,7 +4,8 @@
 
 use tribunal_contract::{SortedMap, Time};
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
 use crate::{CauseStep, Property, Violation};
 

@@ -5,9 +5,9 @@
 
 use tribunal_common::TopicIdPartition;
 
-use super::{History, Promises};
+use super::{Evidence, History, Promises};
 use crate::excuses::history::DECIDED_EARLY;
-use crate::{Names, RunEvent, Truth, Violation};
+use crate::{Names, RunEvent, Violation};
 
 impl History {
     /// Adds those anomalies to the `violations` of the whole history, which then date from the deletion at the earliest.
@@ -15,9 +15,10 @@ impl History {
         &mut self,
         promises: &Promises,
         names: &Names,
-        truth: &Truth,
+        evidence: Evidence<'_>,
         violations: &mut Vec<Violation>,
     ) {
+        let Some(truth) = evidence.events else { return };
         for (asked, event) in truth.noted() {
             let RunEvent::DeletingTopic(topic) = event else { continue };
             if !truth.events.contains_key(&RunEvent::DeletedTopic(topic)) {
@@ -36,7 +37,7 @@ impl History {
                 early.compacted.extend(promises.compacted.get(id).map(|lives| (topic, *lives)));
             }
             let later = self.ops.split_off(self.ops.partition_point(|op| op.at < asked));
-            let found = self.judge(&early, names, Some(truth)).violations;
+            let found = self.judge_and_count(&early, names, evidence, None).0.violations;
             self.ops.extend(later);
             violations.extend(found.into_iter().filter(|one| is_own(one) && one.at < asked));
         }

@@ -5,7 +5,8 @@
 //! retention had deleted the first one and this leader never had it, breaks no promise either. Nor does one that was sent before
 //! its producer got the first acknowledgement from a topic that was recreated: the new leader knows no sequence numbers.
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::nonmonotonic_send::{known, source};
 use super::{Promises, ValueRef};
 use crate::excuses::history::Append;
@@ -22,7 +23,7 @@ pub(super) fn check(
     let mut counted = 0;
     let known = known(analysis, promises);
     for same in analysis.places.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-        let (partition, value, first) = same[0];
+        let (partition, value, _) = same[0];
         let Some(sends) = analysis.sends(value) else { continue };
         if value == ValueRef::NULL || same.len() <= sends.count as usize {
             continue;
@@ -31,7 +32,14 @@ pub(super) fn check(
             counted += 1;
             continue;
         }
-        let again = same[same.len() - 1].2;
+        let excuse =
+            |offset| analysis.excuse_naming(Property::Duplicate, &analysis.record_at(partition, offset, value));
+        let left = Vec::from_iter(same.iter().map(|one| one.2).filter(|offset| excuse(*offset).is_none()));
+        if left.len() <= sends.count as usize {
+            excused.extend(same.iter().find_map(|one| excuse(one.2)));
+            continue;
+        }
+        let (first, again) = (left[0], left[left.len() - 1]);
         let acks = analysis.acks.iter().filter(|ack| ack.partition == partition && ack.value == value);
         let times = acks.filter_map(|ack| Some((ack.sent, *known.get(&source(ack))?)));
         let append = Append {
@@ -44,7 +52,7 @@ pub(super) fn check(
             excused.push(one);
             continue;
         }
-        cases.add_of(analysis, Property::Duplicate, partition, [first, again], || {
+        cases.add_of_producer(analysis, Property::Duplicate, (partition, sends.producer), [first, again], || {
             let at = analysis.reads.iter().filter(|read| read.partition == partition && read.value == value);
             let at = at.map(|read| read.at).max().unwrap_or_default();
             let (called, shown) = (analysis.called(partition), analysis.shown(value));

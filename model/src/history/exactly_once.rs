@@ -67,11 +67,12 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
             let outputs = read.get(&(pipeline.to, processed(&pipeline.name, value))).map_or(0, |(count, ..)| *count);
             let is_excused = || {
-                let sent = only_send(analysis, *partition, *offset).filter(|_| *inputs == 1);
-                analysis.excuses(
-                    Property::ExactlyOnce,
-                    Case::PipelineInput { pipeline, sent, is_surplus: outputs > *inputs },
-                )
+                let is_surplus = outputs > *inputs;
+                let case = match only_send(analysis, *partition, *offset).filter(|_| *inputs == 1) {
+                    Some((id, at)) => Case::PipelineRecord { pipeline, place: (id, *offset), sent: at, is_surplus },
+                    None => Case::PipelineInput { pipeline, sent: None, is_surplus },
+                };
+                analysis.excuses(Property::ExactlyOnce, case)
             };
             if (outputs > *inputs || outputs < *inputs && has_all_outputs) && !is_excused() {
                 subjects.push(crate::Subject::read_by(

@@ -7,20 +7,31 @@
 //! partition from beginning to end last. An acknowledged value that it does not see is lost, even if it was polled
 //! before.
 
-use super::analysis::{Ack, Analysis, Cases};
+use super::analysis::{Ack, Analysis};
+use super::cases::Cases;
 use super::{PartitionRef, Promises, ValueRef};
-use crate::{CauseStep, Names, Truth};
+use crate::{CauseStep, Excused, Names, Truth};
 use crate::{Property, Violation};
 use std::collections::BTreeMap;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
-    let mut cases = Cases::new();
+/// Returns whether any record is lost, with or without an excuse.
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) -> bool {
+    let (mut cases, before) = (Cases::new(), violations.len() + excused.len());
     let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
     for ack in analysis.acks.iter().filter(|ack| is_lost(analysis, promises, audited.as_deref(), ack)) {
+        if let Some(one) = analysis.excuse_naming(Property::LostWrite, &analysis.record_of(ack)) {
+            excused.push(one);
+            continue;
+        }
         let bound = analysis.bound(ack.partition);
-        cases.add_of(analysis, Property::LostWrite, ack.partition, [ack.offset; 2], || {
+        cases.add_of_producer(analysis, Property::LostWrite, (ack.partition, ack.producer), [ack.offset; 2], || {
             let (absent, cause) = analysis.loss(ack);
             let gone = absent.unwrap_or_else(|| match audited {
                 Some(_) => "not in the log at the end".to_owned(),
@@ -40,6 +51,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         });
     }
     cases.into(violations);
+    violations.len() + excused.len() > before
 }
 
 /// `audited` is what the auditor has polled, if the run has one.
@@ -58,7 +70,7 @@ pub(super) fn is_lost(
     if ack.offset < 0 {
         return is_missing && is_whole(analysis, promises, ack.partition);
     }
-    is_missing && !analysis.is_deleted(ack.partition, ack.offset)
+    is_missing && !analysis.is_record_deleted(ack)
 }
 
 /// Without an offset, a loss shows only in a log from which nothing was deleted.
@@ -116,6 +128,12 @@ impl Acknowledgements {
 
     /// A violation for each epoch whose last acknowledged record the newest leader lacks. Deleted records do not count.
     pub fn lost(&self, truth: &Truth) -> Vec<Violation> {
+        self.lost_by_epoch(truth).into_iter().map(|(_, lost)| lost).collect()
+    }
+
+    /// The same, each with its leader epoch.
+    #[doc(hidden)]
+    pub fn lost_by_epoch(&self, truth: &Truth) -> Vec<(i32, Violation)> {
         let lost = self.0.iter().filter_map(|(&(id, epoch), &OfEpoch { last: (offset, at), ref runs })| {
             let partition = truth.partition(id).filter(|partition| !partition.removed)?;
             let newest = partition
@@ -134,10 +152,8 @@ impl Acknowledgements {
                 let gone = runs.iter().flat_map(|(first, end)| kept.max(*first)..*end);
                 let subjects =
                     gone.map(|offset| crate::Subject { records: Some((id, offset, offset)), entity: None }).collect();
-                Violation {
-                    subjects,
-                    ..lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause)
-                }
+                let lost = lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause);
+                (epoch, Violation { subjects, ..lost })
             })
         });
         lost.collect()

@@ -8,6 +8,7 @@ mod aborted_read;
 mod accounts;
 mod analysis;
 mod by_id;
+mod cases;
 mod compacted;
 mod counts;
 mod deleted_early;
@@ -17,12 +18,14 @@ mod duplicate;
 mod exactly_once;
 mod inconsistent_offsets;
 mod lost_write;
+mod named_records;
 mod nonmonotonic_poll;
 mod nonmonotonic_send;
 mod offset_lookup;
 mod poll_skip;
 mod polled_deletions;
 mod polls;
+mod retentions;
 mod send_order;
 mod timestamps;
 mod transactions;
@@ -36,7 +39,7 @@ use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
-use crate::{CycleStep, Kept, Names, Property, Truth, Violation};
+use crate::{CycleStep, Excuses, Kept, Names, Property, Truth, Violation};
 pub use accounts::Account;
 use analysis::Analysis;
 pub use counts::{LostRecords, SendCounts};
@@ -141,6 +144,16 @@ pub struct Judgement {
     pub deleted_unread: BTreeMap<TopicIdPartition, u64>,
 }
 
+/// What is known of a run besides its history.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Evidence<'a> {
+    /// The logs and roles of all brokers, if they report them.
+    pub(crate) truth: Option<&'a Truth>,
+    /// The events that the world has noted.
+    pub(crate) events: Option<&'a Truth>,
+    pub(crate) excuses: Option<&'a Excuses>,
+}
+
 /// The operations of all clients, in the order of time.
 #[derive(Clone, Debug, Default)]
 pub struct History {
@@ -155,8 +168,10 @@ pub struct History {
     log_starts: SortedMap<TopicIdPartition, i64>,
     /// Each rise of those: its time, its broker and the new log start.
     polled_starts: SortedMap<TopicIdPartition, Vec<(Time, NodeId, i64)>>,
-    /// The partitions that are known to have lost records in such a run, each with the lowest offset that may be among them.
-    lossy: SortedMap<TopicIdPartition, i64>,
+    /// Each change of a broker's own log start, in the same form. After a loss it may be below an earlier one.
+    moved_starts: SortedMap<TopicIdPartition, Vec<(Time, NodeId, i64)>>,
+    /// The limits of retention over time, for the topics whose settings change.
+    retentions: SortedMap<Uuid, Vec<(Time, Kept)>>,
     /// The records that a leader has appended again after their producer expired, in such a run.
     taken_again: SortedSet<(TopicIdPartition, i64)>,
     /// The producers that wait for the brokers, so that a success without an offset is a promise too.
@@ -202,6 +217,10 @@ impl History {
 
     /// A poll of `node` has shown this log start.
     pub(crate) fn note_polled_start(&mut self, at: Time, node: NodeId, partition: TopicIdPartition, start: i64) {
+        let moved = self.moved_starts.entry(partition).or_default();
+        if moved.iter().rfind(|(_, own, _)| *own == node).is_none_or(|(.., last)| *last != start) {
+            moved.push((at, node, start));
+        }
         if start > self.log_starts.get(&partition).copied().unwrap_or(0) {
             self.polled_starts.entry(partition).or_default().push((at, node, start));
             self.note_log_start(partition, start);
@@ -314,26 +333,13 @@ impl History {
     /// Judges a history without ground truth. A `lost-write` then shows that a partition has lost records, after which its
     /// offsets and sequence numbers may begin again.
     pub fn judge_alone(&mut self, promises: &Promises, names: &Names) -> Judgement {
-        self.judge_polled(promises, names, None)
-    }
-
-    /// The same, with the `events` that the world has noted.
-    pub(crate) fn judge_polled(&mut self, promises: &Promises, names: &Names, events: Option<&Truth>) -> Judgement {
-        let (first, _) = self.judge_and_count(promises, names, None, events, None);
-        let lost = first.violations.iter().filter(|violation| violation.property == Property::LostWrite);
-        self.lossy = lost.filter_map(|violation| crate::excuses::history::truncated_from(self, violation)).collect();
-        if self.lossy.is_empty() {
-            return first;
-        }
-        let (mut second, _) = self.judge_and_count(promises, names, None, events, None);
-        second.excused.extend(crate::excuses::history::excuse_truncated(&first.violations, &second.violations, names));
-        second
+        self.judge(promises, names, None)
     }
 
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations
     /// explain how records were lost.
     pub fn judge(&self, promises: &Promises, names: &Names, truth: Option<&Truth>) -> Judgement {
-        self.judge_and_count(promises, names, truth, truth, None).0
+        self.judge_and_count(promises, names, Evidence { truth, events: truth, excuses: None }, None).0
     }
 
     /// The same. With a `prober` it also counts the sends of every other client, from the same analysis.
@@ -341,36 +347,37 @@ impl History {
         &self,
         promises: &Promises,
         names: &Names,
-        truth: Option<&Truth>,
-        events: Option<&Truth>,
+        evidence: Evidence<'_>,
         prober: Option<NodeId>,
     ) -> (Judgement, Option<SendCounts>) {
-        let analysis = Analysis::new(self, names, truth, &promises.compacted);
+        let mut analysis = Analysis::new(self, names, evidence, &promises.compacted);
+        if evidence.truth.is_none() {
+            analysis.find_lost_offsets(promises);
+        }
         let mut judgement = Judgement::default();
-        let violations = &mut judgement.violations;
-        inconsistent_offsets::check(&analysis, promises, violations);
-        judgement.duplicates = duplicate::check(&analysis, promises, violations, &mut judgement.excused);
-        send_order::check(&analysis, promises, violations);
-        nonmonotonic_send::check(&analysis, promises, violations, &mut judgement.excused);
-        offset_lookup::check(&analysis, promises, violations, &mut judgement.excused);
-        deleted_early::check(&analysis, promises, violations, &mut judgement.excused);
-        polled_deletions::check(&analysis, promises, events, violations, &mut judgement.excused);
+        let (violations, excused) = (&mut judgement.violations, &mut judgement.excused);
+        inconsistent_offsets::check(&analysis, promises, violations, excused);
+        judgement.duplicates = duplicate::check(&analysis, promises, violations, excused);
+        send_order::check(&analysis, promises, violations, excused);
+        nonmonotonic_send::check(&analysis, promises, violations, excused);
+        offset_lookup::check(&analysis, promises, violations, excused);
+        deleted_early::check(&analysis, promises, violations, excused);
+        polled_deletions::check(&analysis, promises, violations, excused);
         aborted_read::check(&analysis, promises, violations);
-        lost_write::check(&analysis, promises, violations);
+        let has_loss = lost_write::check(&analysis, promises, violations, excused);
         if promises.final_polls {
-            unseen::check(&analysis, promises, violations);
+            unseen::check(&analysis, promises, violations, excused);
             deleted_key::check(&analysis, promises, violations);
             judgement.deleted_unread = unseen::deleted_unread(&analysis);
         }
         judgement.accounts = accounts::of(&analysis, promises, violations);
         let steps = polls::steps(&analysis, promises);
-        poll_skip::check(&analysis, &steps, violations);
-        nonmonotonic_poll::check(&analysis, &steps, violations);
+        poll_skip::check(&analysis, &steps, violations, excused);
+        nonmonotonic_poll::check(&analysis, &steps, violations, excused);
         judgement.cycles = transactions::check(&analysis, promises, violations);
         if promises.final_polls {
             exactly_once::check(&analysis, promises, violations);
         }
-        let has_lost_write = violations.iter().any(|one| one.property == Property::LostWrite);
-        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, has_lost_write)))
+        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, has_loss)))
     }
 }

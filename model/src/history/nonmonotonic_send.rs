@@ -11,7 +11,8 @@
 
 use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
 
-use super::analysis::{Ack, Analysis, Cases};
+use super::analysis::{Ack, Analysis};
+use super::cases::Cases;
 use super::{PartitionRef, Promises};
 use crate::excuses::history::Append;
 use crate::{Case, Excused, Property, Violation};
@@ -31,12 +32,13 @@ pub(super) fn check(
             is_in_new_topic: known.is_some(),
             sent_and_known: known.map(|known| (ack.sent, *known)),
         };
-        append.excuse(Property::NonmonotonicSend, || analysis.called(ack.partition))
+        append
+            .excuse(Property::NonmonotonicSend, || analysis.called(ack.partition))
+            .or_else(|| analysis.excuse_gone(Property::NonmonotonicSend, ack))
     };
     let goes_back =
         |before: &Ack, ack: &Ack| before.offset >= ack.offset && source(before) == source(ack) && before.id != ack.id;
-    let is_ordered =
-        |ack: &&Ack| promises.ordered.contains(&ack.producer) && !analysis.has_lost_write(ack.partition, ack.offset);
+    let is_ordered = |ack: &&Ack| promises.ordered.contains(&ack.producer);
     let mut acks: Vec<&Ack> = analysis.acks.iter().filter(is_ordered).collect();
     acks.stable_sort_by_key(|ack| (ack.partition, ack.producer, ack.incarnation, ack.id));
     let mut anomalies = acks.windows(2).filter(|pair| goes_back(pair[0], pair[1])).peekable();
@@ -52,8 +54,10 @@ pub(super) fn check(
             true => Property::IntNonmonotonicSend,
             false => Property::NonmonotonicSend,
         };
-        let case = Case::Records(analysis.history.partition(ack.partition), before.offset);
-        if let Some(one) = analysis.excuse(property, case, ack.at.max(before.at)) {
+        let (case, at) =
+            (Case::Records(analysis.history.partition(ack.partition), before.offset), ack.at.max(before.at));
+        let is_lost = |_: &Excused| analysis.was_replaced(ack.partition, before.offset, before.sent, at);
+        if let Some(one) = analysis.excuse(property, case, at).filter(is_lost) {
             excused.push(one);
             continue;
         }

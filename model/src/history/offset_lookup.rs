@@ -16,7 +16,8 @@ use std::ops::Range;
 
 use tribunal_contract::{SortedSet, Time};
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::{Op, OpKind, PartitionRef, Promises};
 use crate::excuses::history::excuse_first_position;
 use crate::{Case, Excused, Property, Violation};

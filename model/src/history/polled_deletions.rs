@@ -4,10 +4,11 @@
 
 use tribunal_contract::Span;
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::{OpKind, Promises};
 use crate::excuses::history::{excuse_deletions, excuse_old_record};
-use crate::{Case, Excused, Kept, Property, Truth, Violation};
+use crate::{Case, Excused, Kept, Property, Violation};
 
 /// How far the run's clock, which dates a poll, may be behind the clock of a busy machine.
 const CLOCK_RESOLUTION: Span = Span::from_secs(1);
@@ -17,7 +18,6 @@ const RECORD_OVERHEAD: u64 = 1_024;
 pub(super) fn check(
     analysis: &Analysis,
     promises: &Promises,
-    events: Option<&Truth>,
     violations: &mut Vec<Violation>,
     excused: &mut Vec<Excused>,
 ) {
@@ -31,41 +31,40 @@ pub(super) fn check(
     let (largest, mut cases) = (sizes.max().unwrap_or(0), Cases::new());
     for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition) {
         let (partition, id) = (acks[0].partition, history.partition(acks[0].partition));
-        let Some(kept @ Kept { age, bytes, .. }) = promises.kept.get(&id.topic).copied() else { continue };
+        let Some(last_kept) = history.kept_at(promises, id.topic, last.at) else { continue };
         let starts = history.polled_starts.get(&id).map_or(&[][..], |starts| starts);
         let called = analysis.called(partition);
-        // Polls do not show the size of a log, but it has no more than the largest record at each offset.
-        let end = acks[acks.len() - 1].offset.max(analysis.bound(partition)) + 1;
-        if let Some(one) = excuse_deletions(&called, largest.saturating_mul(end as u64), kept) {
-            excused.push(one);
-            continue;
-        }
-        let rule = match (age, bytes) {
-            (Some(age), _) => format!("retention.ms keeps it for {age:?}"),
-            (None, Some(bytes)) => format!("the log is smaller than retention.bytes, {bytes}"),
-            (None, None) => "its topic has no retention limit".to_owned(),
-        };
         let first_kept = acks.iter().find(|ack| starts.last().is_none_or(|(.., start)| *start <= ack.offset));
-        excused.extend(first_kept.and_then(|ack| excuse_old_record(&called, last.at.since(ack.at), kept)));
+        excused.extend(first_kept.and_then(|ack| excuse_old_record(&called, last.at.since(ack.at), last_kept)));
+        // Polls do not show the size of a log, but it has no more than the largest record at each offset.
+        let size = largest.saturating_mul(acks[acks.len() - 1].offset.max(analysis.bound(partition)) as u64 + 1);
+        excused.extend(excuse_deletions(&called, size, last_kept));
         for ack in acks {
             let Some(&(at, node, _)) = starts.get(starts.partition_point(|(.., start)| *start <= ack.offset)) else {
                 break;
             };
+            let kept @ Kept { age, bytes, .. } = history.kept_at(promises, id.topic, at).unwrap_or(last_kept);
             let lived = Span::from_millis(at.since(ack.sent).as_millis());
             // A segment is as old as the newest record that compaction has left in it.
             let is_young = age.is_none_or(|age| lived + CLOCK_RESOLUTION < age) && ack.sent <= at;
             if is_young
+                && excuse_deletions(&called, size, kept).is_none()
                 && !analysis.is_compacted(partition, ack.offset, at)
-                && !analysis.was_taken_back(partition, ack.offset)
             {
                 let too_young = age.map(|age| Case::AgeError(Some(id.topic), age - lived - CLOCK_RESOLUTION));
                 let mut causes = too_young.into_iter().chain([Case::DeletedRecord(id, ack.offset, ack.sent)]);
-                if let Some(one) =
-                    causes.find_map(|case| events?.excuse_for(Property::RetainedAsSet, case, ack.sent..=at))
-                {
+                let excuse = causes
+                    .find_map(|case| analysis.events?.excuse_for(Property::RetainedAsSet, case, ack.sent..=at))
+                    .or_else(|| analysis.excuse_reused(Property::RetainedAsSet, partition, ack.offset));
+                if let Some(one) = excuse {
                     excused.push(one);
                     continue;
                 }
+                let rule = match (age, bytes) {
+                    (Some(age), _) => format!("retention.ms keeps it for {age:?}"),
+                    (None, Some(bytes)) => format!("the log is smaller than retention.bytes, {bytes}"),
+                    (None, None) => "its topic has no retention limit".to_owned(),
+                };
                 cases.add_of(analysis, Property::RetainedAsSet, partition, [ack.offset; 2], || {
                     let who = analysis.names.of_node(node);
                     let detail = format!(

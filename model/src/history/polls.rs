@@ -8,26 +8,42 @@
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::analysis::Analysis;
-use super::{Op, OpKind, PartitionRef, Promises};
-use crate::{Property, Violation};
+use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
+use crate::{Excused, Property, Violation};
 
 /// Two consecutive records that a consumer polled from a partition.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) consumer: NodeId,
     pub(super) partition: PartitionRef,
     pub(super) from: i64,
     pub(super) to: i64,
+    /// The values at `from` and at `to`.
+    values: [ValueRef; 2],
     pub(super) at: Time,
     /// Whether one poll returned both records.
     pub(super) within_poll: bool,
     /// Whether the consumer reported a reset between the two.
     pub(super) after_reset: bool,
-    /// Number of offsets between the two that are known to hold a record; 0 if the step does not go forward.
-    pub(super) skipped: usize,
+    /// The offsets between the two that are known to hold a record. Empty if the step does not go forward.
+    pub(super) skipped: Vec<i64>,
 }
 
 impl Step {
+    /// The excuse that names one of its two records, or every record that it skips.
+    pub(super) fn excuse(&self, analysis: &Analysis, property: Property) -> Option<Excused> {
+        let excuse =
+            |(offset, value)| analysis.excuse_naming(property, &analysis.record_at(self.partition, offset, value));
+        let owed = self.skipped.iter().flat_map(|&offset| {
+            let values = analysis.values_at(self.partition, offset);
+            values
+                .filter(move |value| !analysis.may_be_left_out(self.partition, offset, *value))
+                .map(move |value| (offset, value))
+        });
+        let of_ends = [self.from, self.to].into_iter().zip(self.values).find_map(excuse);
+        of_ends.or_else(|| owed.map(excuse).collect::<Option<Vec<_>>>()?.pop())
+    }
+
     /// The violation of `property` by this step. `more` is appended to its sentence.
     pub(super) fn violation(&self, analysis: &Analysis, property: Property, more: &str) -> Violation {
         let reset = if self.after_reset { ", after a reset that nothing explains" } else { "" };
@@ -53,8 +69,8 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
     let mut offsets: Vec<(PartitionRef, i64)> = certain.map(|(p, offset, _)| (*p, *offset)).collect();
     offsets.dedup();
     let rank = |partition, offset| offsets.partition_point(|known| *known < (partition, offset));
-    // The last offset and its time. After a reset that does not start over, whether the position had been deleted.
-    let mut last: SortedMap<(NodeId, PartitionRef), (i64, Time, Option<bool>)> = SortedMap::new();
+    // The last record and its time. After a reset that does not start over, whether the position had been deleted.
+    let mut last: SortedMap<(NodeId, PartitionRef), ((i64, ValueRef), Time, Option<bool>)> = SortedMap::new();
     let mut steps = Vec::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         match kind {
@@ -62,7 +78,7 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
                 last.remove(&(node, partition));
             }
             OpKind::Reset { partition, .. } => {
-                let Some((from, _, reset)) = last.get_mut(&(node, partition)) else { continue };
+                let Some(((from, _), _, reset)) = last.get_mut(&(node, partition)) else { continue };
                 let start = analysis
                     .log_start_by(partition, at)
                     .filter(|_| analysis.lost(partition).is_none_or(|lost| at < lost.since));
@@ -73,8 +89,9 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
                     *reset = deleted;
                 }
             }
-            OpKind::Polled { partition, offset: to, .. } => {
-                let Some((from, before, reset)) = last.insert((node, partition), (to, at, None)) else {
+            OpKind::Polled { partition, offset: to, value, .. } => {
+                let Some(((from, earlier), before, reset)) = last.insert((node, partition), ((to, value), at, None))
+                else {
                     continue;
                 };
                 let after_reset = reset.is_some();
@@ -88,10 +105,20 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
                         && !analysis.is_compacted(*partition, *offset, at)
                         && !analysis.is_unknown_and_compacted(*partition, *offset, at)
                 };
-                let skipped = offsets[between].iter().filter(there).count();
-                if to <= from || skipped > 0 {
-                    let within_poll = before == at && !after_reset;
-                    steps.push(Step { consumer: node, partition, from, to, at, within_poll, after_reset, skipped });
+                let skipped = Vec::from_iter(offsets[between].iter().filter(there).map(|(_, offset)| *offset));
+                if to <= from || !skipped.is_empty() {
+                    let (within_poll, values) = (before == at && !after_reset, [earlier, value]);
+                    steps.push(Step {
+                        consumer: node,
+                        partition,
+                        from,
+                        to,
+                        values,
+                        at,
+                        within_poll,
+                        after_reset,
+                        skipped,
+                    });
                 }
             }
             _ => {}

@@ -9,12 +9,14 @@
 //! leader took again, because its log begins above the first one, does not count either, nor does a record that a producer
 //! without idempotence has given up: its request may still be on its way.
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet, StableSort};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, StableSort, Time};
 use tribunal_protocol::Uuid;
 
-use super::analysis::{Analysis, Cases};
+use super::analysis::Analysis;
+use super::cases::Cases;
 use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
-use crate::{Property, Violation};
+use crate::excuses::Origin;
+use crate::{Case, Excused, Property, RunEvent, Violation};
 
 /// A producer and its incarnation.
 type Source = (NodeId, u32);
@@ -29,17 +31,14 @@ enum Sent {
     BySeveral,
 }
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) {
     let Some(auditor) = promises.auditor else { return };
-    let mut polled: Vec<(PartitionRef, i64, ValueRef, ValueRef)> = Vec::new();
-    let mut at = Default::default();
-    for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
-        if let OpKind::Polled { partition, offset, key, value, .. } = op.kind {
-            polled.push((partition, offset, value, key));
-            at = op.at;
-        }
-    }
-    polled.stable_sort();
+    let (polled, at) = final_log(analysis, auditor);
     let sent = sent(analysis);
     let failed = |op: &Op| if let OpKind::Failed { id, .. } = op.kind { Some((op.node, id)) } else { None };
     let given_up: SortedSet<(NodeId, u64)> = analysis.history.ops().iter().filter_map(failed).collect();
@@ -55,8 +54,11 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             Sent::Never | Sent::BySeveral => continue,
         };
         let producer = source.0;
-        if promises.keyed.contains(&producer) && key != ValueRef::NULL {
-            let topic = analysis.history.partition(partition).topic;
+        let topic = analysis.history.partition(partition).topic;
+        if promises.keyed.contains(&producer)
+            && key != ValueRef::NULL
+            && !may_have_moved(analysis, (partition, offset, value))
+        {
             let (first, there) = *keys.entry((topic, key, *source)).or_insert((partition, offset));
             if first != partition {
                 cases.add(analysis, Property::SendOrder, partition, || {
@@ -92,9 +94,12 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             continue;
         }
         let newest = next.entry((partition, *source)).or_insert((0, offset, value));
-        match ids.get(ids.partition_point(|id| *id < newest.0)) {
-            Some(id) => *newest = (id + 1, offset, value),
-            None => cases.add_of(analysis, Property::SendOrder, partition, [newest.1, offset], || {
+        if let Some(id) = ids.get(ids.partition_point(|id| *id < newest.0)) {
+            *newest = (id + 1, offset, value);
+        } else if let Some(one) = excuse(analysis, *source, partition, [(offset, value), (newest.1, newest.2)]) {
+            excused.push(one);
+        } else {
+            cases.add_of_producer(analysis, Property::SendOrder, (partition, producer), [newest.1, offset], || {
                 let (called, producer) = (analysis.called(partition), analysis.names.of_node(producer));
                 let (shown, before) = (analysis.shown(value), analysis.shown(newest.2));
                 let detail = format!(
@@ -102,11 +107,72 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                     newest.1
                 );
                 let cause = [newest.1, offset].into_iter().filter_map(|offset| analysis.commit_of(partition, offset));
-                Violation { cause: cause.collect(), ..analysis.violation(Property::SendOrder, partition, at, detail) }
-            }),
+                let violation = analysis.violation(Property::SendOrder, partition, at, detail);
+                Violation { cause: cause.collect(), ..violation }
+            });
         }
     }
     cases.into(violations);
+}
+
+/// The partition, offset, value and key of each record that the auditor has polled, and the time of its last poll.
+fn final_log(analysis: &Analysis, auditor: NodeId) -> (Vec<(PartitionRef, i64, ValueRef, ValueRef)>, Time) {
+    let (mut polled, mut at) = (Vec::new(), Time(0));
+    for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
+        if let OpKind::Polled { partition, offset, key, value, .. } = op.kind {
+            polled.push((partition, offset, value, key));
+            at = op.at;
+        }
+    }
+    polled.stable_sort();
+    (polled, at)
+}
+
+/// Keys move when a topic gets more partitions, but not those of the records that were written before.
+fn may_have_moved(analysis: &Analysis, (partition, offset, value): (PartitionRef, i64, ValueRef)) -> bool {
+    let event = RunEvent::AddedPartitions(analysis.history.partition(partition).topic);
+    let added = analysis.events.and_then(|events| events.events.get(&event));
+    added.is_some_and(|added| analysis.ack_of(partition, offset, value).is_none_or(|ack| added.first <= ack.at))
+}
+
+/// The excuse for a pair of records, of which the first is behind the second although it was sent earlier.
+fn excuse(analysis: &Analysis, source: Source, partition: PartitionRef, pair: [(i64, ValueRef); 2]) -> Option<Excused> {
+    let [late, early] = pair.map(|(offset, value)| analysis.record_at(partition, offset, value));
+    let in_new_topic = || {
+        let Origin::Seen { sent, .. } = late.origin else { return None };
+        let case = Case::FirstRecordsOf(late.partition.topic);
+        let excuse = analysis.events?.excuse_for(Property::SendOrder, case, Time(0)..=Time(u64::MAX))?;
+        let own = analysis.acks.iter().filter(|ack| (ack.partition, ack.producer) == (partition, source.0));
+        let first = own.filter(|ack| ack.incarnation >= source.1).map(|ack| ack.at).min();
+        first.is_none_or(|first| sent <= first).then_some(excuse)
+    };
+    [late, early].iter().find_map(|record| analysis.excuse_naming(Property::SendOrder, record)).or_else(in_new_topic)
+}
+
+/// The records whose first copy is behind one that their producer has sent later, whatever it was promised.
+pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: NodeId) -> u64 {
+    let log = match promises.auditor {
+        Some(auditor) => Vec::from_iter(final_log(analysis, auditor).0.into_iter().map(|one| (one.0, one.1, one.2))),
+        None => {
+            // Without the final reads, nothing tells which of two records at one offset is left.
+            let twice = analysis.known.windows(2).filter(|pair| (pair[0].0, pair[0].1) == (pair[1].0, pair[1].1));
+            let unclear = SortedSet::from_iter(twice.map(|pair| pair[0].0));
+            Vec::from_iter(analysis.known.iter().copied().filter(|one| !unclear.contains(&one.0)))
+        }
+    };
+    let (mut sent, mut newest, mut overtaken) = (sent(analysis), SortedMap::new(), 0);
+    for (partition, _, value) in log {
+        let known = std::mem::replace(&mut sent[analysis.history.values().place(value)], Sent::Never);
+        let Sent::Once(source, id) = known else { continue };
+        let newest = newest.entry((partition, source)).or_insert(id);
+        let is_first_copy = || {
+            let first = analysis.places.partition_point(|one| (one.0, one.1) < (partition, value));
+            !analysis.is_deleted(partition, analysis.places[first].2)
+        };
+        overtaken += u64::from(id < *newest && source.0 != prober && is_first_copy());
+        *newest = id.max(*newest);
+    }
+    overtaken
 }
 
 /// The senders by the place of each value. The null value has none.

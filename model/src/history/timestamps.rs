@@ -2,7 +2,7 @@
 
 use tribunal_contract::Span;
 
-use super::{History, Promises};
+use super::{Evidence, History, Promises};
 use crate::{Case, Names, Property, Truth, Violation};
 
 impl History {
@@ -17,9 +17,8 @@ impl History {
         if *promises == strict {
             return;
         }
-        let anomalies = |promises: &Promises| {
-            self.judge_and_count(promises, names, has_truth.then_some(events), Some(events), None).0.violations
-        };
+        let evidence = Evidence { truth: has_truth.then_some(events), events: Some(events), excuses: None };
+        let anomalies = |promises: &Promises| self.judge_and_count(promises, names, evidence, None).0.violations;
         let all = anomalies(&strict);
         let left = if all.is_empty() { Vec::new() } else { anomalies(promises) };
         let cases = |one: &Violation| one.subjects.len().max(1);

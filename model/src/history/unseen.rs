@@ -8,16 +8,26 @@ use std::collections::BTreeMap;
 use tribunal_common::TopicIdPartition;
 
 use super::Promises;
-use super::analysis::{Analysis, Cases};
-use crate::{Property, Violation};
+use super::analysis::Analysis;
+use super::cases::Cases;
+use crate::{Excused, Property, Violation};
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) {
     let mut cases = Cases::new();
     for ack in &analysis.acks {
-        if !promises.covers(ack.at) || analysis.is_deleted(ack.partition, ack.offset) || analysis.is_read(ack) {
+        if !promises.covers(ack.at) || analysis.is_read(ack) || analysis.is_record_deleted(ack) {
             continue;
         }
-        cases.add_of(analysis, Property::Unseen, ack.partition, [ack.offset; 2], || {
+        if let Some(one) = analysis.excuse_naming(Property::Unseen, &analysis.record_of(ack)) {
+            excused.push(one);
+            continue;
+        }
+        cases.add_of_producer(analysis, Property::Unseen, (ack.partition, ack.producer), [ack.offset; 2], || {
             let (called, at) = (analysis.called(ack.partition), analysis.names.seconds(ack.at));
             let producer = analysis.names.of_node(ack.producer);
             let (absent, cause) = analysis.loss(ack);
@@ -35,7 +45,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 pub(super) fn deleted_unread(analysis: &Analysis) -> BTreeMap<TopicIdPartition, u64> {
     let mut unread = BTreeMap::new();
     for ack in &analysis.acks {
-        if analysis.is_below_start(ack.partition, ack.offset) && !analysis.is_read(ack) {
+        if analysis.is_record_below_start(ack) && !analysis.is_read(ack) {
             *unread.entry(analysis.history.partition(ack.partition)).or_default() += 1;
         }
     }

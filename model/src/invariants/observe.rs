@@ -176,8 +176,7 @@ impl Invariants {
             }
             Obs::RecordsDeleted { partition, before, start } => {
                 let p = self.truth.index(*partition);
-                let asked = &mut self.truth.partitions[p].asked_start;
-                *asked = (*asked).max(*start);
+                self.truth.partitions[p].asked_starts.push((at, *start));
                 deleted_as_asked::check(&self.truth, p, at, node, (*before, *start))
             }
             Obs::LogStart { log, start, emptied: true } => {

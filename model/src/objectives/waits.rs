@@ -15,6 +15,8 @@ pub struct Waits {
     pub stall: Option<Wait>,
     /// The p50 and p99 of the time from a send to its outcome.
     pub send: Option<[Span; 2]>,
+    /// The share of the sends that were acknowledged within 0.5 s, in parts per million.
+    pub availability: Option<u64>,
     /// The most records that a reader had yet to poll, of those written since it began.
     pub lag: Option<u64>,
     /// The longest wait of each kind in each partition, if it took more than 3 s.
@@ -151,6 +153,7 @@ impl Objectives {
         Waits {
             outage: since.zip(*partition).map(|(since, partition)| Wait { partition, since, length: Span(*longest) }),
             stall: self.stall,
+            availability: (!self.prompt.all.is_empty()).then(|| Measure::Availability.of(&self.prompt.all)),
             blocked: self.applications.longest_call,
             failed_clients: self.applications.failed_clients,
             unsent: self.applications.unsent,

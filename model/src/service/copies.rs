@@ -15,6 +15,8 @@ pub(super) struct Copies {
     pub(super) doubled: SortedSet<NodeId>,
     /// The first commit of each partition that too few replicas had.
     pub(super) scarce: SortedMap<TopicIdPartition, Violation>,
+    /// The last setting of each partition, and the log end when it was raised. Earlier records needed fewer copies.
+    settings: SortedMap<TopicIdPartition, (u32, i64)>,
 }
 
 impl Copies {
@@ -27,7 +29,14 @@ impl Copies {
         min_insync: u32,
         truth: &Truth,
     ) {
-        let Some(partition) = truth.partition(id).filter(|_| end > 0) else { return };
+        let Some(partition) = truth.partition(id) else { return };
+        let (before, from) = self.settings.entry(id).or_insert((min_insync, 0));
+        if std::mem::replace(before, min_insync) < min_insync {
+            *from = partition.replicas().map(|(node, _)| partition.longest(node)).fold(0, i64::max);
+        }
+        if end <= *from || min_insync <= 1 {
+            return;
+        }
         // A leader may not know yet that a reassignment has added replicas.
         let least = partition.fewest_replicas.min(min_insync as usize);
         // A replica may have lost the records while the fetch that reports them was on its way.

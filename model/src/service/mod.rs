@@ -208,7 +208,7 @@ impl Service {
         match obs {
             Obs::Client(client) => self.clients.observe(at, node, client),
             Obs::HighWatermark { partition, value, leader: true } => {
-                if let Some(topic) = self.topics.get(&partition.topic).filter(|topic| topic.min_insync > 1) {
+                if let Some(topic) = self.topics.get(&partition.topic) {
                     self.copies.exposed((at, node), *partition, *value, topic.min_insync, truth);
                 }
             }

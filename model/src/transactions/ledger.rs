@@ -142,6 +142,19 @@ impl Ledger {
         gone.filter_map(|(marker, batches)| Some((*marker, *batches.iter().find(left)?))).next()
     }
 
+    /// Whether a batch that the leader lacks can still affect `offset`, for this producer or for any. Without its marker a transaction
+    /// joins the producer's next one, so the effect ends with the second marker after the loss.
+    pub(super) fn feels_loss(&self, producer: Option<i64>, offset: i64, lacks: impl Fn(i64, i32) -> bool) -> bool {
+        let own = self.written.iter().filter(|(_, one)| producer.is_none_or(|id| one.producer.0 == id));
+        own.filter(|((base, epoch), _)| lacks(*base, *epoch)).any(|((_, lost_in), lost)| {
+            let later = self.written.iter().filter(|((base, epoch), one)| {
+                let is_marker = one.producer.0 == lost.producer.0 && one.kind != Kind::Records;
+                is_marker && epoch > lost_in && *base < offset && !lacks(*base, *epoch)
+            });
+            later.count() < 2
+        })
+    }
+
     /// The producer epoch, and the coordinator epoch of the last marker.
     pub(super) fn epochs(&self, producer_id: i64) -> Option<(i16, i32)> {
         self.epochs.get(&producer_id).copied()

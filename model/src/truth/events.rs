@@ -77,6 +77,8 @@ pub enum RunEvent {
     ProgramBackdates(Uuid, Span),
     /// The only unclean election of a polled partition has kept the records before this offset.
     KeptBefore(TopicIdPartition, i64),
+    /// The node is a workload's producer, in a run with a user's program.
+    WorkloadProducer(NodeId),
 }
 
 impl RunEvent {
@@ -124,6 +126,7 @@ impl RunEvent {
             RunEvent::ProgramMayCompact(id) => format!("{} may be compacted", partition(id)),
             RunEvent::RepairedDisk(id) => format!("the disk of {} works again", node(id)),
             RunEvent::HeldUp(id) => format!("an operator's change has held up {}", node(id)),
+            RunEvent::WorkloadProducer(id) => format!("{} belongs to a workload", node(id)),
             RunEvent::LibraryClient(id) => format!("{} is a client library", node(id)),
             RunEvent::NoElection(id) => format!("{} had no election", id.map_or("the coordinators".into(), partition)),
             RunEvent::SilentHost(id) => format!("the host of {} did not even refuse connections", node(id)),

@@ -3,6 +3,8 @@
 //! Only this file knows how unclean elections and losses change the meaning of offsets and leader epochs. An election that loses
 //! nothing takes nothing back.
 
+use core::ops::Range;
+
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
@@ -23,8 +25,9 @@ pub(crate) struct Lost {
     /// The time of the first loss, and of the last.
     pub(crate) since: Time,
     pub(crate) until: Time,
-    /// The lowest offset of any loss.
+    /// The lowest offset of any loss, and the offset after the highest.
     pub(crate) from: i64,
+    pub(crate) to: i64,
 }
 
 impl Partition {
@@ -91,7 +94,7 @@ impl Partition {
         let Some(replica) = self.replicas.get(node.index()) else { return };
         let lost = self.committed.rebase(&replica.log);
         if !lost.is_empty() {
-            self.lose(at, lost.start);
+            self.lose(at, lost);
         }
     }
 
@@ -99,13 +102,13 @@ impl Partition {
     pub(crate) fn expose_out_of_office(&mut self, at: Time, node: NodeId, end: i64) {
         if end > self.committed.end() || self.holding(node, end) == Holding::Other {
             let common = self.replica(node).map_or(0, |replica| self.committed.log.common_end(&replica.log));
-            self.lose(at, common.min(self.committed.end()));
+            self.lose(at, common.min(self.committed.end())..end);
         }
     }
 
-    fn lose(&mut self, at: Time, from: i64) {
-        let lost = self.lost.get_or_insert(Lost { since: at, until: at, from });
-        (lost.until, lost.from) = (at, lost.from.min(from));
+    fn lose(&mut self, at: Time, Range { start: from, end: to }: Range<i64>) {
+        let lost = self.lost.get_or_insert(Lost { since: at, until: at, from, to });
+        (lost.until, lost.from, lost.to) = (at, lost.from.min(from), lost.to.max(to));
     }
 }
 

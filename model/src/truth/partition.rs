@@ -124,8 +124,8 @@ pub(crate) struct Partition {
     pub(crate) starts: Vec<Start>,
     /// The truncations of all replicas: the time, and the offsets that went. `cuts` has only those below what is committed.
     pub(crate) truncations: Vec<(Time, core::ops::Range<i64>)>,
-    /// The highest log start that an administrator asked for.
-    pub(crate) asked_start: i64,
+    /// The log starts that an administrator has asked for, each with its time.
+    pub(crate) asked_starts: Vec<(Time, i64)>,
     /// The replicas before the reassignment under way, or the present ones, in ascending order.
     pub(crate) settled: Vec<i32>,
     /// The least number of replicas that it has ever had.
@@ -163,7 +163,7 @@ impl Partition {
             cuts: Vec::new(),
             starts: Vec::new(),
             truncations: Vec::new(),
-            asked_start: 0,
+            asked_starts: Vec::new(),
             settled: Vec::new(),
             fewest_replicas: usize::MAX,
             former_ends: Vec::new(),

@@ -111,11 +111,13 @@ fn finish(mut run: Run, inside: bool, promises: &Promises, property: Property) {
     expect_among(run.2, inside, &run.0.excused(), property, &run.0.found.violations);
 }
 
-/// Offsets may repeat from the first lost one on.
+/// An offset may repeat only if its first record is lost.
 fn lost_records(inside: bool) {
-    let (mut run, offset) = (run(Excuse::LostRecords), if inside { 2 } else { 1 });
+    let mut run = run(Excuse::LostRecords);
+    let first = || [sent(0, "a"), acknowledged(0, BILLS, 2)];
+    run.tell(PRODUCER, first().into_iter().filter(|_| inside));
     elect(&mut run, BILLS, 2);
-    run.tell(PRODUCER, [sent(0, "a"), acknowledged(0, BILLS, offset), sent(1, "b"), acknowledged(1, BILLS, offset)]);
+    run.tell(PRODUCER, first().into_iter().filter(|_| !inside).chain([sent(1, "b"), acknowledged(1, BILLS, 2)]));
     finish(
         run,
         inside,
@@ -124,7 +126,7 @@ fn lost_records(inside: bool) {
     );
 }
 
-/// An epoch may go back only in the log that has lost records.
+/// An epoch may go back only in the log that has lost a batch of that producer, or its decision.
 fn lost_transactions(inside: bool) {
     let written = |epoch, offset| Obs::TransactionWritten {
         partition: BILLS,
@@ -143,7 +145,9 @@ fn lost_transactions(inside: bool) {
         (Excuse::LostDecision, PRODUCERS, [moved(1), moved(0)]),
     ] {
         let mut run = run(rule);
-        elect(&mut run, if inside { log } else { OTHER }, 2);
+        let lost = Obs::TransactionWritten { partition: BILLS, producer: (5, 0), offsets: (3, 3), leader_epoch: 0 };
+        run.tell(1, (inside && log == BILLS).then_some(lost));
+        elect(&mut run, if inside || log == BILLS { log } else { OTHER }, 2);
         run.tell(2, anomaly);
         finish(run, inside, &Promises::default(), Property::TransactionEpochs);
     }

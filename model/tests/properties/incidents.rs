@@ -9,7 +9,14 @@ fn at(seconds: u64) -> Time {
 }
 
 fn fault(began: u64, ended: u64) -> Disturbance {
-    Disturbance { began: at(began), ended: at(ended), loses_requests: true, refuses: false }
+    Disturbance {
+        began: at(began),
+        ended: at(ended),
+        loses_requests: true,
+        refuses: false,
+        moves_clock: false,
+        stops_clients: false,
+    }
 }
 
 /// The incident ends at 100 s, and a request times out after 2 s.
@@ -60,4 +67,35 @@ pub(crate) fn disturbed_client(inside: bool) {
     let wrong = blocked.check(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
     assert_eq!((wrong.is_none(), uses.all().len()), (inside, usize::from(inside)));
     crate::excuse_rows::saw(Excuse::DisturbedClient, inside);
+}
+
+#[test]
+fn a_send_may_fail_with_a_retriable_error_only_at_its_limits() {
+    use tribunal_protocol::ErrorCode::{KafkaStorageError, MessageTooLarge};
+    let gave_up = |error, waited, was_refused| Incident::GaveUp {
+        error,
+        waited: Span::from_secs(waited),
+        limit: Span::from_secs(5),
+        was_refused,
+    };
+    assert_eq!(blamed(&gave_up(KafkaStorageError, 4, false), &[fault(97, 97)]), Some(Property::NoNeedlessStop));
+    for right in
+        [gave_up(KafkaStorageError, 5, false), gave_up(KafkaStorageError, 0, true), gave_up(MessageTooLarge, 0, false)]
+    {
+        assert_eq!(blamed(&right, &[]), None, "{right:?}");
+    }
+    assert_eq!(
+        blamed(&gave_up(KafkaStorageError, 0, false), &[Disturbance { moves_clock: true, ..fault(99, 99) }]),
+        None
+    );
+}
+
+#[test]
+fn only_a_disturbed_broker_may_keep_the_records_of_a_closed_member() {
+    let locked = Incident::Locked { since_close: Span::from_secs(30), detail: String::new() };
+    assert_eq!(
+        blamed(&locked, &[fault(10, 20), Disturbance { stops_clients: true, ..fault(70, 75) }]),
+        Some(Property::ServedInTime)
+    );
+    assert_eq!(blamed(&locked, &[fault(70, 75)]), None);
 }

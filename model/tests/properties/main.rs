@@ -9,6 +9,7 @@ mod history;
 mod incidents;
 mod libraries;
 mod listeners;
+mod named_records;
 mod outboxes;
 mod program_excuses;
 mod promises;

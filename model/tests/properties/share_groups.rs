@@ -80,3 +80,28 @@ fn a_record_with_attempts_left_must_come() {
     assert!(own.is_owed((1, Time(0)), LIMIT));
     assert_eq!([0, 1].map(|offset| own.check_owed(offset, LIMIT).unwrap().0), [GroupMissed; 2]);
 }
+
+#[test]
+fn a_record_stays_locked_only_if_its_member_has_closed_and_another_got_nothing() {
+    use tribunal_contract::{Span, Time};
+    use tribunal_model::share_groups::{Delivery, Load, SharePartition};
+    let at = |seconds| Time(0) + Span::from_secs(seconds);
+    let delivery = |member: &str, seconds| Delivery {
+        member: member.into(),
+        name: member.into(),
+        load: Load::default(),
+        asked: at(seconds),
+        at: at(seconds),
+        lock: Span::from_secs(30),
+        count: 1,
+    };
+    for (closer, empty_fetch, is_locked) in [("a", 10, true), ("a", 3, false), ("b", 10, false)] {
+        let mut partition = SharePartition::default();
+        partition.deliver(0, delivery("a", 1), 5);
+        partition.close(closer.into(), at(2));
+        partition.fetch_nothing(at(empty_fetch), Load::default());
+        assert_eq!(partition.stayed_locked(0, &delivery("c", 31)).is_some(), is_locked);
+        assert!(partition.check_aborted(0..1, at(0)..at(2)).is_some());
+        assert!(partition.check_aborted(0..1, at(2)..at(9)).or(partition.check_aborted(1..2, at(0)..at(2))).is_none());
+    }
+}

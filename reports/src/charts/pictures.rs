@@ -14,7 +14,7 @@ pub fn write_pictures(panels: &[Panel], scene: &Scene, folder: &Path, also_png: 
     for panel in panels {
         let path = folder.join(format!("{}.svg", panel.id));
         let undrawn = |why: String| ReportError::Corrupt { path: path.clone(), why };
-        std::fs::write(&path, svg(panel, scene).map_err(undrawn)?).map_err(ReportError::io(&path))?;
+        crate::whole_file::write(&path, svg(panel, scene).map_err(undrawn)?).map_err(ReportError::io(&path))?;
         if also_png {
             png(panel, scene, &path.with_extension("png")).map_err(undrawn)?;
         }

@@ -70,7 +70,7 @@ impl Comparison {
         write_pictures(&panels, &Scene::default(), &folder.join("charts"), options.png)?;
         self.write_csv(&folder.join("compare.csv"))?;
         let page = folder.join("compare.html");
-        std::fs::write(&page, self.page(&panels)).map_err(ReportError::io(&page))?;
+        crate::whole_file::write(&page, self.page(&panels)).map_err(ReportError::io(&page))?;
         Ok(page)
     }
 }

@@ -68,7 +68,7 @@ pub fn export(folder: &RunFolder, format: Format, out: Option<&Path>) -> Result<
             shiviz::log(&reading, &trace)
         }
     };
-    std::fs::write(&out, text).map_err(ReportError::io(&out))?;
+    crate::whole_file::write(&out, text).map_err(ReportError::io(&out))?;
     Ok(out)
 }
 

@@ -72,7 +72,8 @@ impl HuntPage<'_> {
             body: self.coverage(),
         }));
         sections.extend(self.sections);
-        std::fs::write(&page, page_of_charts("Hunt", &head, &sections, self.panels)).map_err(ReportError::io(&page))?;
+        crate::whole_file::write(&page, page_of_charts("Hunt", &head, &sections, self.panels))
+            .map_err(ReportError::io(&page))?;
         Ok(page)
     }
 

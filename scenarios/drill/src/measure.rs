@@ -40,12 +40,16 @@ pub fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path
     let request = RunRequest { subject: Subject::Seed(scenario.clone(), seed), recorded: None, required: false };
     let mut kept = Kept::default();
     execute(&[request], &RunOptions { report: true, ..RunOptions::quiet(out.to_owned()) }, world, &mut kept)?;
-    let answer = RunFolder::open(&RunFolder::path_of(out, &scenario.name, seed))?.read_answer()?;
+    let folder = kept.runs[0].folder.clone().unwrap_or_else(|| RunFolder::path_of(out, &scenario.name, seed));
+    let answer = RunFolder::open(&folder)?.read_answer()?;
     Ok(Measured { run: kept.runs.remove(0), figures: answer.figures.unwrap_or_default(), topics: answer.topics })
 }
 
 /// Writes a file and the folders above it.
 pub fn save(path: &Path, text: &str) -> Result<(), RunError> {
-    let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, text));
+    let written = path
+        .parent()
+        .map_or(Ok(()), std::fs::create_dir_all)
+        .and_then(|()| tribunal_reports::whole_file::write(path, text));
     written.map_err(|error| RunError::new(format!("{}: {error}", path.display())))
 }

@@ -126,7 +126,8 @@ impl Shrunk {
 
     fn to_working(&self) -> internal::Shrunk {
         let Shrunk { before, after, runs, wall, .. } = *self;
-        internal::Shrunk { plan: self.plan.to_working(), violation: self.violation.clone(), before, after, runs, wall }
+        let (plan, violation) = (self.plan.to_working(), self.violation.clone());
+        internal::Shrunk { plan, violation, before, after, runs, wall, replacements: Vec::new() }
     }
 }
 

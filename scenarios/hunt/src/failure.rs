@@ -94,6 +94,7 @@ pub(crate) fn run_into_folder(
     world: &dyn World,
 ) -> Result<RunFolder, RunError> {
     let path = RunFolder::path_of(out, &plan.scenario, plan.seed);
+    let _beside_other_hunts = RunFolder::wait_for(path.parent().unwrap_or(out))?;
     // The request names the plan in this folder, so an earlier one there would count as its input, and be kept.
     RunFolder::create(&path)?;
     let name = path.join("plan.toml").display().to_string();

@@ -218,6 +218,18 @@ pub struct Delivery {
     pub output_matched_by: Option<Identity>,
     /// The time without progress after which the check concludes.
     pub within: Span,
+    /// Whether the file has that key, which may have the default value.
+    has_within: bool,
+}
+
+impl Delivery {
+    const WITHIN: Span = Span::from_secs(10);
+
+    /// Whether the user has chosen `within`, so that no excuse may lengthen it.
+    #[doc(hidden)]
+    pub fn has_chosen_within(&self) -> bool {
+        self.has_within || self.within != Delivery::WITHIN
+    }
 }
 
 /// How often an input record must arrive.
@@ -268,7 +280,8 @@ defaults! {
         order_per_key: false,
         matched_by: Identity::Value,
         output_matched_by: None,
-        within: Span::from_secs(10),
+        within: Delivery::WITHIN,
+        has_within: false,
     };
     RegistryOutage RegistryOutage { nth: 1, lasts: Span::from_secs(1) };
 }
@@ -382,7 +395,9 @@ impl Keys for Delivery {
         v.key("order_per_key", "Whether the records of a key must first arrive in order.", &mut self.order_per_key);
         v.key("match", "A record's identity: \"key\", \"value\", `header:NAME` or `json:FIELD`.", &mut self.matched_by);
         v.key("match_output", "The same for the output topic, if it differs.", &mut self.output_matched_by);
-        v.key("within", "Time without progress after which the check concludes.", &mut self.within);
+        let mut within = self.has_chosen_within().then_some(self.within);
+        v.key("within", "Time without progress after which the check concludes; by default 10s.", &mut within);
+        (self.within, self.has_within) = (within.unwrap_or(Delivery::WITHIN), within == Some(Delivery::WITHIN));
     }
 }
 

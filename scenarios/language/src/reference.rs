@@ -93,7 +93,7 @@ const TARGETS: &str = "
 targets
   broker 2             the broker of that id
   leader:orders/0      the leader of the partition at that moment
-  follower:orders/0    one of its followers, chosen by the seed
+  follower:orders/0    one of its followers, chosen by the seed; a crash, pause or shutdown takes one that runs
   followers:orders/0   all of its followers
   isr:orders/0         all of its in-sync replicas, with the leader
   rack:a               every broker and controller on that rack; see `racks` of [cluster]

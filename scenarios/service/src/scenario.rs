@@ -271,11 +271,9 @@ impl LiveScenario {
         self.places.as_ref().is_some_and(|places| places.has(key))
     }
 
-    /// Whether the user has written `within` for a delivery. The run of a plan has no file, and knows only the value.
+    /// Whether the user has written `within` for a delivery.
     pub fn has_chosen_within(&self) -> bool {
-        let usual = tribunal_language::live::Delivery::default().within;
-        let mut deliveries = self.live().deliveries.iter().enumerate();
-        deliveries.any(|(index, one)| one.within != usual || self.sets(&format!("delivery[{index}].within")))
+        self.live().deliveries.iter().any(|one| one.has_chosen_within())
     }
 
     /// What the file forbids and only workloads could show.

@@ -18,6 +18,7 @@ pub(crate) mod operations;
 pub(crate) mod served;
 pub(crate) mod targets;
 pub(crate) mod topic_actions;
+mod topic_settings;
 pub(crate) mod triggers;
 pub(crate) mod weakening;
 pub(crate) mod zombie;
@@ -148,6 +149,7 @@ pub(super) struct Faults {
     clock_uses: SortedMap<NodeId, tribunal_model::ClockUse>,
     /// Each DeleteRecords: its time, its partition by name and by id, and its offset, which is `None` for the high watermark.
     pub(crate) deletions: Vec<(Time, Partition, TopicIdPartition, Option<i64>)>,
+    confirmed: topic_settings::Confirmed,
     /// The nodes of the apps that are servers, and so no clients.
     pub(super) servers: Vec<NodeId>,
     /// Brokers that stay down by the plan, also in the liveness phase.
@@ -208,6 +210,7 @@ impl Faults {
             clocks: SortedMap::new(),
             clock_uses: SortedMap::new(),
             deletions: Vec::new(),
+            confirmed: Default::default(),
             buried: Vec::new(),
             returned: SortedSet::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),

@@ -42,7 +42,7 @@ use crate::apps::outbox::OutboxApp;
 use crate::capabilities::Capabilities;
 use crate::checks::examination::examine;
 use crate::checks::images;
-use crate::checks::service::{self, LOOK, World};
+use crate::checks::service::{LOOK, World};
 use crate::external::{Attachment, Processes, Program};
 use crate::hosted::{Hub, Lent};
 use crate::internal::{Trial, Violation};
@@ -221,8 +221,11 @@ impl<'p> Run<'p> {
         self.take_findings();
         self.consult_oracles();
         self.examine_rewritten();
+        // The checks of this look cover the time since the last one, so values are forgotten only for the next.
+        let plan = self.served.plan.as_ref().unwrap_or(self.plan);
+        self.faults.tell_settings(plan, &mut self.kernel);
+        self.faults.confirm_settings(plan, &self.kernel);
         let Some(mut service) = self.kernel.observer_mut().checks.service.take() else { return };
-        service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.observer().checks.invariants.truth();
         let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));
         found.extend(self.looks.images.look(

@@ -4,7 +4,7 @@
 //! transaction, and stops in another partition before a record of the same transaction.
 
 use super::{Access, Analysis, Transactions};
-use crate::history::analysis::Cases;
+use crate::history::cases::Cases;
 use crate::{Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {

@@ -9,7 +9,7 @@
 use tribunal_contract::SortedMap;
 
 use super::{Analysis, Op, OpKind, PartitionRef, Transaction, Transactions};
-use crate::history::analysis::Cases;
+use crate::history::cases::Cases;
 use crate::{Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {

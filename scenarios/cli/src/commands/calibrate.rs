@@ -70,7 +70,8 @@ pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
                 let mut file: toml_edit::DocumentMut = files::load(path)?.text().parse()?;
                 file.entry("cluster").or_insert(toml_edit::table())["calibration"] = times.to_toml().parse()?;
                 file["cluster"]["start_time"] = start.parse()?;
-                std::fs::write(path, file.to_string()).map_err(|error| format!("{}: {error}", path.display()))?;
+                tribunal_reports::whole_file::write(path, file.to_string())
+                    .map_err(|error| format!("{}: {error}", path.display()))?;
                 print_line(format!("wrote {}", path.display()));
                 Ok(())
             })

@@ -253,7 +253,8 @@ const OUT: &str = "target/tribunal/check";
 fn write_plan(script: &Script, name: &str, out: Option<&Path>) -> Result<PathBuf, String> {
     let folder = out.unwrap_or(Path::new(OUT)).join(name);
     let path = folder.join("plan.toml");
-    let written = std::fs::create_dir_all(&folder).and_then(|()| std::fs::write(&path, script.to_toml()));
+    let written =
+        std::fs::create_dir_all(&folder).and_then(|()| tribunal_reports::whole_file::write(&path, script.to_toml()));
     written.map(|()| path.clone()).map_err(|error| format!("{}: {error}", path.display()))
 }
 
@@ -317,7 +318,7 @@ pub(super) fn replay(script: &Script, args: &ReplayArgs) -> Exit {
 
 /// Follows a script into a run's folder, and writes its report on request.
 fn recorded(script: &Script, out: &Path, path: &Path, report: bool) -> Result<(Followed, Option<PathBuf>), String> {
-    let folder = RunFolder::create(out).map_err(|error| error.to_string())?;
+    let folder = RunFolder::claim(out).map_err(|error| error.to_string())?;
     let followed = follow_into(script, &folder, &path.display().to_string())?;
     let drawn = report.then(|| write_report(&folder, ReportOptions::default())).transpose();
     Ok((followed, drawn.map_err(|error| error.to_string())?))

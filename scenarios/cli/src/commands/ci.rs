@@ -35,7 +35,9 @@ impl MachineArgs {
         if let Some(path) = &self.junit {
             let text = mask_document(&suite.junit_with(outputs)?).into_owned();
             let folder = path.parent().unwrap_or(Path::new(""));
-            fs::create_dir_all(folder).and_then(|()| fs::write(path, text)).map_err(|error| wrong(path, error))?;
+            fs::create_dir_all(folder)
+                .and_then(|()| tribunal_reports::whole_file::write(path, text))
+                .map_err(|error| wrong(path, error))?;
         }
         if self.github {
             suite.annotations().iter().for_each(|line| print_raw(&line_of(line)));
@@ -184,6 +186,10 @@ impl Reporter for Collector<'_> {
 
     fn wants_answers(&self) -> bool {
         true
+    }
+
+    fn is_ahead_of_pages(&self) -> bool {
+        self.inner.is_ahead_of_pages()
     }
 
     fn answered(&mut self, run: &RunOutcome, answer: &Answer) {

@@ -124,7 +124,7 @@ fn trace(what: &Path, nth: usize, world: Option<&dyn World>) -> Result<Trace, Un
     };
     let path = folder_of_plan(nth);
     let failed = |error: ReportError| Unread::Failed(error.into());
-    let folder = RunFolder::create(&path).map_err(failed)?;
+    let folder = RunFolder::claim(&path).map_err(failed)?;
     run_caught(world, &request.subject.plan(), &How { bugs: &bugs, folder: Some(&folder), ..How::default() })
         .map_err(failed)?;
     read(&path.join("trace.bin"))

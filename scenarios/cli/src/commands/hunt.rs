@@ -165,8 +165,10 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
         let path = shrunk.save(regressions).map_err(cannot_save)?;
         let record = shrunk.record(&path);
         match output.message_format {
-            MessageFormat::Human => print(&hunt_text::shrunk(&record)),
-            MessageFormat::Json => json::print(&json::Tagged { r#type: "shrunk", value: &record }),
+            MessageFormat::Human => {
+                print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&shrunk.replacements)))
+            }
+            MessageFormat::Json => json::print(&hunt_text::ShrunkLine::of(&record, &shrunk.replacements)),
         }
         if world.can_branch()
             && !args.how.no_report

@@ -405,8 +405,9 @@ pub(super) fn merge(args: &MergeArgs, out: &Path, unfinished: Option<String>) ->
         let folders = [if shard.is_dir() { Some(&**shard) } else { shard.parent() }, out.parent()];
         let [from, to] =
             folders.map(|folder| Finding::report_in(folder.unwrap_or(Path::new("")), found.scenario.as_ref()));
-        _ = std::fs::read(from)
-            .and_then(|page| std::fs::create_dir_all(to.with_file_name("")).and_then(|()| std::fs::write(&to, page)));
+        _ = std::fs::read(from).and_then(|page| {
+            std::fs::create_dir_all(to.with_file_name("")).and_then(|()| tribunal_reports::whole_file::write(&to, page))
+        });
     }
     let exit = conclude(&whole, out, true, &args.machines, args.output);
     Some(if wrong.is_empty() { exit } else { Exit::BadFile })

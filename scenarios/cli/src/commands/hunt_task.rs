@@ -144,8 +144,8 @@ pub(super) fn hunt(mut args: HuntArgs, chosen: &Chosen<'_>) -> Exit {
         return Exit::Failed;
     }
     let done = task.folder.file(part, "done");
-    let written =
-        std::fs::create_dir_all(&task.folder.0).and_then(|()| std::fs::write(&done, format!("{}\n", exit as u8)));
+    let written = std::fs::create_dir_all(&task.folder.0)
+        .and_then(|()| tribunal_reports::whole_file::write(&done, format!("{}\n", exit as u8)));
     written
         .map_err(|error| say_error(format!("{}: {error}", done.display()), args.how.output))
         .map_or(Exit::Failed, |()| exit)

@@ -26,6 +26,21 @@ pub(super) struct Progress {
     pub(super) failures: usize,
 }
 
+#[derive(Serialize)]
+pub(super) struct ShrunkLine<'a> {
+    r#type: &'static str,
+    #[serde(flatten)]
+    record: &'a ShrinkRecord,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    notes: &'a [String],
+}
+
+impl<'a> ShrunkLine<'a> {
+    pub(super) fn of(record: &'a ShrinkRecord, notes: &'a [String]) -> ShrunkLine<'a> {
+        ShrunkLine { r#type: "shrunk", record, notes }
+    }
+}
+
 /// The progress line of a hunt.
 pub(super) fn progress(record: &HuntRecord, done: u64, seeds: Option<u64>, elapsed: Duration) -> String {
     let rate = done as f64 / elapsed.as_secs_f64().max(0.001);
@@ -42,7 +57,7 @@ pub(super) fn progress(record: &HuntRecord, done: u64, seeds: Option<u64>, elaps
 pub(super) fn failure(failure: &FailureRecord) -> String {
     let first = &failure.first;
     let mut text = format!("FAIL {} seed {}\n", one_line(&failure.signature), first.seed);
-    text.extend(failure.finding().lines("").iter().map(line_of));
+    text.extend(failure.lines().iter().map(line_of));
     text + &line_of(format!("  replay: {}", first.replay))
 }
 

@@ -57,8 +57,7 @@ mod worlds;
 mod guide;
 
 use std::fmt::Display;
-use std::io::{ErrorKind, IsTerminal, Write};
-use std::path::Path;
+use std::io::{ErrorKind, IsTerminal};
 use std::process::ExitCode;
 
 use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
@@ -76,6 +75,7 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::template;
+use tribunal_reports::whole_file::write_new;
 use tribunal_world::internal::{RunOptions, RunRequest, World, execute};
 use tribunal_world::run::Reporter;
 use worlds::{Chosen, Worlds};
@@ -285,11 +285,6 @@ fn new(args: &NewArgs) -> Exit {
             Exit::Failed
         }
     }
-}
-
-/// Writes a file that does not exist yet.
-fn write_new(path: &Path, text: &str) -> std::io::Result<()> {
-    std::fs::File::create_new(path)?.write_all(text.as_bytes())
 }
 
 /// Reports why a selection is wrong.

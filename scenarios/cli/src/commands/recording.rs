@@ -368,7 +368,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
             .chain((!script.serving.is_checked).then(|| unjudged.to_owned()))
             .collect(),
     };
-    let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
+    let folder = args.out.as_ref().map(|out| RunFolder::claim(&RunFolder::path_of(out, &origin.name, hash)));
     let folder = folder.transpose()?;
     let (verdict, mut record) = checks.conclude(folder.as_ref().map(|folder| (folder, origin)))?;
     if let (Some(partial), Some(folder), Some(record)) = (partial, &folder, &mut record)

@@ -129,7 +129,7 @@ fn in_part(
     (world, deterministic): (&dyn World, Option<&DeterministicWorld>),
 ) -> Result<Exit, Unseen> {
     let path = Path::new(DEFAULT_OUT).join("replay").join("log");
-    let folder = RunFolder::create(&path)?;
+    let folder = RunFolder::claim(&path)?;
     let plan = request.subject.plan();
     let how = How { bugs: &options.bugs, folder: Some(&folder), ..How::default() };
     probe_caught(world, &plan, &how)?;

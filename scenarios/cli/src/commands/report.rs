@@ -65,7 +65,7 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         Some(format) => tribunal_reports::export(&folder, format, args.out.as_deref()),
         None => {
             let path = args.out.clone().unwrap_or_else(|| run.join("ticket.md"));
-            std::fs::write(&path, tribunal_clusters::ticket::ticket(&folder)?)
+            tribunal_reports::whole_file::write(&path, tribunal_clusters::ticket::ticket(&folder)?)
                 .map(|()| path.clone())
                 .map_err(|source| ReportError::Io { path, source })
         }

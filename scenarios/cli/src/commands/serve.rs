@@ -198,7 +198,7 @@ fn in_process(
 /// Writes the results for a hunt and for CI.
 fn conclude(args: &ServeArgs, name: &str, exit: Exit, results: &Results, started: Instant) -> Exit {
     if let Some(path) = &args.observed
-        && let Err(error) = std::fs::write(path, super::line(&results.observed))
+        && let Err(error) = tribunal_reports::whole_file::write(path, super::line(&results.observed))
     {
         return fail(Exit::Failed, format!("{}: {error}", path.display()));
     }

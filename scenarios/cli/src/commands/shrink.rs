@@ -162,7 +162,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     };
     match output.message_format {
         MessageFormat::Human => {
-            print(&hunt_text::shrunk(&record));
+            print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&shrunk.replacements)));
             if !explained() {
                 print(&findings(&shrunk, &bugs, world));
             }
@@ -178,7 +178,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         MessageFormat::Json => {
             // Programs take the last line for the result.
             explained();
-            json::print(&json::Tagged { r#type: "shrunk", value: &record });
+            json::print(&hunt_text::ShrunkLine::of(&record, &shrunk.replacements));
         }
     }
     // The shrunk run fails, as the original does.

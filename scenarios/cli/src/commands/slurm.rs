@@ -48,7 +48,7 @@ impl Job<'_> {
     /// Submits the unfinished tasks, and waits for their end.
     fn submit(&mut self) -> io::Result<()> {
         let (script, unfinished) = (self.folder.0.join("task.sh"), self.unfinished());
-        std::fs::write(&script, SCRIPT)?;
+        tribunal_reports::whole_file::write(&script, SCRIPT)?;
         let array = Vec::from_iter(
             unfinished.chunk_by(|a, b| a + 1 == *b).map(|row| format!("{}-{}", row[0], row[row.len() - 1])),
         );

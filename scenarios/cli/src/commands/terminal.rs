@@ -80,6 +80,10 @@ impl Reporter for TerminalReporter {
         true
     }
 
+    fn is_ahead_of_pages(&self) -> bool {
+        true
+    }
+
     fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
         self.bar.inc(1);
         let (own, mut answer) = (self.scenarios.entry(run.path.clone()).or_default(), answer.clone());

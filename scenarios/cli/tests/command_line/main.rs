@@ -55,5 +55,6 @@ mod topologies;
 mod usage;
 mod verdict_notes;
 mod verdicts;
+mod whole_harm;
 mod workloads;
 mod worlds;

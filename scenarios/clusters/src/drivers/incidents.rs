@@ -2,14 +2,21 @@
 
 use std::time::Instant;
 
+use tribunal_client::ProducerConfig;
 use tribunal_contract::Span;
 use tribunal_hosts::clock;
+use tribunal_language::internal::{Client, Library};
 use tribunal_model::libraries::{Incident, LibraryError};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
 use tribunal_world::external::{LibraryIncident, SeenError, Work};
 
-use super::Driver;
+use super::{Driver, settings};
+
+/// The drivers give no library more retries than this.
+const MOST_RETRIES: u64 = 10_000;
+/// The least default of any library for the time between retries.
+const USUAL_BACKOFF: Span = Span::from_millis(100);
 
 /// The last times of what can explain an incident.
 #[derive(Debug, Default)]
@@ -99,6 +106,49 @@ impl Driver {
             let (got_error, was_refused) = (causes.error >= causes.success, causes.refusal >= causes.success);
             self.suffered(Incident::Replaced { error, since_success: since(success), got_error, was_refused });
         }
+    }
+
+    /// A send has failed with this error. `oldest` is the time of the oldest send that had no outcome.
+    pub(super) fn gave_up(&self, error: ErrorCode, oldest: Instant) {
+        let config = match &self.driven.work {
+            Work::Member(own) => own.output.as_ref().map(|output| &output.client),
+            Work::Producer(own) => Some(&own.client),
+            Work::Consumer(_) => None,
+        };
+        if let Some(limit) = config.and_then(|config| self.least_patience(config)) {
+            let was_refused = self.wire.borrow().causes.refusal >= Some(oldest);
+            self.suffered(Incident::GaveUp { error, waited: since(oldest), limit, was_refused });
+        }
+    }
+
+    /// The least time after which the library may fail a send by its own limits. `None` if they are unknown.
+    fn least_patience(&self, config: &ProducerConfig) -> Option<Span> {
+        let (given, ignored) =
+            (settings::open(&self.driven, self.cluster().plan(), "", Some(""), false), self.ignored.borrow());
+        let setting = |name: &str| given["producer"][name].as_u64().filter(|_| !ignored.contains(name));
+        let retries = match (setting("retries"), &self.driven.client) {
+            (Some(retries), _) => retries.min(MOST_RETRIES),
+            (None, Client::Library(library, _) | Client::Local(library, _)) => match library {
+                Library::Kafkajs => 5,
+                Library::Sarama => 3,
+                Library::Aiokafka | Library::FranzGo | Library::Java | Library::Librdkafka => MOST_RETRIES,
+            },
+            (None, Client::Command(_) | Client::Own) => return None,
+        };
+        // Its own settings have their own names, and any of them may be a limit.
+        let is_limit = |name: &String| ["retr", "timeout"].iter().any(|word| name.to_lowercase().contains(word));
+        if self.driven.workload.settings_of_library().0.keys().any(is_limit) {
+            return None;
+        }
+        // Back-offs have a random part, and a library need not begin one that would end after the timeout.
+        let backoff = setting("retry.backoff.ms").map_or(USUAL_BACKOFF, Span::from_millis).min(USUAL_BACKOFF);
+        let timeout = setting("delivery.timeout.ms").map_or(config.net.request_timeout, Span::from_millis);
+        let timeout = timeout.min(config.max_block).min(if config.transactional_id.is_some() {
+            config.transaction_timeout
+        } else {
+            timeout
+        });
+        Some(Span(backoff.times(retries).0 / 2).min(Span(timeout.0 / 2)))
     }
 
     fn suffered(&self, what: Incident) {

@@ -1,11 +1,13 @@
 //! The sends of a driven client.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use serde_json::{Value, json};
 use tribunal_client::{Acks, Partitioner, ProducerConfig, ProducerRecord, partition_for_key};
 use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
 use tribunal_contract::Effects;
+use tribunal_hosts::clock;
 use tribunal_model::AppEvent;
 use tribunal_model::libraries::{LIBRARY_ERROR, LibraryError};
 use tribunal_protocol::Bytes;
@@ -22,6 +24,8 @@ pub(super) struct Sends {
     pub(super) has_failed: bool,
     /// The error of a send after which the producer cannot go on.
     pub(super) fatal: Option<LibraryError>,
+    /// Whether the last outcome was a failure. Later sends may fail only because of it.
+    is_failing: bool,
     records: u64,
     bytes: u64,
 }
@@ -32,6 +36,7 @@ pub(super) struct Pending {
     partition: TopicIdPartition,
     value: Option<Bytes>,
     acks: Acks,
+    sent: Instant,
 }
 
 impl Sends {
@@ -63,7 +68,8 @@ impl Sends {
         let mut fields = json!({ "topic": &*topic, "partition": partition.partition, "key": text(&key), "value": text(&value), "headers": headers });
         timestamp.into_iter().for_each(|millis| fields["timestamp"] = millis.into());
         self.bytes += value.as_ref().map_or(1, Bytes::len) as u64;
-        self.pending.insert(id, Pending { number: self.records, partition, value: value.clone(), acks: config.acks });
+        let (number, acks) = (self.records, config.acks);
+        self.pending.insert(id, Pending { number, partition, value: value.clone(), acks, sent: clock::now() });
         fx.observe(Obs::Client(ClientObs::Send { id: self.records, partition, key, value }));
         driver.tell(AppEvent::Passed(Some(self.records)));
         self.records += 1;
@@ -72,9 +78,10 @@ impl Sends {
 
     /// Takes a delivery report. Returns whether the response is one.
     pub(super) fn report(&mut self, response: &Response, driver: &Driver, fx: &mut DynFx<'_>) -> bool {
-        let Some(Pending { number: id, mut partition, value, acks }) = self.pending.remove(&response.id) else {
+        let Some(Pending { number: id, mut partition, value, acks, sent }) = self.pending.remove(&response.id) else {
             return false;
         };
+        let was_failing = std::mem::replace(&mut self.is_failing, response.outcome != Outcome::Ok);
         let outcome = match response.outcome {
             Outcome::Ok if acks == Acks::None => ClientObs::Acknowledged { id, partition, offset: -1 },
             Outcome::Ok => {
@@ -92,6 +99,9 @@ impl Sends {
                     self.fatal.get_or_insert(response.library_error());
                 }
                 driver.note_message("send", response);
+                if let Some(error) = response.library_error().code.filter(|_| !was_failing) {
+                    driver.gave_up(error, self.pending.values().map(|other| other.sent).fold(sent, Instant::min));
+                }
                 let error = response.code.unwrap_or(LIBRARY_ERROR);
                 ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
             }

@@ -1,5 +1,6 @@
 //! The observations that requests and responses show.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use tribunal_common::{BatchMark, METADATA_LOG, Obs, TopicIdPartition};
@@ -50,9 +51,17 @@ pub(crate) fn produce_results(
     }))
 }
 
+fn appended(log: TopicIdPartition, offsets: Range<i64>, epoch: i32) -> Obs {
+    Obs::Appended {
+        log,
+        batch: BatchMark { base: offsets.start, last: offsets.end - 1, epoch, crc: 0 },
+        sequence: None,
+    }
+}
+
 impl Cluster {
     pub(super) fn see_request(&self, sender: NodeId, body: &RequestBody) {
-        self.shares.borrow_mut().see_administration(body);
+        self.shares.borrow_mut().see_administration(self.time(), body);
         match body {
             RequestBody::InitProducerId(request) => {
                 self.facts.borrow_mut().transactional.extend(request.transactional_id.clone())
@@ -71,7 +80,7 @@ impl Cluster {
                     if let Some(id) =
                         self.partition(&topic.topic, topic.topic_id, one.partition).filter(|id| *id != METADATA_LOG)
                     {
-                        self.see_end(sender, id, one.fetch_offset, true);
+                        self.see_fetch_offset(sender, id, one.fetch_offset, one.last_fetched_epoch);
                         self.checks.borrow_mut().see_fetch(sender, id, one.fetch_offset);
                     }
                 }
@@ -80,17 +89,42 @@ impl Cluster {
         }
     }
 
-    /// Notes that a replica's log ends at `end` if that `is_exact`, and otherwise not before it.
-    pub(super) fn see_end(&self, node: NodeId, log: TopicIdPartition, end: i64, is_exact: bool) {
+    /// A follower's log ends at `end`, with a batch of this leader epoch. Old versions of Fetch name no epoch.
+    fn see_fetch_offset(&self, node: NodeId, log: TopicIdPartition, end: i64, last_epoch: i32) {
+        let view = &mut *self.view.borrow_mut();
+        view.leading.remove(&(log, node));
+        let known = view.ends.insert((log, node), end).unwrap_or(0);
+        let epoch = if last_epoch < 0 { view.epochs.get(&(log, node)).copied().unwrap_or(-1) } else { last_epoch };
+        if end > known {
+            self.observe(node, appended(log, known..end, epoch));
+        } else if end < known {
+            self.observe(node, Obs::Truncated { log, end });
+        }
+    }
+
+    /// A leader has stored these offsets. Returns the epoch in which it has last named itself as leader, or -1 if it has followed
+    /// since. Kafka updates its metadata cache before its replicas, so a replaced leader may name a later epoch while it appends.
+    fn see_append(&self, node: NodeId, log: TopicIdPartition, offsets: Range<i64>) -> i32 {
+        let view = &mut *self.view.borrow_mut();
+        let (epoch, has_appended) = view.leading.entry((log, node)).or_insert((-1, false));
+        let known = view.ends.entry((log, node)).or_default();
+        // A new leader may have lost records since its log end was last seen.
+        if !std::mem::replace(has_appended, true) && offsets.start < *known {
+            *known = offsets.start;
+        }
+        if offsets.end > *known {
+            self.observe(node, appended(log, std::mem::replace(known, offsets.end)..offsets.end, *epoch));
+        }
+        *epoch
+    }
+
+    /// A leader's log ends no earlier than its high watermark.
+    pub(super) fn see_high_watermark(&self, node: NodeId, log: TopicIdPartition, value: i64) {
         let view = &mut *self.view.borrow_mut();
         let (epoch, known) =
-            (view.epochs.get(&(log, node)).copied().unwrap_or(-1), view.ends.entry((log, node)).or_default());
-        if end > *known {
-            let batch = BatchMark { base: std::mem::replace(known, end), last: end - 1, epoch, crc: 0 };
-            self.observe(node, Obs::Appended { log, batch, sequence: None });
-        } else if end < *known && is_exact {
-            *known = end;
-            self.observe(node, Obs::Truncated { log, end });
+            (view.leading.get(&(log, node)).map_or(-1, |own| own.0), view.ends.entry((log, node)).or_default());
+        if value > *known {
+            self.observe(node, appended(log, std::mem::replace(known, value)..value, epoch));
         }
     }
 
@@ -180,7 +214,7 @@ impl Cluster {
                 driver.see_batch(partition, result.records);
             }
             self.see_stored_batch(partition, batch, arrived);
-            self.see_end(broker, partition, batch.next_offset(), false);
+            let epoch = self.see_append(broker, partition, batch.base_offset..batch.next_offset());
             if request.transactional_id.is_some() {
                 let (producer, offsets) =
                     ((batch.producer_id, batch.producer_epoch), (batch.base_offset, batch.next_offset() - 1));
@@ -194,7 +228,7 @@ impl Cluster {
                 );
 
                 let acknowledged = &mut self.view.borrow_mut().acknowledged;
-                acknowledged.extend((acknowledged.len() < MAX_ACKNOWLEDGED).then_some((partition, batch)));
+                acknowledged.extend((acknowledged.len() < MAX_ACKNOWLEDGED).then_some((partition, epoch, batch)));
             }
         }
     }

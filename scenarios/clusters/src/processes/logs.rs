@@ -178,11 +178,16 @@ impl Cluster {
                     );
                 }
             }
-            let owed = view.acknowledged.iter().filter(|(of, batch)| *of == id && batch.base_offset >= offsets.start);
-            let lost = owed
-                .inspect(|_| self.count(Property::LostWrite, 1, "acknowledged batch"))
-                .filter(|(_, batch)| lacks(&log, batch));
-            checks.see_lost(id, lost.flat_map(|(_, batch)| batch.base_offset..batch.next_offset()).collect());
+            let owed =
+                view.acknowledged.iter().filter(|(of, _, batch)| *of == id && batch.base_offset >= offsets.start);
+            let mut lost: SortedMap<i32, Vec<i64>> = SortedMap::new();
+            for (_, epoch, batch) in owed.inspect(|_| self.count(Property::LostWrite, 1, "acknowledged batch")) {
+                if lacks(&log, batch) {
+                    lost.entry(*epoch).or_default().extend(batch.base_offset..batch.next_offset());
+                }
+            }
+            lost.into_iter().for_each(|(epoch, offsets)| checks.see_lost_of_epoch(id, epoch, offsets));
+            self.find_aborted_deliveries(id, &logs[&leader.id]);
         }
         checks.compare_client_reports();
         Ok(())

@@ -38,10 +38,13 @@ pub(super) struct View {
     pub(super) partitions: SortedMap<TopicIdPartition, PartitionState>,
     /// The log end of each replica.
     pub(super) ends: SortedMap<(TopicIdPartition, NodeId), i64>,
-    /// The last leader epoch that each broker has listed. A replaced leader goes on writing in its own.
+    /// The last leader epoch that each broker has listed.
     pub(super) epochs: SortedMap<(TopicIdPartition, NodeId), i32>,
-    /// The batches that were acknowledged to a user's program.
-    pub(super) acknowledged: Vec<(TopicIdPartition, BatchHeader)>,
+    /// The last epoch in which each broker has named itself as leader, and whether it has appended since. The entry goes when it
+    /// fetches or restarts, and the epoch is -1 if it then appends before a poll has shown its election.
+    pub(super) leading: SortedMap<(TopicIdPartition, NodeId), (i32, bool)>,
+    /// The batches that were acknowledged to a user's program, each with that epoch.
+    pub(super) acknowledged: Vec<(TopicIdPartition, i32, BatchHeader)>,
     /// Why the last attempt to create the plan's topics has failed.
     pub(super) refusal: Option<String>,
     removed: SortedSet<Uuid>,
@@ -116,6 +119,7 @@ impl Cluster {
         let version = versions.choose(ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
         node.versions.replace(Some(versions));
         self.checks.borrow_mut().see_restart(node.id);
+        self.view.borrow_mut().leading.retain(|(_, own), (epoch, _)| *own != node.id || *epoch < 0);
         // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
         let (mut roles, mut listed) = (SortedMap::new(), SortedSet::new());
         let (mut earlier, mut produced) = ([0; 2], [None; 2]);
@@ -264,11 +268,18 @@ impl Cluster {
             self.observe(node, Obs::PartitionCommitted { offset: -1, state });
         }
         view.epochs.insert((partition, node), epoch);
+        if leader == me {
+            let (known, has_appended) = view.leading.entry((partition, node)).or_insert((epoch, false));
+            *has_appended &= *known < 0 || *known == epoch;
+            *known = epoch;
+        }
         if is_new_to_it && leader == me {
             // It may have lost records since its log end was last seen, and may have accepted new ones before this poll. So only
             // those that were committed count as the log with which it began.
             let committed = self.facts.borrow().offsets.get(&partition).map_or(0, |offsets| offsets.high_watermark);
-            let end = view.ends.remove(&(partition, node)).unwrap_or(0).min(committed);
+            let end = view.ends.get(&(partition, node)).map_or(0, |end| committed.min(*end));
+            // The next poll gives the end of its log, which may be lower.
+            view.ends.insert((partition, node), end);
             self.observe(node, Obs::LeaderStarted { partition, epoch, end });
         } else if is_new_to_it && said.replica_nodes.contains(&me) {
             self.observe(node, Obs::FollowerStarted { partition, epoch, leader });
@@ -296,7 +307,7 @@ impl Cluster {
             }
             let [last_stable, log_start] = [&stable, &starts].map(|offsets| offsets.get(&key).copied());
             self.checks.borrow_mut().see_offsets(node, id, high_watermark, last_stable, log_start);
-            self.see_end(node, id, high_watermark, false);
+            self.see_high_watermark(node, id, high_watermark);
             let before = self.facts.borrow().offsets.get(&id).copied().unwrap_or_default();
             let (start, stable) =
                 (*starts.get(&key).unwrap_or(&before.start), *stable.get(&key).unwrap_or(&high_watermark));

@@ -50,6 +50,11 @@ macro_rules! of_session {
     };
 }
 
+/// Whether a fetch removes this partition from its session.
+pub(super) fn is_forgotten(fetch: &ShareFetchRequest, id: TopicIdPartition) -> bool {
+    fetch.forgotten_topics_data.iter().any(|one| one.topic_id == id.topic && one.partitions.contains(&id.partition))
+}
+
 /// The body of a response whose header has tagged fields.
 pub(super) fn response_body(frame: Bytes) -> Option<Reader> {
     let mut reader = Reader::new(frame);

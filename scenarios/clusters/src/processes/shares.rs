@@ -1,5 +1,6 @@
 //! Feeds the checks of share groups from their requests, whoever sends those, and writes the results.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use tribunal_common::TopicIdPartition;
@@ -7,25 +8,29 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, StableSort, Time};
 use tribunal_hosts::clock;
 use tribunal_language::internal::{Api, From, Group, Isolation, KafkaApi, Workload};
 use tribunal_model::Property;
+use tribunal_model::libraries::Incident;
 use tribunal_model::share_groups::{Acknowledgement, Broken, Delivery, Load, SharePartition};
 use tribunal_protocol::messages::{ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse};
 use tribunal_protocol::{Bytes, RequestBody, Str};
-use tribunal_records::BatchHeader;
+use tribunal_records::{Batch, BatchHeader, ControlType};
 use tribunal_reports::words::count;
 use tribunal_reports::{ShareDelivery, thousands};
 use tribunal_server::GroupView;
-use tribunal_world::external::RealCluster;
+use tribunal_world::external::{LibraryIncident, RealCluster};
 
 use super::changes::{Change, GROUP_RESOURCE};
 use super::cluster::Cluster;
 use super::settings;
-use super::share_messages::{Body, LONGEST_RANGE, ShareRequest, partitions, response_body};
+use super::share_messages::{Body, LONGEST_RANGE, ShareRequest, is_forgotten, partitions, response_body};
 use crate::drivers::{DrivenCluster, ShareProxy};
 
 /// The broker's setting for the most deliveries of a record, and its default.
 const LIMIT: (&str, i16) = ("group.share.delivery.count.limit", 5);
+const ISOLATION: &str = "share.isolation.level";
 /// A group without a fetch for so long has no member that could get a record.
 const IDLE: Span = Span::from_secs(10);
+/// The time in which a group's new setting reaches all brokers.
+const SPREADS_WITHIN: Span = Span::from_secs(5);
 /// The most batches that are remembered while no share group exists.
 const MOST_UNSHARED_BATCHES: usize = 100_000;
 
@@ -35,6 +40,10 @@ struct ShareGroup {
     loads: SortedMap<(NodeId, TopicIdPartition), Load>,
     /// The highest limit that a client has given it.
     limit: Option<i16>,
+    /// From when until when it has certainly had `share.isolation.level=read_committed`.
+    reads_committed: Option<Range<Time>>,
+    /// The partitions in each member's session with each broker.
+    sessions: SortedMap<(Str, NodeId), Vec<TopicIdPartition>>,
     last_fetch: Time,
     /// The client ids by the member ids.
     members: SortedMap<Str, Str>,
@@ -57,6 +66,46 @@ pub(super) struct Shares {
 /// When a request reached its broker, and the deliveries that it acknowledges.
 pub(super) struct Asked(Time, Vec<(TopicIdPartition, i64, Acknowledgement, Delivery)>);
 
+impl ShareGroup {
+    fn see_isolation(&mut self, at: Time, is_committed: bool) {
+        match &mut self.reads_committed {
+            Some(time) if !is_committed => time.end = time.end.min(at),
+            None if is_committed => {
+                let has_read = !self.loads.is_empty();
+                self.reads_committed = Some(if has_read { at + SPREADS_WITHIN } else { at }..Time(u64::MAX));
+            }
+            _ => {}
+        }
+    }
+
+    /// A broker has accepted a request of a member's session, which arrived at `asked`. A negative epoch closes the session.
+    fn see_session(&mut self, (member, epoch): (&Str, i32), broker: NodeId, request: &ShareRequest, asked: Time) {
+        let session = self.sessions.entry((member.clone(), broker)).or_default();
+        if epoch < 0 {
+            session.drain(..).for_each(|id| self.partitions.entry(id).or_default().close(member.clone(), asked));
+        } else if let Body::Fetch(fetch) = &request.body {
+            let named = request.partitions();
+            session.retain(|id| epoch != 0 && !named.contains(id) && !is_forgotten(fetch, *id));
+            session.extend(named);
+        }
+    }
+}
+
+/// The batches of a log that a marker has aborted.
+fn aborted_batches(log: &[Batch]) -> Vec<BatchHeader> {
+    let (mut open, mut aborted) = (SortedMap::<i64, Vec<BatchHeader>>::new(), Vec::new());
+    for batch in log.iter().filter(|batch| batch.header.attributes.is_transactional()) {
+        let own = open.entry(batch.header.producer_id).or_default();
+        if !batch.header.attributes.is_control() {
+            own.push(batch.header);
+            continue;
+        }
+        let marker = || ControlType::from_key(&batch.records().ok()?.next()?.ok()?.key?);
+        aborted.extend(own.drain(..).filter(|_| marker() == Some(ControlType::Abort)));
+    }
+    aborted
+}
+
 impl Shares {
     /// When a record arrived. `None` for a transaction's marker, and for a record whose write was not confirmed.
     fn arrival(&self, id: TopicIdPartition, offset: i64) -> Option<Time> {
@@ -70,7 +119,7 @@ impl Shares {
         self.served.clear();
     }
 
-    pub(super) fn see_administration(&mut self, body: &RequestBody) {
+    pub(super) fn see_administration(&mut self, at: Time, body: &RequestBody) {
         match body {
             RequestBody::DeleteGroups(request)
                 if request.groups_names.iter().any(|name| self.groups.contains_key(name)) =>
@@ -79,6 +128,10 @@ impl Shares {
             }
             RequestBody::IncrementalAlterConfigs(request) => {
                 for group in request.resources.iter().filter(|one| one.resource_type == GROUP_RESOURCE) {
+                    for one in group.configs.iter().filter(|one| one.name == *ISOLATION && !request.validate_only) {
+                        let own = self.groups.entry(group.resource_name.clone()).or_default();
+                        own.see_isolation(at, one.value.as_deref() == Some("read_committed"));
+                    }
                     for one in group.configs.iter().filter(|one| one.name == *"share.delivery.count.limit") {
                         let limit = &mut self.groups.entry(group.resource_name.clone()).or_default().limit;
                         *limit = one.value.as_ref().and_then(|value| value.parse().ok()).max(*limit);
@@ -91,7 +144,7 @@ impl Shares {
 }
 
 impl Cluster {
-    fn time(&self) -> Time {
+    pub(super) fn time(&self) -> Time {
         Time(self.now().as_nanos() as u64)
     }
 
@@ -115,13 +168,19 @@ impl Cluster {
                     Some(if group.from == From::Latest { "latest" } else { "earliest" }.to_owned()),
                 ),
                 ("share.heartbeat.interval.ms", written("heartbeat.interval.ms", group.heartbeat_interval)),
-                (
-                    "share.isolation.level",
-                    (group.isolation == Some(Isolation::ReadCommitted)).then(|| "read_committed".to_owned()),
-                ),
+                (ISOLATION, (group.isolation == Some(Isolation::ReadCommitted)).then(|| "read_committed".to_owned())),
                 ("share.record.lock.duration.ms", share.lock_duration.map(|lock| lock.as_millis().to_string())),
                 ("share.session.timeout.ms", written("session.timeout.ms", group.session_timeout)),
             ];
+            let is_committed = group.isolation == Some(Isolation::ReadCommitted);
+            if is_committed {
+                self.shares
+                    .borrow_mut()
+                    .groups
+                    .entry(group.group.as_str().into())
+                    .or_default()
+                    .see_isolation(self.time(), true);
+            }
             let values = values.into_iter().filter_map(|(name, value)| Some((name, value?)));
             self.order_change(Change::GroupSettings(group.group.clone(), values.collect()));
         }
@@ -213,7 +272,17 @@ impl Cluster {
         for (id, offset, kind, delivery) in acknowledged.into_iter().filter(|(id, ..)| confirmed.contains(id)) {
             group.partitions.entry(id).or_default().confirm(offset, delivery, kind, at);
         }
-        let (said, (member, _), (_, limit)) = (fetched?, request.session()?, self.delivery_limits(group));
+        let ((member, epoch), (_, limit)) = (request.session()?, self.delivery_limits(group));
+        group.see_session((&member, epoch), broker, request, asked);
+        let said = fetched?;
+        let is_empty = partitions!(said.responses, partition_index)
+            .all(|(_, one)| one.acquired_records.is_empty() && one.error_code == 0);
+        if is_empty && epoch >= 0 && matches!(&request.body, Body::Fetch(fetch) if fetch.max_records > 0) {
+            for id in group.sessions.get(&(member.clone(), broker)).into_iter().flatten() {
+                let both = group.partitions.get_mut(id).zip(group.loads.get(&(broker, *id)));
+                both.into_iter().for_each(|(own, load)| own.fetch_nothing(asked, *load));
+            }
+        }
         let lock = Span::from_millis(said.acquisition_lock_timeout_ms.try_into().unwrap_or(0));
         for (id, one) in partitions!(said.responses, partition_index) {
             let Some(&load) = group.loads.get(&(broker, id)) else {
@@ -236,6 +305,13 @@ impl Cluster {
                     group.partitions.entry(id).or_default(),
                     (range.first_offset..=range.last_offset).take(LONGEST_RANGE),
                 );
+                let locked = offsets.clone().find_map(|offset| Some((offset, own.stayed_locked(offset, &delivery)?)));
+                if let Some((offset, (since_close, what))) = locked {
+                    let what =
+                        Incident::Locked { since_close, detail: self.about(&request.group(), (id, offset), &what) };
+                    let incident = LibraryIncident { node: sender, request_timeout: Span::ZERO, what, at: None };
+                    self.facts.borrow_mut().incidents.push(incident);
+                }
                 broken.extend(
                     offsets.filter_map(|offset| Some((id, offset, own.deliver(offset, delivery.clone(), limit)?))),
                 );
@@ -265,13 +341,32 @@ impl Cluster {
 
     fn report_share(&self, group: &str, (id, offset): (TopicIdPartition, i64), (property, what): Broken) {
         if self.shares.borrow_mut().violated.insert((property, id)) {
-            let detail = format!(
-                "in share group {group}, {}/{} offset {offset} {what}",
-                self.topic_name(id.topic).unwrap_or_default(),
-                id.partition
-            );
+            let detail = self.about(group, (id, offset), &what);
             self.facts.borrow_mut().findings.push((property, Some(id), detail));
         }
+    }
+
+    fn about(&self, group: &str, (id, offset): (TopicIdPartition, i64), what: &str) -> String {
+        let topic = self.topic_name(id.topic).unwrap_or_default();
+        format!("in share group {group}, {topic}/{} offset {offset} {what}", id.partition)
+    }
+
+    /// Compares what the groups with `read_committed` have got with the markers in a leader's final log.
+    pub(super) fn find_aborted_deliveries(&self, id: TopicIdPartition, log: &[Batch]) {
+        let (shares, mut broken) = (self.shares.borrow(), Vec::new());
+        for (name, group) in &shares.groups {
+            let Some((time, own)) = group.reads_committed.as_ref().zip(group.partitions.get(&id)) else { continue };
+            for batch in aborted_batches(log) {
+                // After a loss, an earlier delivery of these offsets may have had other records.
+                let stored = shares.written.get(&(id, batch.base_offset)).filter(|(own, _)| own.crc == batch.crc);
+                let Some((_, arrived)) = stored else { continue };
+                let found =
+                    own.check_aborted(batch.base_offset..batch.next_offset(), time.start.max(*arrived)..time.end);
+                broken.extend(found.map(|(offset, what)| (name.clone(), offset, what)));
+            }
+        }
+        drop(shares);
+        broken.into_iter().for_each(|(name, offset, what)| self.report_share(&name, (id, offset), what));
     }
 
     pub(super) fn count_share_attempts(&self, topic: &str, (partition, offset): (i32, i64)) -> Option<usize> {

@@ -105,7 +105,7 @@ impl Hunter<'_> {
             let (folder, scenario) =
                 (&self.options.regressions, self.options.template.without_secrets(&trial.scenario).0);
             let path = folder.join(format!("unshrunk-{:08x}.toml", stable_hash(&scenario) as u32));
-            fs::create_dir_all(folder).and_then(|()| fs::write(&path, scenario)).ok()?;
+            fs::create_dir_all(folder).and_then(|()| tribunal_reports::whole_file::write(&path, scenario)).ok()?;
             Some((
                 format!("{why}; until it is shrunk, it is in {}", path.display()),
                 TempPath::try_from_path(path).ok()?,
@@ -217,7 +217,8 @@ impl Hunter<'_> {
         let head = format!("{HEADING} {}: {}\n# {}\n", tribunal_language::build::id(), line(&detail), line(&replay));
         // The name has a hash of the contents, so a file that exists is this finding, perhaps with the user's edits.
         if !path.exists() {
-            let saved = fs::create_dir_all(&options.regressions).and_then(|()| fs::write(&path, head + &scenario));
+            let saved = fs::create_dir_all(&options.regressions)
+                .and_then(|()| tribunal_reports::whole_file::write(&path, head + &scenario));
             saved.map_err(|error| {
                 Problem::Tool(format!(
                     "cannot save {}: {error}; choose other --regressions. It is:\n{scenario}",

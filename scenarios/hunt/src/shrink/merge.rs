@@ -1,9 +1,9 @@
 //! Replaces several faults by one of wider reach, or by a setting.
 
-use tribunal_contract::Span;
+use tribunal_contract::{SortedSet, Span};
 use tribunal_language::internal::{
-    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink, Stop,
-    Target, Trigger,
+    Action, After, Cluster, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink,
+    Stop, Target, Trigger,
 };
 use tribunal_world::run::RunError;
 
@@ -19,6 +19,29 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     network(search)?;
     while search.best.faults.len() <= MOST_PAIRED && pairs(search)? {}
     Ok(())
+}
+
+/// What a shrunk plan has in place of the original's faults, a sentence each. Fewer or shorter faults and named targets need none.
+pub(super) fn replacements(original: &Plan, shrunk: &Plan) -> Vec<String> {
+    let group =
+        |target: &&Target| matches!(target, Target::All | Target::Followers(_) | Target::Isr(_) | Target::Rack(_));
+    let is_from = |own: &Action, old: &Action| {
+        own.name() == old.name() && (!own.targets().iter().any(group) || old.targets().iter().any(group))
+    };
+    let new = shrunk.faults.iter().filter(|own| !original.faults.iter().any(|old| is_from(&own.action, &old.action)));
+    let mut all = SortedSet::from_iter(new.map(|own| format!("the fault `{}`", own.action.name())));
+    let (own, old, usual) = (&shrunk.cluster, &original.cluster, Cluster::default());
+    let settings = [
+        ("latency", ![old.latency, usual.latency].contains(&own.latency)),
+        ("leader_rebalance", ![old.leader_rebalance, usual.leader_rebalance].contains(&own.leader_rebalance)),
+    ];
+    all.extend(settings.iter().filter(|(_, is_new)| *is_new).map(|(key, _)| format!("another `{key}` in [cluster]")));
+    let sentence = |what| {
+        format!(
+            "shrinking has put {what} in place of other faults, so the original run may not have had that situation"
+        )
+    };
+    all.into_iter().map(sentence).collect()
 }
 
 fn is_large(search: &Search<'_>) -> bool {
@@ -194,6 +217,17 @@ mod tests {
 
     proptest! {
         #[test]
+    fn only_a_fault_of_another_kind_or_of_more_brokers_is_a_replacement() {
+        let plan = |faults: &str| {
+            let text = format!("name = 's'\nduration = '9s'\nfault = [{faults}]");
+            Plan::generate(&tribunal_language::internal::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(), 0)
+        };
+        let original = plan("{ at = '1s', crash = { broker = 'any' } }, { at = '2s', crash = { broker = 'controller' } }");
+        let count = |fault: &str| replacements(&original, &plan(&format!("{{ at = '1s', {fault} }}"))).len();
+        assert_eq!(["crash = { broker = 'broker 1' }", "crash = { broker = 'all' }", "rolling_restart = {}"].map(count), [0, 1, 1]);
+    }
+
+    #[test]
         fn overlapping_isolations_merge_into_one_for_both_periods(one in spell(), other in spell()) {
             let apart = |times| of(What::Apart(Target::Broker(1)), times);
             let actions = apart(one).with(&apart(other));

@@ -29,6 +29,8 @@ pub struct Shrunk {
     pub runs: u64,
     /// The time that shrinking took.
     pub wall: Duration,
+    /// A sentence for each fault or setting that the small plan has in place of faults of the original.
+    pub replacements: Vec<String>,
 }
 
 /// Shrinks a plan that fails with these bugs planted. None if the plan does not fail.
@@ -89,7 +91,8 @@ pub fn shrink_while(
     best.tribunal = tribunal_language::build::id().to_owned();
     best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
     let (before, after) = (Size::of_plan(plan), Size::of_plan(&best));
-    Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed() }))
+    let replacements = super::merge::replacements(plan, &best);
+    Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed(), replacements }))
 }
 
 /// Whether a user has chosen the plan's settings, and neither a hunt nor the catalog.
@@ -114,8 +117,9 @@ impl Shrunk {
         // Scenarios share seeds and properties, and none may replace the regression of another.
         let is_taken = Plan::load(&folder.join(&name)).is_ok_and(|other| other.scenario != self.plan.scenario);
         let path = folder.join(if is_taken { format!("{}-{name}", self.plan.scenario) } else { name });
+        let notes = String::from_iter(self.replacements.iter().map(|one| format!("\n# {one}\n")));
         let plan = Plan { path: path.display().to_string(), ..self.plan.clone() };
-        std::fs::write(&path, plan.to_toml())?;
+        tribunal_reports::whole_file::write(&path, plan.to_toml() + &notes)?;
         Ok(path)
     }
 

@@ -137,6 +137,7 @@ impl Service {
                 (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());
             (results.lost, results.skipped) = (diagnosis.lost as u64, diagnosis.skipped as u64);
             results.duplicated = compared.iter().map(|one| one.duplicates as u64).reduce(|a, b| a + b);
+            results.reordered = compared.iter().map(|one| one.reordered as u64).sum();
             results.checks.extend(compared.iter().flat_map(|one| one.checks.clone()).chain(verified));
             results.explanation.clone_from(&explanation);
             context.diagnosis.replace(diagnosis);

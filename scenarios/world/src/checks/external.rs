@@ -40,6 +40,8 @@ pub(crate) struct Input(pub(crate) &'static str, pub(crate) &'static [Property])
 pub(crate) struct Results {
     /// The violations that the run has not taken yet.
     pub(crate) violations: Vec<Violation>,
+    /// The same for the lost records of a program, each with the leader epoch in which they were written.
+    pub(crate) losses: Vec<(i32, Violation)>,
     /// The checked properties, each with its number of cases and what those are.
     pub(crate) checked: SortedMap<Property, (u64, &'static str)>,
     /// The offsets that a leader has appended again after their producer expired.
@@ -165,6 +167,12 @@ impl ExternalChecks {
 
     /// These offsets were acknowledged to a user's program, and the leader's final log lacks their records.
     pub fn see_lost(&mut self, id: TopicIdPartition, offsets: Vec<i64>) {
+        self.see_lost_of_epoch(id, -1, offsets);
+    }
+
+    /// The same for records that were written in this leader epoch, or in an unknown one if it is negative.
+    #[doc(hidden)]
+    pub fn see_lost_of_epoch(&mut self, id: TopicIdPartition, epoch: i32, offsets: Vec<i64>) {
         let Some(first) = offsets.first() else { return };
         let detail = format!(
             "{} offset {first} was acknowledged, and is not in the log at the end",
@@ -174,15 +182,8 @@ impl ExternalChecks {
             .iter()
             .map(|&offset| tribunal_model::Subject { records: Some((id, offset, offset)), entity: None })
             .collect();
-        self.results.report(Violation {
-            property: Property::LostWrite,
-            partition: Some(id),
-            at: self.now,
-            node: None,
-            detail,
-            cause: Vec::new(),
-            subjects,
-        });
+        let lost = Violation::new(Property::LostWrite, Some(id), self.now, detail);
+        self.results.losses.push((epoch, Violation { subjects, ..lost }));
     }
 
     /// The newest leader of the quorum has listed its voters.

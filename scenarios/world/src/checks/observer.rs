@@ -233,21 +233,27 @@ impl Observer {
 
     /// Records a violation that was found between two events, so that no observation shows it.
     pub(crate) fn found(&mut self, violation: Violation) {
-        let observed = std::mem::replace(&mut self.tallies.observed, u64::MAX);
-        self.broken(violation);
-        self.tallies.observed = observed;
+        self.fail_unless_excused(violation, u64::MAX);
     }
 
     /// Records a violation that the present observation shows.
-    fn broken(&mut self, mut violation: Violation) {
-        if !self.checks.excuses.sift(&mut violation, self.checks.invariants.truth(), &mut self.checks.found.excused) {
-            return;
+    fn broken(&mut self, violation: Violation) {
+        self.fail_unless_excused(violation, self.tallies.observed);
+    }
+
+    fn fail_unless_excused(&mut self, mut violation: Violation, seen_at: u64) {
+        if self.checks.excuses.sift(&mut violation, self.checks.invariants.truth(), &mut self.checks.found.excused) {
+            self.fail(violation, seen_at);
         }
+    }
+
+    /// Records a violation that the observation with this number shows, and that no excuse covers.
+    pub(crate) fn fail(&mut self, violation: Violation, seen_at: u64) {
         let names = self.checks.invariants.truth().names();
         let topic = violation.partition.and_then(|partition| names.of_topic(partition));
         self.failures.ended |= self.is_ended_by(violation.property, topic);
         self.failures.violations.push(violation);
-        self.failures.seen_at.push(self.tallies.observed);
+        self.failures.seen_at.push(seen_at);
     }
 
     /// Notes if a partition's ISR is too small by the metadata of `node`, and large enough by the older metadata of its leader.

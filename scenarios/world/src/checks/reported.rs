@@ -217,6 +217,23 @@ impl Observer {
             .collect()
     }
 
+    /// Those of them in the partitions that `among` accepts, without the records that an excuse names.
+    pub(crate) fn unexcused_losses(&mut self, among: impl Fn(&Observer, TopicIdPartition) -> bool) -> Vec<Violation> {
+        let all =
+            self.outside.reported.iter().map(|own| own.acknowledgements.lost_by_epoch(self.checks.invariants.truth()));
+        let own = Vec::from_iter(all.flatten().filter(|(_, lost)| lost.partition.is_none_or(|id| among(self, id))));
+        own.into_iter().filter_map(|(epoch, lost)| self.without_excused(epoch, lost)).collect()
+    }
+
+    /// What is left of a violation whose records were written in this leader epoch, or in any if it is negative.
+    pub(crate) fn without_excused(&mut self, epoch: i32, mut lost: Violation) -> Option<Violation> {
+        let checks = &mut self.checks;
+        checks
+            .excuses
+            .sift_epoch(&mut lost, epoch, checks.invariants.truth(), &mut checks.found.excused)
+            .then_some(lost)
+    }
+
     /// Whether only workloads have written to a partition, so that the final reads decide about its records.
     pub(crate) fn is_of_workloads(&self, id: TopicIdPartition) -> bool {
         self.outside.reported.as_ref().is_none_or(|reported| reported.serving.probes && !reported.written.contains(&id))
@@ -335,15 +352,9 @@ impl RecordedChecks {
             reported.clients.sift(&mut of_history, &mut observer.checks.invariants);
         }
         let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
-        let lost = observer.lost_acknowledgements().into_iter().filter(|_| is_named);
-        observer
-            .checks
-            .invariants
-            .finish()
-            .into_iter()
-            .chain(lost)
-            .chain(of_history)
-            .for_each(|one| observer.found(one));
+        observer.checks.invariants.finish().into_iter().for_each(|one| observer.found(one));
+        observer.unexcused_losses(|_, _| is_named).into_iter().for_each(|one| observer.fail(one, u64::MAX));
+        of_history.into_iter().for_each(|one| observer.found(one));
         Violation::count(&mut observer.failures.violations, &mut observer.failures.seen_at);
         (std::mem::take(&mut observer.failures.violations), std::mem::take(&mut observer.failures.seen_at))
     }

@@ -168,76 +168,83 @@ pub(crate) fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
     })
 }
 
-/// The facts of each topic that has an id.
+/// The facts of each topic that has an id, with the most tolerant of all settings that the plan gives it.
 pub(crate) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, TopicFacts> {
-    let facts = |topic: &Topic| TopicFacts {
-        min_insync: build::least_insync(plan, topic),
-        kept: Some(kept(plan, topic, None)),
+    let facts = |topic: &Topic| {
+        let mut possible = PossibleSettings::at_start(topic);
+        plan.faults.iter().for_each(|fault| possible.add(topic, &fault.action, false));
+        possible.facts(plan, topic, None)
     };
     plan.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, facts(topic)))).collect()
 }
 
-/// Tells the judge what retention must delete by now, in topics whose settings the plan alters. A setting counts once the metadata of
-/// all running brokers has it; `answers-agree` compares that with what the administrator has set.
-pub(crate) fn follow_settings(service: &mut Service, plan: &Plan, ids: &BTreeMap<Str, Uuid>, kernel: &SimKernel) {
-    for fault in &plan.faults {
-        let Action::AlterTopic(alter) = &fault.action else { continue };
-        let topic = plan.topics.iter().find(|topic| topic.name == alter.topic);
-        let Some((topic, (name, &id))) = topic.zip(ids.get_key_value(alter.topic.as_str())) else { continue };
-        let known = kernel.machines().iter().filter_map(|(_, machine)| {
-            let Node::Broker(broker) = machine else { return None };
-            let config = broker.image()?.topic_config(name, broker.config());
-            Some((config.retention_ms.map(|ms| ms as u64), config.retention_bytes))
-        });
-        service.set_topic(
-            id,
-            TopicFacts {
-                min_insync: build::least_insync(plan, topic),
-                kept: Some(kept(plan, topic, Some(known.unzip()))),
-            },
-        );
-    }
+/// The values that a topic may have for `retention.ms`, `retention.bytes` and `min.insync.replicas`.
+#[derive(Default)]
+pub(crate) struct PossibleSettings {
+    pub(crate) ages: Vec<Option<u64>>,
+    pub(crate) sizes: Vec<Option<u64>>,
+    pub(crate) min_insync: Vec<u32>,
 }
 
-/// Values of `retention.ms`, and of `retention.bytes`.
-type Retentions = (Vec<Option<u64>>, Vec<Option<u64>>);
+impl PossibleSettings {
+    pub(crate) fn at_start(topic: &Topic) -> PossibleSettings {
+        let (ages, sizes) = (vec![topic.retention_ms], vec![topic.retention_bytes]);
+        PossibleSettings { ages, sizes, min_insync: vec![topic.min_insync] }
+    }
 
-/// The records of a topic that retention must keep. Compaction never moves a log start.
-/// `known` are the settings that brokers have now; without them, any of the plan may be in effect.
-fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
-    if !topic.cleanup.deletes() {
-        return Kept::default();
-    }
-    let altered = plan.faults.iter().filter_map(|fault| match &fault.action {
-        Action::AlterTopic(alter) if alter.topic == topic.name => Some(alter),
-        _ => None,
-    });
-    let (mut ages, mut sizes) = (vec![topic.retention_ms], vec![topic.retention_bytes]);
-    for alter in altered {
-        ages.extend(alter.retention_ms.map(Some));
-        sizes.extend(alter.retention_bytes.map(Some));
-    }
-    let of_brokers = plan.faults.iter().flat_map(|fault| fault.action.broker_settings());
-    for (name, value) in of_brokers.filter_map(|(name, value)| tribunal_language::settings::of_topics(name, value)) {
-        match name.as_str() {
-            _ if build::creatable_topic(topic).configs.iter().any(|own| own.name == *name) => {}
-            "retention.bytes" => sizes.push(value.parse().ok()),
-            "retention.ms" => ages.push(value.parse().ok()),
-            _ => {}
+    /// Adds the values that an action sets. If they have reached all brokers, they `replace` the earlier ones.
+    pub(crate) fn add(&mut self, topic: &Topic, action: &Action, replace: bool) {
+        fn set<T>(all: &mut Vec<T>, new: Option<T>, replace: bool) {
+            all.retain(|_| !replace || new.is_none());
+            all.extend(new);
+        }
+        if let Action::AlterTopic(alter) = action
+            && alter.topic == topic.name
+        {
+            set(&mut self.ages, alter.retention_ms.map(Some), replace);
+            set(&mut self.sizes, alter.retention_bytes.map(Some), replace);
+            set(&mut self.min_insync, alter.min_insync, replace);
+        }
+        // A broker's setting may apply to only some brokers, or from their restart on.
+        let of_brokers = action.broker_settings();
+        for (name, value) in of_brokers.filter_map(|(name, value)| tribunal_language::settings::of_topics(name, value))
+        {
+            match name.as_str() {
+                _ if build::creatable_topic(topic).configs.iter().any(|own| own.name == *name) => {}
+                "retention.bytes" => self.sizes.push(value.parse().ok()),
+                "retention.ms" => self.ages.push(value.parse().ok()),
+                _ => {}
+            }
         }
     }
-    let skew = plan.cluster.clock_skew.times(2);
-    let lags =
-        producers(plan).filter(|producer| producer.topic == topic.name).filter_map(|producer| producer.timestamp_lag);
-    let lag = lags.map(|lag| lag.max).max().unwrap_or_default();
-    let known = known.unwrap_or_else(|| (ages.clone(), sizes.clone()));
-    // Where a setting is missing for a time, nothing has to go then.
-    let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
-    Kept {
-        age: ages.iter().flatten().min().map(|age| Span::from_millis(*age) - skew - lag),
-        bytes: sizes.iter().flatten().min().copied(),
-        oldest: all(&known.0).map(|age| Span::from_millis(age) + skew),
-        largest: all(&known.1),
+
+    /// Whether `other` has each of these values. A limit that the scenario does not give is the brokers' default.
+    pub(crate) fn is_within(&self, other: &PossibleSettings) -> bool {
+        let fits =
+            |own: &[Option<u64>], all: &[Option<u64>]| all.contains(&None) || own.iter().all(|one| all.contains(one));
+        fits(&self.ages, &other.ages)
+            && fits(&self.sizes, &other.sizes)
+            && self.min_insync.iter().all(|one| other.min_insync.contains(one))
+    }
+
+    /// What these settings promise. Retention has to delete only by the settings that brokers are `known` to have.
+    pub(crate) fn facts(&self, plan: &Plan, topic: &Topic, known: Option<&PossibleSettings>) -> TopicFacts {
+        let skew = plan.cluster.clock_skew.times(2);
+        let own = producers(plan).filter(|producer| producer.topic == topic.name);
+        let lag = own.filter_map(|producer| producer.timestamp_lag).map(|lag| lag.max).max().unwrap_or_default();
+        // Where a setting is missing for a time, nothing has to go then.
+        let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
+        let kept = Kept {
+            age: self.ages.iter().flatten().min().map(|age| Span::from_millis(*age) - skew - lag),
+            bytes: self.sizes.iter().flatten().min().copied(),
+            oldest: all(&known.unwrap_or(self).ages).map(|age| Span::from_millis(age) + skew),
+            largest: all(&known.unwrap_or(self).sizes),
+        };
+        TopicFacts {
+            min_insync: self.min_insync.iter().copied().min().unwrap_or(topic.min_insync),
+            // Compaction never moves a log start.
+            kept: Some(if topic.cleanup.deletes() { kept } else { Kept::default() }),
+        }
     }
 }
 
@@ -249,10 +256,7 @@ pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes,
         let in_order = producer.acks == Acks::All
             && producer.transactional_id.is_none()
             && (producer.is_idempotent() || producer.max_in_flight == 1);
-        // Keys move when partitions are added.
-        let grows =
-            |topic: &Topic| topic.name == producer.topic && build::partitions_at_end(plan, topic) > topic.partitions;
-        let is_keyed = producer.partitioner == Partitioner::Key && !plan.topics.iter().any(grows);
+        let is_keyed = producer.partitioner == Partitioner::Key;
         for &node in own.by_ref().take(producer.clients as usize) {
             promises.ordered.extend(in_order.then_some(node));
             promises.keyed.extend(is_keyed.then_some(node));

@@ -33,6 +33,7 @@ impl Faults {
             return program.begin_fault(index);
         }
         self.count += 1;
+        let chance = self.chance_of_running_target(kernel, &plan.faults[index].action, chance);
         let targets = plan.faults[index].action.targets().into_iter();
         let mut struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
         // A dedicated controller has no registration and no partitions.
@@ -49,6 +50,7 @@ impl Faults {
             struck.iter().flatten().for_each(|node| _ = change_host(kernel, *node, HostChange::NewAddress));
         }
         self.log.begin(now, index, struck);
+        self.tell_settings(plan, kernel);
         if self.signal_app(plan, kernel, &plan.faults[index].action) {
             return;
         }
@@ -75,8 +77,7 @@ impl Faults {
                     let topic = Str::from(again.topic.as_str());
                     // A program's history is read from its requests, which need not say which topic of a name they mean.
                     let (now, observer) = (kernel.now(), kernel.observer_mut());
-                    if observer.checks.has_truth
-                        && observer.outside.reported.is_none()
+                    if observer.outside.reported.is_none()
                         && let Some(id) = self.ids.get(&topic)
                     {
                         observer.checks.invariants.note(now, RunEvent::DeletingTopic(*id));

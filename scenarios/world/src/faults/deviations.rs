@@ -49,10 +49,11 @@ impl Faults {
             let is_missed = !missed.is_empty()
                 && (own.len() < faults.len() || own.iter().all(|one| one.nodes.is_empty()) || faults.len() == 1);
             all.missed.extend(is_missed.then(|| format!("{which} was not injected: {}", list(missed))));
-            if !is_missed && own.iter().all(|one| one.hit_nothing.is_some()) {
+            let is_idle = !is_missed && !own.is_empty() && own.iter().all(|one| one.hit_nothing.is_some());
+            if is_idle {
                 all.missed.extend(own.first().and_then(|one| Some(format!("{which} {}", one.hit_nothing.as_ref()?))));
             }
-            all.unmeasured = all.unmeasured.or((is_missed || is_shorter).then_some(which));
+            all.unmeasured = all.unmeasured.or((is_missed || is_idle || is_shorter).then_some(which));
         }
         all
     }

@@ -13,6 +13,16 @@ pub(super) struct Before {
     controller: Option<NodeId>,
 }
 
+/// Whether an action does nothing to a node that is down.
+pub(super) fn needs_process(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::Crash { what: Crash { power: Power::Kept, disk: DiskLoss::Kept, .. }, .. }
+            | Action::Pause { .. }
+            | Action::Shutdown { .. }
+    )
+}
+
 impl Faults {
     pub(super) fn before_fault(&self, kernel: &SimKernel) -> Before {
         let nodes = self.brokers.iter().chain(&self.producers).copied().chain(self.members());
@@ -58,12 +68,7 @@ impl Faults {
             }
             (Action::Join(_) | Action::Kafka { .. } | Action::Unregister(_), _) => None,
             _ if nodes.is_empty() => None,
-            (
-                Action::Crash { what: Crash { power: Power::Kept, disk: DiskLoss::Kept, .. }, .. }
-                | Action::Pause { .. }
-                | Action::Shutdown { .. },
-                [target],
-            ) if nodes.iter().all(|node| before.down.contains(node)) => {
+            (_, [target]) if needs_process(action) && nodes.iter().all(|node| before.down.contains(node)) => {
                 Some(format!("hit no process: `{target}` was already down"))
             }
             // Other targets name a node for the role that it has.

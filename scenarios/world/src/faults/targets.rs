@@ -1,12 +1,23 @@
 //! Resolves targets to nodes in the present cluster.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{ClientKind, Partition, Target};
+use tribunal_language::internal::{Action, ClientKind, Partition, Target};
 use tribunal_sim::Mode;
 
 use crate::faults::{Faults, SimKernel};
 
 impl Faults {
+    /// The draw with which `follower:` means one that runs, if the action stops a process and there is such a follower.
+    pub(super) fn chance_of_running_target(&self, kernel: &SimKernel, action: &Action, chance: u64) -> u64 {
+        let [target @ Target::Follower(_)] = action.targets()[..] else { return chance };
+        let runs = |chance: &u64| {
+            let nodes = self.resolve(kernel, target, None, *chance);
+            nodes.iter().all(|node| !matches!(kernel.mode(*node), Mode::Down | Mode::Off))
+        };
+        let draws = (0..self.brokers.len() as u64).map(|step| chance.wrapping_add(step));
+        draws.filter(|_| super::idle::needs_process(action)).find(runs).unwrap_or(chance)
+    }
+
     /// The nodes that a target means at this moment.
     pub(crate) fn resolve(
         &self,

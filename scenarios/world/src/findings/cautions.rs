@@ -22,6 +22,14 @@ pub(crate) fn of_settings(plan: &Plan) -> Option<String> {
     })
 }
 
+/// For a run in which sends have failed and their records were written all the same.
+pub(crate) fn of_failed_sends(figures: &KeyFigures) -> Option<String> {
+    (figures.failed_but_written > 0).then(|| {
+        "some failed sends are in the log all the same, so an application that sends them again writes duplicates"
+            .to_owned()
+    })
+}
+
 /// For a run in which clients waited: that they would wait longer with Kafka's timeouts.
 pub fn waits_note(plan: &Plan, figures: &KeyFigures) -> Option<String> {
     let mut waits = figures.write_outage.iter().chain(&figures.consumer_stall);

@@ -2,8 +2,8 @@
 
 use tribunal_contract::SortedSet;
 use tribunal_model::{Measure, Measured, Property, PropertyKind, Violation};
-use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration, list};
+use tribunal_reports::{Finding, KeyFigures, thousands};
 
 use super::{Facts, Scoped};
 
@@ -128,6 +128,22 @@ impl Facts<'_> {
         let (all, were) =
             (count(self.measures.acknowledged, "acknowledged record"), if lost == 1 { "was" } else { "were" });
         format!("{} of {all} {were} lost from {}{offsets}", thousands(lost), list(ids.iter().map(|id| self.place(*id))))
+    }
+
+    /// A finding's first line is also the headline of a hunt, a test case or a ticket. So one that has a part of the run's loss
+    /// names the whole, as does the first if none is about a loss.
+    pub(crate) fn add_whole_loss(&self, findings: &mut [Finding], figures: &KeyFigures) {
+        let Some(lost) = figures.lost.filter(|lost| *lost > 0) else { return };
+        let is_loss = |finding: &Finding| {
+            LOSSES.iter().any(|one| finding.properties.first().is_some_and(|own| own == one.name()))
+        };
+        let is_of_program = self.measures.losses.is_empty() && !findings.iter().any(is_loss);
+        let whole = format!("{} ", thousands(lost));
+        for (index, finding) in findings.iter_mut().enumerate().filter(|_| !is_of_program) {
+            if (is_loss(finding) || index == 0) && !finding.harm.starts_with(&whole) {
+                finding.harm += &format!("; the run has lost {} in all", count(lost, "record"));
+            }
+        }
     }
 
     fn waited(&self, lead: &Scoped<'_>, missed: &Measured) -> String {

@@ -1,11 +1,19 @@
 //! The subjects of violations and the uses of excuses, as the verdict stores them.
 
-use tribunal_model::{ExcuseUse, Identity, Names, Property};
+use tribunal_model::{ExcuseUse, Identity, Names, Violation};
 use tribunal_reports::{ExcuseRecord, SubjectRecord};
 
-pub(crate) fn subject_record(property: Property, identities: Vec<Identity>, names: &Names) -> SubjectRecord {
+pub(crate) fn subject_record(violation: &Violation, identities: Vec<Identity>, names: &Names) -> SubjectRecord {
     let mut record = SubjectRecord::default();
-    record.property = property.name().to_owned();
+    record.property = violation.property.name().to_owned();
+    let mut follows_single = false;
+    for (_, first, last) in violation.subjects.iter().filter_map(|subject| subject.records) {
+        match record.all_offsets.last_mut() {
+            Some([_, end]) if follows_single && first == last && first == *end + 1 => *end = last,
+            _ => record.all_offsets.push([first, last]),
+        }
+        follows_single = first == last;
+    }
     for identity in identities {
         if let Identity::Records { offset, last_offset, .. } = identity {
             record.offsets = Some([offset, last_offset]);

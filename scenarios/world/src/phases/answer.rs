@@ -68,6 +68,11 @@ impl<'p> Run<'p> {
         });
         (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
         (figures.lost, figures.duplicated) = self.ending.audited.then_some((sends.lost, sends.duplicated)).unzip();
+        // The final logs lack the copies in a deleted topic.
+        let copies = measures.cases.iter().filter(|((property, _), _)| *property == Property::Duplicate);
+        figures.duplicated = figures.duplicated.max(copies.map(|(_, cases)| *cases).reduce(|a, b| a + b));
+        (figures.reordered, figures.failed_but_written) = (sends.reordered, sends.failed_but_written);
+        figures.availability = waits.availability.map(|parts| parts as f64 / 1e6);
         figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
         figures.skipped = skipped(readers, &checks.deliveries);
         // A record that a broker has acknowledged and never stored is in no leader's log, but the history shows its loss.
@@ -119,12 +124,14 @@ impl<'p> Run<'p> {
         answer.topics = facts.topic_figures(|wait| self.outage(wait));
         answer.findings = facts.findings(found, told);
         self.served.results.explain(&mut answer.findings);
+        figures.iter().for_each(|figures| facts.add_whole_loss(&mut answer.findings, figures));
         answer.outage = longest.filter(|_| answer.findings.is_empty()).and_then(|wait| facts.outage(&wait));
         answer.findings.iter_mut().take(1).for_each(|first| first.details.extend(evidence.details.clone()));
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));
         }
         answer.cautions.extend(cautions::of_excuses(&observer.checks.excused()));
+        answer.cautions.extend(figures.as_ref().and_then(cautions::of_failed_sends));
         answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));
         answer.cautions.extend(facts.untold_causes(&answer.findings));

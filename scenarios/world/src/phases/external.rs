@@ -145,5 +145,8 @@ impl Run<'_> {
             .for_each(|(at, id)| observer.checks.invariants.note(at, RunEvent::AnsweredDeletion(id)));
         results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));
         results.violations.drain(..).for_each(|violation| observer.found(violation));
+        for (epoch, lost) in results.losses.drain(..) {
+            observer.without_excused(epoch, lost).into_iter().for_each(|lost| observer.fail(lost, u64::MAX));
+        }
     }
 }

@@ -62,6 +62,9 @@ impl Run<'_> {
             _ => (SILENCE, true),
         };
         let refuses = matches!(action, Action::Request(own) if own.error.is_some_and(|error| !error.is_retriable()));
-        Some(Disturbance { began: fault.began, ended: ended + recovery, loses_requests, refuses })
+        let stops_clients = matches!(action, Action::Crash { .. } | Action::Shutdown { .. })
+            && !action.targets().iter().any(|target| target.is_broker());
+        let (began, ended, moves_clock) = (fault.began, ended + recovery, matches!(action, Action::Clock(_)));
+        Some(Disturbance { began, ended, loses_requests, refuses, moves_clock, stops_clients })
     }
 }

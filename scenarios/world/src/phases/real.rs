@@ -135,7 +135,10 @@ impl Run<'_> {
             let at = self.kernel.now();
             self.kernel.observer_mut().found(Violation::new(property, partition, at, detail));
         }
+        let now = self.kernel.now();
         let (facts, observer) = (&mut *attached.facts().borrow_mut(), self.kernel.observer_mut());
+        // The proxy reports incidents between the steps of clients.
+        facts.incidents.iter_mut().rev().take_while(|one| one.at.is_none()).for_each(|one| one.at = Some(now));
         observer.checks.invariants.truth().excused().take_from(&facts.excused);
         if let Some(node) =
             facts.cannot_start.take().filter(|_| counts(&self.plan.expect, Property::NoNeedlessStop, None))

@@ -45,6 +45,9 @@ impl Run<'_> {
         let sees_program = observer.checks.has_truth
             || observer.outside.external.as_ref().is_some_and(|checks| checks.borrow().sees_programs());
         all.extend((observer.outside.reported.is_some() && !sees_program).then_some((Time(0), RunEvent::ProgramRuns)));
+        if observer.outside.reported.is_some() {
+            all.extend(self.nodes.producers.iter().map(|node| (Time(0), RunEvent::WorkloadProducer(*node))));
+        }
         if self.plan.cluster.transaction_version == 0 {
             let sees_requests = observer.checks.oracles.is_some();
             let late = if sees_requests { observer.checks.excuses.first_late_request() } else { Some(Time(0)) };

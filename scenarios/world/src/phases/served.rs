@@ -7,7 +7,7 @@ mod results;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_language::internal::{Action, Plan, ServiceAction, Target};
-use tribunal_model::{Property, PropertyKind, Violation};
+use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
 pub use self::control::Control;
 use self::results::ProgramResults;
@@ -160,13 +160,15 @@ impl Run<'_> {
             );
         }
         let lost = measures.cases.iter().filter(|((property, _), _)| *property == Property::LostWrite);
+        let excused =
+            self.kernel.observer().checks.found.excused.iter().filter(|one| one.property == Property::LostWrite);
         self.serving()
             .and(self.real())?
             .facts()
             .borrow()
             .checked
             .contains_key(&Property::LostWrite)
-            .then(|| lost.map(|(_, count)| count).sum())
+            .then(|| lost.map(|(_, count)| count).sum::<u64>() + excused.count() as u64)
     }
 
     /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.
@@ -222,16 +224,19 @@ impl Served {
     pub(super) fn keep_checked(observer: &Observer, found: &mut Vec<Violation>) {
         let Some(reported) = &observer.outside.reported else { return };
         found.retain(|one| match one.property {
-            Property::LostWrite => one.partition.is_none_or(|id| observer.is_of_workloads(id)),
+            Property::LostWrite => {
+                one.partition.is_none_or(|id| observer.is_of_workloads(id))
+                    || reported.serving.probes && Excuses::is_about_workload(one, observer.checks.invariants.truth())
+            }
             property => property.kind() != PropertyKind::Validation || reported.serving.checks(property),
         });
     }
 
     /// Adds the records that were acknowledged to a program, and that the last leaders lack.
-    pub(super) fn add_losses(&mut self, observer: &Observer, found: &mut Vec<Violation>) {
+    pub(super) fn add_losses(&mut self, observer: &mut Observer, found: &mut Vec<Violation>) {
+        let lost = observer.unexcused_losses(|observer, id| !observer.is_of_workloads(id));
         let Some(reported) = &observer.outside.reported else { return };
-        let is_of_program = |one: &Violation| !one.partition.is_some_and(|id| observer.is_of_workloads(id));
-        for lost in observer.lost_acknowledgements().into_iter().filter(is_of_program) {
+        for lost in lost {
             match reported.serving.names_lost_write || reported.serving.probes {
                 true => found.push(lost),
                 false => self.notes.push(format!(

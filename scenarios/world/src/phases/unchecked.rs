@@ -73,9 +73,14 @@ impl Run<'_> {
             true => "no delivery forbids them with the guarantee at-most-once or exactly-once",
             false => "`duplicate` checks only idempotent producers",
         });
+        let of_order = match self.served.results.reordered > 0 {
+            true => "no delivery has `order_per_key`",
+            false => "`send-order` checks only producers that are idempotent or have one request in flight",
+        };
         let harms = [
             (figures.lost, "lost record", Property::LostWrite, of_loss),
             (figures.duplicated, "duplicate", Property::Duplicate, of_copies),
+            (Some(figures.reordered), "reordered record", Property::SendOrder, Some(of_order)),
         ];
         Vec::from_iter(harms.into_iter().filter_map(|(records, noun, property, otherwise)| {
             let records = count(records.filter(|records| *records > 0)?, noun);

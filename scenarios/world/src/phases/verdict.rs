@@ -8,8 +8,8 @@ use tribunal_language::internal::{Plan, Topic, Workload};
 use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
-    Conditions, CycleRecord, NodeRecord, Outcome, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord,
-    thousands,
+    Conditions, CycleRecord, NodeRecord, Outcome, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord,
+    TopicRecord, thousands,
 };
 use tribunal_sim::Stop;
 
@@ -106,20 +106,22 @@ impl Run<'_> {
             &self.names,
             self.output.answer.as_ref().map(|_| self.nodes.prober),
         );
-        observer.calls.finish(&mut observer.checks.found.violations);
-        let mut late = std::mem::take(&mut observer.checks.found.violations);
+        let (mut late, mut of_calls) = (std::mem::take(&mut observer.checks.found.violations), Vec::new());
+        observer.calls.finish(&mut of_calls);
+        // These know a record only by its offset. The history finds the same harm by its value.
+        late.extend(of_calls.into_iter().filter_map(|one| observer.without_excused(-1, one)));
         super::served::Served::keep_checked(observer, &mut late);
         Excuses::sift_history(&mut late, observer.checks.invariants.truth());
-        self.served.add_losses(observer, &mut late);
         for all in [&mut late, &mut self.extra] {
             all.retain_mut(|one| {
-                observer.checks.excuses.sift(
+                observer.checks.excuses.sift_judged(
                     one,
                     observer.checks.invariants.truth(),
                     &mut observer.checks.found.excused,
                 )
             });
         }
+        self.served.add_losses(observer, &mut late);
         let is_note = |one: &mut tribunal_model::Violation| {
             matches!(one.property, Property::GroupSkipped | Property::ReaderSkipped)
                 && !self.plan.expect.names(one.property)
@@ -213,23 +215,15 @@ impl Run<'_> {
         }
         let excused = excuse_records(self.kernel.observer().checks.excused());
         if let Some(folder) = &folder {
-            let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
-                Contents::of(&self.kernel),
-                &self.names,
-                self.zero,
-            )?;
-            notes.extend(spool.is_compressed.then(|| {
-                "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them".to_owned()
-            }));
-            let objectives = measured.iter().map(|one| records::objective(one, self.zero)).collect();
-            folder.write_conditions(&Conditions {
-                objectives,
+            let conditions = Conditions {
+                objectives: measured.iter().map(|one| records::objective(one, self.zero)).collect(),
                 readers: judgement.accounts.iter().map(records::reader).collect(),
                 ..build::conditions(self.plan, &build::broker_settings(self.plan))
-            })?;
-            spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
-            self.write_scene(folder, &promises.read_committed)?;
-            folder.write_properties(&self.served.results.with_outcomes(outcomes.clone()))?;
+            };
+            let written = self.write_records(folder, &conditions, &promises, &outcomes);
+            notes.extend(written.map_err(|error| self.with_verdict(error, &told))?.then(|| {
+                "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them".to_owned()
+            }));
         }
         // The trace knows processes only.
         for violation in &mut violations {
@@ -256,8 +250,7 @@ impl Run<'_> {
             (answer.errors, answer.excused) =
                 (observer.tallies.errors.records(&self.library_messages()), excused.clone());
             let identities = |one| observer.records.identities.of(one, observer.checks.invariants.truth());
-            answer.subjects =
-                violations.iter().map(|one| subject_record(one.property, identities(one), &self.names)).collect();
+            answer.subjects = violations.iter().map(|one| subject_record(one, identities(one), &self.names)).collect();
             // The answer of a failure is stored again later, with its causes and remedies.
             if folder.is_some() || !told.is_empty() {
                 answer.nodes = self.nodes();
@@ -289,6 +282,37 @@ impl Run<'_> {
             excused,
             activities,
         })
+    }
+
+    /// Returns whether the large files are compressed.
+    fn write_records(
+        &mut self,
+        folder: &RunFolder,
+        conditions: &Conditions,
+        promises: &Promises,
+        outcomes: &[PropertyRecord],
+    ) -> Result<bool, ReportError> {
+        let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?;
+        let spool = spool.add(Contents::of(&self.kernel), &self.names, self.zero)?;
+        let is_compressed = spool.is_compressed;
+        folder.write_conditions(conditions)?;
+        spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
+        self.write_scene(folder, &promises.read_committed)?;
+        folder.write_properties(&self.served.results.with_outcomes(outcomes.to_vec()))?;
+        Ok(is_compressed)
+    }
+
+    /// A run in real time cannot be repeated without its folder, so the error keeps what it has found.
+    fn with_verdict(&self, error: ReportError, told: &[Violation]) -> ReportError {
+        let failure =
+            told.iter().find(|one| crate::internal::counts(&self.plan.expect, one.property, one.topic.as_deref()));
+        match (error, failure) {
+            (ReportError::Io { path, source }, Some(one)) if self.real().is_some() => {
+                let text = format!("{source}; the run has violated {}: {}", one.name(), one.detail);
+                ReportError::Io { path, source: std::io::Error::new(source.kind(), text) }
+            }
+            (error, _) => error,
+        }
     }
 
     /// Writes the nodes, the phases and the faults.

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, OnceLock, PoisonError, mpsc};
 use std::time::Instant;
 
 use tribunal_contract::{SortedMap, SortedSet};
@@ -125,7 +125,7 @@ const FOLDERS_OF_A_SCENARIO: u64 = 10;
 /// Executes the runs and reports each in the order of the requests, whatever the number of jobs.
 ///
 /// # Errors
-/// If a run's folder cannot be written.
+/// If a run's folder cannot be written. The run is reported first.
 pub fn execute(
     requests: &[RunRequest],
     options: &RunOptions,
@@ -143,6 +143,8 @@ pub fn execute(
         options,
         world,
         wants_answers: reporter.wants_answers(),
+        reports_first: reporter.is_ahead_of_pages(),
+        unwritten: OnceLock::new(),
         folders: Mutex::default(),
         places: Folders::new(requests),
     };
@@ -156,10 +158,15 @@ pub fn execute(
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(outcome) = (index < requests.len()).then(|| runner.one(index)) else { break };
                     // Every earlier request has begun already, and no later one would be reported.
-                    let goes_on = outcome.as_ref().is_ok_and(|(run, _)| {
+                    let goes_on = outcome.as_ref().is_ok_and(|Finished { run, .. }| {
                         !options.fail_fast || matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
                     });
+                    let folder = outcome.as_ref().ok().and_then(|finished| finished.folder.clone());
                     stop.fetch_or(sender.send((index, outcome)).is_err() || !goes_on, Ordering::Relaxed);
+                    if let Some(folder) = folder.filter(|_| options.report && runner.reports_first) {
+                        runner.written(write_report(&folder, ReportOptions::default()));
+                    }
+                    stop.fetch_or(runner.unwritten.get().is_some(), Ordering::Relaxed);
                 }
             });
         }
@@ -178,7 +185,7 @@ pub fn execute(
             }
         }
     });
-    if let Some(error) = gathered.error {
+    if let Some(error) = gathered.error.or(runner.unwritten.into_inner()) {
         return Err(error);
     }
     gathered.summary.wall = started.elapsed();
@@ -202,6 +209,11 @@ pub fn answer_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<(T
 /// Like [`run_caught`], with [`World::probe`].
 pub fn probe_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
     caught(|| world.probe(plan, how)).unwrap_or_else(|said| Ok(panicked(said)))
+}
+
+fn is_out_of_space(error: &ReportError) -> bool {
+    use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    matches!(error, ReportError::Io { source, .. } if matches!(source.kind(), FileTooLarge | QuotaExceeded | StorageFull))
 }
 
 fn panicked(said: String) -> Trial {
@@ -262,23 +274,15 @@ impl<'r> Gathered<'r> {
     }
 
     /// Takes the outcome of a request and reports it. Returns false after a violation or an error.
-    fn take(
-        &mut self,
-        index: usize,
-        outcome: Result<(RunOutcome, Answer), RunError>,
-        reporter: &mut dyn Reporter,
-    ) -> bool {
-        let (run, answer) = match outcome {
+    fn take(&mut self, index: usize, outcome: Result<Finished, RunError>, reporter: &mut dyn Reporter) -> bool {
+        let Finished { run, answer, folder: _claimed } = match outcome {
             Ok(run) => run,
             Err(error) => {
                 self.error = Some(error);
                 return false;
             }
         };
-        if let Err(error) = self.link_latest(&run) {
-            self.error = Some(error.into());
-            return false;
-        }
+        self.error = self.link_latest(&run).err().map(RunError::from);
         let gathering = &mut self.scenarios[self.of_request[index]];
         gathering.tally.add(&run);
         gathering.open -= 1;
@@ -292,8 +296,15 @@ impl<'r> Gathered<'r> {
             reporter.scenario(&outcome);
             self.summary.scenarios.push(outcome);
         }
-        matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
+        self.error.is_none() && matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
     }
+}
+
+/// A run that has ended. No other command writes into its folder while this exists.
+struct Finished {
+    run: RunOutcome,
+    answer: Answer,
+    folder: Option<RunFolder>,
 }
 
 /// Executes single runs.
@@ -304,6 +315,10 @@ struct Runner<'r> {
     options: &'r RunOptions,
     world: &'r dyn World,
     wants_answers: bool,
+    /// Whether a run is reported before its page is written.
+    reports_first: bool,
+    /// The first file that could not be written. It ends the command once the runs under way are reported.
+    unwritten: OnceLock<RunError>,
     /// The number of folders of each scenario.
     folders: Mutex<SortedMap<&'r str, u64>>,
     places: Folders,
@@ -311,14 +326,24 @@ struct Runner<'r> {
 
 impl<'r> Runner<'r> {
     /// Executes one run and judges it.
-    fn one(&self, index: usize) -> Result<(RunOutcome, Answer), RunError> {
+    fn one(&self, index: usize) -> Result<Finished, RunError> {
         let started = Instant::now();
         let request = &self.requests[index];
         let plan = &*request.subject.plan();
         // The first run of a scenario always has a folder. Other runs are executed without one, and again with one if
         // they are worth it, because most are not and writing is slow.
-        let mut folder = if self.first[index] { Some(self.folder(request, plan)?) } else { None };
-        let (mut trial, mut answer) = self.trial(plan, folder.as_ref(), self.wants_answers)?;
+        let mut folder = match self.first[index].then(|| self.folder(request, plan)) {
+            Some(Err(error)) if is_out_of_space(&error) => self.written(Err(error)),
+            other => other.transpose()?,
+        };
+        let (mut trial, mut answer) = match self.trial(plan, folder.as_ref(), self.wants_answers) {
+            // The same plan gives the same verdict without files.
+            Err(error) if is_out_of_space(&error) && folder.is_some() && !self.world.runs_in_real_time() => {
+                self.give_up(&mut folder, error);
+                self.trial(plan, None, self.wants_answers)?
+            }
+            other => other?,
+        };
         let mut hashes = Vec::new();
         if self.options.check_determinism {
             let (again, _) = self.trial(plan, None, false)?;
@@ -329,10 +354,13 @@ impl<'r> Runner<'r> {
             trial.notes.extend(more.into_iter().filter(|_| again.trace_hash != trial.trace_hash));
         }
         let [violations, ..] = judge(&plan.expect, trial.violations.clone());
-        if folder.is_none() && !violations.is_empty() && self.may_have_a_folder(request.subject.scenario()) {
-            let made = self.folder(request, plan)?;
+        if folder.is_none()
+            && !violations.is_empty()
+            && self.unwritten.get().is_none()
+            && self.may_have_a_folder(request.subject.scenario())
             // A recorded run knows more about what led to a violation.
-            let (recorded, explained) = self.trial(plan, Some(&made), self.wants_answers)?;
+            && let Some((recorded, explained)) = self.record(request, plan, &mut folder)
+        {
             hashes.push(recorded.trace_hash);
             if recorded.limit.is_none() {
                 (trial.violations, answer) = (recorded.violations, explained);
@@ -340,11 +368,10 @@ impl<'r> Runner<'r> {
             trial.limit = trial.limit.or(recorded.limit);
             let more = Vec::from_iter(recorded.notes.into_iter().filter(|note| !trial.notes.contains(note)));
             trial.notes.extend(more.into_iter().filter(|_| recorded.trace_hash != trial.trace_hash));
-            folder = Some(made);
         }
         if let Some(folder) = folder.as_ref().filter(|_| answer.figures.is_some() && !answer.findings.is_empty()) {
             remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world)?;
-            folder.write_answer(&answer)?;
+            self.written(folder.write_answer(&answer));
         }
         // A run that reaches a limit ends at no fixed event.
         let differs = |hash: &u64| *hash != trial.trace_hash && trial.limit.is_none();
@@ -369,17 +396,42 @@ impl<'r> Runner<'r> {
             folder: folder.as_ref().map(|folder| folder.path().to_owned()),
             ..outcome
         };
-        if let Some(folder) = &folder {
-            folder.write_text("plan.toml", &plan.to_toml())?;
-            folder.write_verdict(&outcome.record())?;
-            if self.options.report {
-                outcome.report = Some(write_report(folder, ReportOptions::default())?);
-            }
+        let verdict =
+            |own: &RunFolder| own.write_text("plan.toml", &plan.to_toml()).and(own.write_verdict(&outcome.record()));
+        if let Some(Err(error)) = folder.as_ref().map(verdict) {
+            self.give_up(&mut folder, error);
+            outcome.folder = None;
         }
-        Ok((outcome, answer))
+        outcome.report = folder.as_ref().filter(|_| self.options.report).and_then(|folder| match self.reports_first {
+            true => Some(folder.path().join("report.html")),
+            false => self.written(write_report(folder, ReportOptions::default())),
+        });
+        Ok(Finished { run: outcome, answer, folder })
     }
 
-    fn trial(&self, plan: &Plan, folder: Option<&RunFolder>, wants_answer: bool) -> Result<(Trial, Answer), RunError> {
+    /// Runs a plan again, into a new `folder`.
+    fn record(&self, request: &RunRequest, plan: &Plan, folder: &mut Option<RunFolder>) -> Option<(Trial, Answer)> {
+        let made = folder.insert(self.written(self.folder(request, plan))?);
+        self.trial(plan, Some(made), self.wants_answers).map_err(|error| self.give_up(folder, error)).ok()
+    }
+
+    /// Keeps an error for the end of the command.
+    fn written<T>(&self, result: Result<T, ReportError>) -> Option<T> {
+        result.map_err(|error| self.unwritten.set(error.into())).ok()
+    }
+
+    /// Removes a folder that cannot be completed.
+    fn give_up(&self, folder: &mut Option<RunFolder>, error: ReportError) {
+        self.written::<()>(Err(error));
+        folder.take().into_iter().for_each(RunFolder::discard);
+    }
+
+    fn trial(
+        &self,
+        plan: &Plan,
+        folder: Option<&RunFolder>,
+        wants_answer: bool,
+    ) -> Result<(Trial, Answer), ReportError> {
         let refinement = self.options.check_refinement;
         let until = self.options.until;
         let how = How { bugs: &self.options.bugs, folder, refinement, until, ..How::default() };
@@ -390,8 +442,8 @@ impl<'r> Runner<'r> {
         })
     }
 
-    fn folder(&self, request: &RunRequest, plan: &Plan) -> Result<RunFolder, RunError> {
-        Ok(self.places.create(&self.options.out, &request.subject, plan)?)
+    fn folder(&self, request: &RunRequest, plan: &Plan) -> Result<RunFolder, ReportError> {
+        self.places.create(&self.options.out, &request.subject, plan)
     }
 
     fn may_have_a_folder(&self, scenario: &'r str) -> bool {

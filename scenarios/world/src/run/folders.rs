@@ -21,19 +21,20 @@ impl Folders {
         Folders(Mutex::new(read.collect()))
     }
 
-    /// Creates `<out>/<scenario>/<seed>`, or if that must be kept, `<seed>-2` and so on.
+    /// Creates `<out>/<scenario>/<seed>`. If that must be kept or another command is writing it, creates `<seed>-2` and so on.
     pub(super) fn create(&self, out: &Path, subject: &Subject, plan: &Plan) -> Result<RunFolder, ReportError> {
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut path, mut number) = (RunFolder::path_of(out, &plan.scenario, plan.seed), 1);
-        while path.canonicalize().is_ok_and(|path| taken.contains(&path))
-            || matches!(subject, Subject::Plan(..)) && has_original_of(&path, plan)
-        {
+        loop {
+            let is_kept = path.canonicalize().is_ok_and(|path| taken.contains(&path))
+                || matches!(subject, Subject::Plan(..)) && has_original_of(&path, plan);
+            if !is_kept && let Some(folder) = RunFolder::try_claim(&path)? {
+                taken.extend(path.canonicalize().ok());
+                return Ok(folder);
+            }
             number += 1;
             path.set_file_name(format!("{:#x}-{number}", plan.seed));
         }
-        let folder = RunFolder::create(&path)?;
-        taken.extend(path.canonicalize().ok());
-        Ok(folder)
     }
 }
 

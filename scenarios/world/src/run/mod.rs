@@ -116,6 +116,11 @@ pub trait Reporter {
     fn wants_answers(&self) -> bool {
         false
     }
+    /// Whether it takes a run before the run's page is written, which is slow and may fail.
+    #[doc(hidden)]
+    fn is_ahead_of_pages(&self) -> bool {
+        false
+    }
     /// Called in place of [`Reporter::run`], with what [`Reporter::wants_answers`] has asked for.
     #[doc(hidden)]
     fn answered(&mut self, run: &RunOutcome, _answer: &Answer) {

@@ -10,7 +10,7 @@ use tribunal_world::requests::{Hit, Wait};
 
 use super::{Call, Relay, Upstream};
 use crate::drivers::DrivenCluster;
-use crate::processes::share_messages::{Body, ShareRequest, throttled};
+use crate::processes::share_messages::{Body, ShareRequest, is_forgotten, throttled};
 
 pub(super) struct OtherCall {
     request: Option<ShareRequest>,
@@ -32,14 +32,8 @@ pub(super) struct ShareSession {
 impl ShareSession {
     fn partitions_of(&mut self, request: &ShareRequest) -> Vec<TopicIdPartition> {
         let Body::Fetch(fetch) = &request.body else { return request.partitions() };
-        let is_forgotten = |id: &TopicIdPartition| {
-            fetch
-                .forgotten_topics_data
-                .iter()
-                .any(|one| one.topic_id == id.topic && one.partitions.contains(&id.partition))
-        };
         self.owner = fetch.member_id.clone().map(|member| (request.group(), member));
-        self.partitions.retain(|id| fetch.share_session_epoch != 0 && !is_forgotten(id));
+        self.partitions.retain(|id| fetch.share_session_epoch != 0 && !is_forgotten(fetch, *id));
         self.partitions.extend(request.partitions());
         self.partitions.iter().copied().collect()
     }

@@ -20,6 +20,8 @@ pub struct ProgramResults {
     pub skipped: u64,
     /// The surplus copies in its output. `None` if there is no delivery, and its requests show no copy.
     pub duplicated: Option<u64>,
+    /// The inputs that have first arrived behind a later one of their key.
+    pub reordered: u64,
 }
 
 impl ProgramResults {
@@ -48,6 +50,7 @@ impl ProgramResults {
         let positive = |count: u64| (count > 0).then_some(count);
         figures.lost = figures.lost.max(positive(self.lost));
         figures.skipped = figures.skipped.max(positive(self.skipped));
+        figures.reordered = figures.reordered.max(self.reordered);
         figures.duplicated = figures.duplicated.max(self.duplicated);
     }
 
