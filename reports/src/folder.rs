@@ -35,8 +35,9 @@ impl PartialEq for RunFolder {
 impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 20] = [
+const FILES: [&str; 21] = [
     "answer.json",
+    "steps.json",
     "conditions.json",
     "faults.jsonl",
     "groups.jsonl",
@@ -334,7 +335,7 @@ impl RunFolder {
         }
     }
 
-    fn write_json(&self, name: &str, value: &impl Serialize) -> Result<(), ReportError> {
+    pub(crate) fn write_json(&self, name: &str, value: &impl Serialize) -> Result<(), ReportError> {
         let path = self.path.join(name);
         let text = serde_json::to_string_pretty(value)
             .map_err(|error| ReportError::Corrupt { path: path.clone(), why: error.to_string() })?;
@@ -357,7 +358,7 @@ impl RunFolder {
         self.read_json("run.json", "record of a run", RUN_FORMAT)
     }
 
-    fn read_json<T: DeserializeOwned>(&self, name: &str, what: &str, known: u32) -> Result<T, ReportError> {
+    pub(crate) fn read_json<T: DeserializeOwned>(&self, name: &str, what: &str, known: u32) -> Result<T, ReportError> {
         let path = self.path.join(name);
         let text = fs::read_to_string(&path).map_err(ReportError::io(&path))?;
         let corrupt = |error: serde_json::Error| ReportError::Corrupt {

@@ -19,6 +19,7 @@
 //! | the contents of charts, and their drawing | `charts/panels.rs`, `charts/draw.rs` |
 //! | the page of a run, its diagram and timeline | `page/run.rs`, `page/spacetime.rs`, `page/timeline.rs` |
 //! | the output of programs | `output.rs`, `page/output.rs` |
+//! | the steps of the model checker's counterexamples | `steps.rs`, `page/steps.rs` |
 //! | masking secrets | `secrets.rs` |
 //! | the causes of a violation | `causal/graph.rs`, `causal/story.rs`, `page/cycle.rs` |
 //! | several runs side by side; the record of a hunt | `compare/mod.rs`, `hunt.rs` |
@@ -58,6 +59,8 @@ mod run;
 pub mod secrets;
 pub mod series;
 mod shares;
+#[doc(hidden)]
+pub mod steps;
 pub mod stored;
 mod subjects;
 mod tables;

@@ -6,6 +6,7 @@ use crate::charts::{panels, scene, write_pictures};
 use crate::data::Data;
 use crate::page::answered_page;
 use crate::series::{Activity, Series};
+use crate::steps::Steps;
 use crate::stored;
 use crate::{ReportError, RunFolder};
 
@@ -66,8 +67,16 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     }
     series.write(data, &folder.path().join("csv"))?;
     let trace = folder.path().join("trace.bin");
-    let page = answered_page(answer, &folder.read_output()?, data, series, &panels, &scene, &reading.trace)
-        .map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
+    let page = answered_page(
+        answer,
+        (&folder.read_output()?, &Steps::read(folder)?),
+        data,
+        series,
+        &panels,
+        &scene,
+        &reading.trace,
+    )
+    .map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
     folder.write_text("report.html", &page)?;
     Ok(folder.path().join("report.html"))
 }

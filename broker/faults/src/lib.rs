@@ -12,6 +12,6 @@ mod rule;
 mod selectors;
 
 pub use partial::{can_refuse_part, merge};
-pub use refusal::{can_refuse, can_throttle, throttle};
+pub use refusal::{can_refuse, can_throttle, refuse, throttle};
 pub use rule::{Effect, Instead, Names, Request, Rule, Verdict};
 pub use selectors::{Session, names_groups, names_partitions, names_whole_topics, subjects};

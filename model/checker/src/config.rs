@@ -2,7 +2,9 @@
 
 mod bugs;
 mod choices;
+mod keys;
 mod operations;
+mod topic;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,7 +14,7 @@ use serde::Deserialize;
 use toml::Spanned;
 use tribunal_common::{BrokerConfig, Bug, Bugs, CheckerBug, FlushPolicy, Guard, ObsKind, TruncationMode, timers};
 use tribunal_contract::{NodeId, Span};
-use tribunal_model::{GroupPromise, Groups, Invariants, ModelConfig, Transactions};
+use tribunal_model::{GroupPromise, Groups, Invariants, ModelConfig, Property, Transactions};
 use tribunal_protocol::Str;
 
 use crate::judge::Truth;
@@ -22,6 +24,8 @@ use crate::world::{Budget, Budgets, UNLIMITED, World};
 
 pub use bugs::PlantedBug;
 pub use choices::{Clients, Machines, Replication, Syncs, Until};
+#[doc(hidden)]
+pub use keys::KEYS;
 use operations::StartStep;
 pub use operations::{Brokers, Operation};
 
@@ -69,6 +73,8 @@ pub struct CheckConfig {
     checker_bugs: Vec<CheckerBug>,
     /// The guard that is switched off in every machine.
     pub without: Option<Guard>,
+    /// Whether the invariants see the observations.
+    pub(crate) is_judged: bool,
 }
 
 /// An error in a configuration file.
@@ -124,6 +130,7 @@ struct Cluster {
     transaction_version: Option<i16>,
     truncation: Truncation,
     flush_every_write: bool,
+    unclean_election: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -194,6 +201,12 @@ fn budget_of(class: u8) -> Option<Budget> {
         timers::REPLICA_LAG => Budget::Lags,
         _ => return None,
     })
+}
+
+/// The classes of timers that use these budgets, one bit each.
+fn classes_of(budgets: &[Budget]) -> u64 {
+    let classes = (0..64).filter(|class| budget_of(*class).is_some_and(|budget| budgets.contains(&budget)));
+    classes.fold(0, |bits, class| bits | 1 << class)
 }
 
 impl CheckConfig {
@@ -276,7 +289,6 @@ impl CheckConfig {
                 error(name.span(), format!("unknown guard `{}`", name.get_ref()), known)
             })
         };
-        let classes = (0..64).filter(|class| budget_of(*class).is_some_and(|budget| named.contains(&budget)));
         let config = CheckConfig {
             name: std::path::Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             promise: promise(text),
@@ -288,7 +300,7 @@ impl CheckConfig {
             until: file.until.map(Spanned::into_inner),
             budgets,
             free,
-            classes: classes.fold(0, |bits, class| bits | 1 << class),
+            classes: classes_of(&named),
             cluster: file.cluster,
             start: file.start.iter().map(|step| *step.get_ref()).collect(),
             operations,
@@ -300,6 +312,7 @@ impl CheckConfig {
             bugs: Vec::new(),
             checker_bugs: Vec::new(),
             without: file.without.as_ref().map(guard).transpose()?,
+            is_judged: true,
         };
         if !config.start.is_empty()
             && let (_, Some(index)) = World::new(config.clone()).start_actions()
@@ -395,6 +408,22 @@ impl CheckConfig {
         Truth { invariants, groups: Groups::new(promises), transactions: Transactions::default() }
     }
 
+    /// The best known of the invariants that its machines can break.
+    pub fn main_invariants(&self) -> Vec<Property> {
+        use Property::*;
+        let of_machines: &[Property] = match self.machines {
+            Machines::Quorum => &[QuorumElectionSafety, QuorumLeaderCompleteness, QuorumLogMatching],
+            Machines::Replicas => &[NoCommittedRecordLost, LogMatching, LeaderCompleteness],
+        };
+        let of_clients = match self.clients {
+            Clients::None => None,
+            Clients::ClassicMembers | Clients::ConsumerMembers => Some(OneOwnerPerGeneration),
+            Clients::Producer => Some(SequencesContiguous),
+            Clients::TransactionalProducer => Some(TransactionAtomicity),
+        };
+        of_machines.iter().copied().chain(of_clients).collect()
+    }
+
     /// `min.insync.replicas` of the topic.
     pub fn min_insync(&self) -> i32 {
         self.cluster.min_insync.unwrap_or(1)
@@ -422,6 +451,7 @@ impl CheckConfig {
         // The rebalance timer would only add states. `ElectPreferred` starts the same elections.
         cfg.rebalance_interval = Span::ZERO;
         cfg.topic.min_insync_replicas = self.min_insync();
+        cfg.topic.unclean_leader_election = self.cluster.unclean_election;
         cfg.transactions.version = self.cluster.transaction_version.unwrap_or(0);
         cfg.groups.initial_rebalance_delay_ms = 0;
         cfg.truncation = match self.cluster.truncation {

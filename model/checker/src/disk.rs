@@ -99,6 +99,11 @@ impl CheckedDisk {
         self.files.values().any(|file| file.synced < file.data.len())
     }
 
+    /// The bytes of each log segment, in order, with the number of those that are synced.
+    pub(crate) fn segments(&self) -> impl Iterator<Item = (&Bytes, usize)> {
+        self.files.iter().filter(|(path, _)| path.ends_with(".log")).map(|(_, file)| (&file.data, file.synced))
+    }
+
     fn path(&self, file: FileId) -> Result<&Arc<str>, DiskError> {
         self.handles.get(file.0 as usize).and_then(Option::as_ref).ok_or(DiskError::NotFound)
     }

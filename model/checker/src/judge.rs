@@ -2,6 +2,7 @@
 //!
 //! Two states differ only in what later verdicts depend on; see the `Hash` of [`Invariants`].
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tribunal_common::{Obs, ObsKind};
@@ -64,6 +65,7 @@ const MAX_REMEMBERED: usize = 20_000;
 pub struct Bench {
     known: Mutex<Known>,
     reached: Mutex<Reached>,
+    has_excused_loss: AtomicBool,
 }
 
 #[derive(Default)]
@@ -111,6 +113,11 @@ impl Bench {
         self.reached.lock().map_or(0, |reached| reached.count(kind))
     }
 
+    /// Whether committed records were lost in some state without a violation, which only an unclean election allows.
+    pub fn has_excused_loss(&self) -> bool {
+        self.has_excused_loss.load(Ordering::Relaxed)
+    }
+
     fn after_news(&self, truth: &Hashed<Truth>, node: NodeId, news: &News<'_>) -> Judged {
         let key = key(Fingerprint::of(&(node, news)), truth.fingerprint());
         if let Some(known) = self.known.lock().unwrap_or_else(PoisonError::into_inner).verdicts.get(&key) {
@@ -131,6 +138,9 @@ impl Bench {
                     }
                 }
             }
+        }
+        if violation.is_none() && next.invariants.truth().has_lost_committed() {
+            self.has_excused_loss.store(true, Ordering::Relaxed);
         }
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.verdicts.len() >= MAX_REMEMBERED {

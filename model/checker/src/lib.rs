@@ -16,6 +16,7 @@
 //! | configurations | `config.rs` |
 //! | operations in a fixed order | `config/operations.rs`, `world/operations.rs`, `compat.rs` |
 //! | searches and their results | `search.rs`, `estimate.rs`, `explore.rs` |
+//! | the fewest faults that harm a user's topic | `tolerance/mod.rs` |
 //! | counterexamples as steps for another world | `script.rs` |
 //!
 //! The checker knows neither the kernel nor the parts of a broker that its configurations do not use.
@@ -34,6 +35,8 @@ pub mod parts;
 mod remembered;
 pub mod script;
 pub mod search;
+#[doc(hidden)]
+pub mod tolerance;
 pub mod world;
 
 pub use config::{CheckConfig, ConfigError, PlantedBug, SHIPPED, shipped};

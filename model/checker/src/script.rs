@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use tribunal_common::timers;
-use tribunal_contract::ConnId;
+use tribunal_contract::{ConnId, Lane, NodeId, TimerId};
 
 use crate::config::Operation;
 use crate::world::{Action, Budget, State, World};
@@ -141,6 +141,35 @@ pub enum Step {
     },
 }
 
+/// A step in the words of its [`Action`].
+impl core::fmt::Display for Step {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        let conn =
+            |from, to, lane| ConnId { initiator: NodeId(from), acceptor: NodeId(to), lane: Lane(lane), attempt: 0 };
+        let action = match *self {
+            Step::Answer { from, to, lane, .. } => Action::Deliver(conn(from, to, lane), false, 0),
+            Step::Append { node, .. } => Action::Append(NodeId(node)),
+            Step::Commit { node, .. } => Action::Commit(NodeId(node)),
+            Step::Crash { node } => Action::Crash(NodeId(node)),
+            Step::Cut { a, b } => Action::Cut(NodeId(a), NodeId(b)),
+            Step::ElectPreferred {} => Action::ElectPreferred,
+            Step::FailSync { node, ref path } => return write!(f, "b{node} fails to sync {path}"),
+            Step::Heal { a, b } => Action::Heal(NodeId(a), NodeId(b)),
+            Step::Heartbeat { node } => Action::Heartbeat(NodeId(node)),
+            Step::Metadata { node } => Action::Metadata(NodeId(node)),
+            Step::PowerLoss { node } => Action::PowerLoss(NodeId(node)),
+            Step::Produce { node, .. } => Action::Produce(NodeId(node)),
+            Step::Request { from, to, lane, .. } => Action::Deliver(conn(from, to, lane), true, 0),
+            Step::Reset { from, to, lane, requests_lost, .. } => Action::Reset(conn(from, to, lane), requests_lost),
+            Step::Snapshot { node } => Action::Snapshot(NodeId(node)),
+            Step::Start { node } => Action::Start(NodeId(node)),
+            Step::Sync { node, ref path } => return write!(f, "b{node} has synced {path}"),
+            Step::Timer { node, class, index } => Action::Timer(NodeId(node), TimerId { class, index }, 0),
+        };
+        action.fmt(f)
+    }
+}
+
 /// The open connections, in the order in which they were opened.
 #[derive(Default)]
 struct Ages(Vec<ConnId>);
@@ -204,7 +233,7 @@ impl World {
 
 fn step(state: &State, ages: &Ages, action: Action) -> Step {
     let record = state.left(Budget::Records);
-    let path = |node: tribunal_contract::NodeId, at: u8| {
+    let path = |node: NodeId, at: u8| {
         state.nodes[node.index()].disk.open_sync(at.into()).map_or_else(String::new, |(_, path)| path.to_owned())
     };
     let place = |conn: ConnId| (conn.initiator.0, conn.acceptor.0, conn.lane.0, ages.older(conn));

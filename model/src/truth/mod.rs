@@ -189,6 +189,11 @@ impl Truth {
         self.get(partition).map_or(0, |p| p.committed.end())
     }
 
+    /// Whether some partition has lost committed records.
+    pub fn has_lost_committed(&self) -> bool {
+        self.partitions().filter_map(|id| self.get(id)).any(|known| known.committed.first_void().is_some())
+    }
+
     /// Whether the node's log has all committed records, and not others at their offsets.
     pub fn holds_committed(&self, partition: TopicIdPartition, node: NodeId) -> bool {
         self.get(partition).is_none_or(|known| known.holding(node, known.committed.end()) == Holding::All)

@@ -261,7 +261,9 @@ class Chart extends Zoomable {
     if (panel.x.names) this.namesAxis(g); else if (panel.x.log) this.logAxis(g); else this.timeAxis(g, top, bottom, panel.x.label);
     if (panel.rows.length) this.drawRows(g); else this.yAxis(g);
     g.save(); this.clip(g, top, bottom);
+    for (const area of scene.areas) if (area.panel === panel.id && !this.hidden.has(area.layer)) this.drawArea(g, area);
     for (const layer of this.layers) this.drawLayer(g, layer);
+    if (panel.timed && scene.names_faults) this.faultNames(g);
     if (panel.timed) this.moments(g);
     if (this.pointed) {
       g.strokeStyle = Colours.named("ink"); g.lineWidth = 1.5;
@@ -324,6 +326,21 @@ class Chart extends Zoomable {
       }
     }
     g.restore();
+  }
+  drawArea(g, { points, colour }) {
+    g.fillStyle = Colours.of(colour); g.globalAlpha = 0.2;
+    g.beginPath();
+    for (const [at, low] of points) g.lineTo(this.x(at), this.y(low));
+    for (const [at, , high] of [...points].reverse()) g.lineTo(this.x(at), this.y(high));
+    g.fill(); g.globalAlpha = 1;
+  }
+  faultNames(g) {
+    g.fillStyle = Colours.named("ink"); g.textAlign = "left"; g.textBaseline = "top";
+    for (const band of this.scene.bands) {
+      const x = this.x(band.from) + 4, fits = g.measureText(band.text).width < this.width - this.left - this.right - 4;
+      if (!fits || this.x(band.to) < this.left || x > this.width - this.right) continue;
+      if (!this.label(g, band.text, x, this.top + 3, this.left)) this.label(g, band.text, x, this.top + 17, this.left);
+    }
   }
   drawLayer(g, layer) {
     const { points } = layer, ink = Colours.of(layer.colour);

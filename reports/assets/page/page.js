@@ -151,7 +151,7 @@ function steps(shared) {
 function stackTables() {
   for (const table of document.querySelectorAll(".wide table")) {
     const names = [...table.rows[0].cells].map((cell) => cell.textContent);
-    if (names.length < 6) continue;
+    if (names.length < 6 && !table.classList.contains("steps")) continue;
     table.classList.add("stacked");
     for (const cell of table.querySelectorAll("td")) cell.dataset.column = names[cell.cellIndex];
   }
@@ -185,6 +185,7 @@ function themeButton() {
 const everything = [];
 {
   const data = JSON.parse(document.getElementById("data").textContent);
+  Object.assign(data.scene, data.overlay);
   const shared = new SharedView(data.from, data.to);
   everything.push({ changed: () => shared.charts.forEach((chart) => chart.changed()) });
   const offsets = data.panels.filter((panel) => panel.id.startsWith("offsets-"));

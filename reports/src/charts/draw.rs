@@ -10,7 +10,7 @@ use plotters::style::{FontStyle, register_font};
 use tribunal_contract::SortedSet;
 
 use super::PALETTE;
-use super::panel::{Axis, Draw, Layer, Panel, Scene};
+use super::panel::{Axis, Draw, Layer, Overlay, Panel, Scene};
 use super::ticks::{said, ticks};
 
 /// Open Sans Regular; its licence stands beside it.
@@ -37,11 +37,15 @@ pub(super) type Failure = Box<dyn std::error::Error>;
 /// # Errors
 /// If it cannot be drawn, which is a bug in this module.
 pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
+    overlaid_svg(panel, (scene, &Overlay::default()))
+}
+
+pub(super) fn overlaid_svg(panel: &Panel, marks @ (scene, _): (&Scene, &Overlay)) -> Result<String, String> {
     fonts();
     let mut text = String::new();
     let layout = Layout::of(panel, scene);
     let root = SVGBackend::with_string(&mut text, (WIDTH, layout.height as u32)).into_drawing_area();
-    picture(&root, panel, scene, &layout).map_err(|error| error.to_string())?;
+    picture(&root, panel, marks, &layout).map_err(|error| error.to_string())?;
     drop(root);
     Ok(crate::text::xml_characters(&text))
 }
@@ -51,18 +55,28 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
 /// # Errors
 /// If it cannot be drawn, which is a bug in this module.
 pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), String> {
+    overlaid_png(panel, (scene, &Overlay::default()), path)
+}
+
+pub(super) fn overlaid_png(
+    panel: &Panel,
+    marks @ (scene, _): (&Scene, &Overlay),
+    path: &std::path::Path,
+) -> Result<(), String> {
     fonts();
     let layout = Layout::of(panel, scene);
     let height = layout.height as u32;
     let write = || -> Result<(), Failure> {
         let mut pixels = vec![0; WIDTH as usize * height as usize * 3];
-        picture(&BitMapBackend::with_buffer(&mut pixels, (WIDTH, height)).into_drawing_area(), panel, scene, &layout)?;
-        let mut encoder = png::Encoder::new(std::fs::File::create(path)?, WIDTH, height);
+        picture(&BitMapBackend::with_buffer(&mut pixels, (WIDTH, height)).into_drawing_area(), panel, marks, &layout)?;
+        let mut bytes = Vec::new();
+        let mut encoder = png::Encoder::new(&mut bytes, WIDTH, height);
         encoder.set_color(png::ColorType::Rgb);
         encoder.set_adaptive_filter(png::AdaptiveFilterType::Adaptive);
         let mut writer = encoder.write_header()?;
         writer.write_image_data(&pixels)?;
-        Ok(writer.finish()?)
+        writer.finish()?;
+        Ok(crate::whole_file::write(path, bytes)?)
     };
     write().map_err(|error| error.to_string())
 }
@@ -192,7 +206,12 @@ impl Scale<'_> {
 
 type Area<'a, B> = DrawingArea<B, Shift>;
 
-fn picture<B: DrawingBackend>(root: &Area<'_, B>, panel: &Panel, scene: &Scene, layout: &Layout) -> Result<(), Failure>
+fn picture<B: DrawingBackend>(
+    root: &Area<'_, B>,
+    panel: &Panel,
+    (scene, overlay): (&Scene, &Overlay),
+    layout: &Layout,
+) -> Result<(), Failure>
 where
     B::ErrorType: 'static,
 {
@@ -209,6 +228,14 @@ where
         bands(root, scene, &scale)?;
     }
     axes(root, panel, &scale)?;
+    for area in overlay.areas.iter().filter(|area| area.panel == panel.id) {
+        let edge = |side: usize| area.points.iter().map(move |point| (point[0], point[side]));
+        let outline = Vec::from_iter(edge(1).chain(edge(2).rev()).map(|(x, y)| (scale.x(x), scale.y(y))));
+        root.draw(&Polygon::new(outline, colour(area.colour).mix(0.2).filled()))?;
+    }
+    if panel.timed && overlay.names_faults {
+        fault_names(root, scene, &scale)?;
+    }
     for layer in &panel.layers {
         draw_layer(root, layer, &scale)?;
     }
@@ -260,6 +287,26 @@ where
         let (from, to) = (scale.x(band.from), scale.x(band.to).max(scale.x(band.from) + 1));
         root.draw(&Rectangle::new([(from, top), (to, bottom)], colour(band.colour).mix(0.18).filled()))?;
         root.draw(&PathElement::new(vec![(from, top), (from, bottom)], colour(band.colour).mix(0.8).stroke_width(1)))?;
+    }
+    Ok(())
+}
+
+/// Writes the name of each fault at its beginning, in the first of two lines that has room for it.
+fn fault_names<B: DrawingBackend>(root: &Area<'_, B>, scene: &Scene, scale: &Scale<'_>) -> Result<(), Failure>
+where
+    B::ErrorType: 'static,
+{
+    let mut written: Vec<(i32, i32, i32)> = Vec::new();
+    for band in &scene.bands {
+        let width = width_of(&band.text, 12) + 6;
+        let left = (scale.x(band.from) + 4).min(WIDTH as i32 - RIGHT - width).max(LEFT);
+        let is_free =
+            |line: &i32| written.iter().all(|(at, from, to)| at != line || left >= *to || left + width <= *from);
+        if let Some(line) = (0..2).find(is_free) {
+            written.push((line, left, left + width));
+            let place = (left, scale.plot.0 + 3 + 14 * line);
+            root.draw(&Text::new(band.text.clone(), place, anchored(12, HPos::Left, VPos::Top)))?;
+        }
     }
     Ok(())
 }

@@ -124,6 +124,26 @@ pub struct Scene {
     pub violation: Option<f64>,
 }
 
+/// What the charts of several runs show beside their panels and their scene.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Overlay {
+    /// Whether each fault has its name in the chart.
+    pub(crate) names_faults: bool,
+    pub(crate) areas: Vec<Area>,
+}
+
+/// The range around a line.
+#[derive(Debug, Serialize)]
+pub(crate) struct Area {
+    /// The id of its panel.
+    pub(crate) panel: String,
+    /// The name of the line's layer.
+    pub(crate) layer: String,
+    pub(crate) colour: u8,
+    /// A position, with the lowest and the highest value there.
+    pub(crate) points: Vec<[f64; 3]>,
+}
+
 /// A fault on a time axis.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Band {

@@ -55,17 +55,8 @@ pub fn panels(data: &Data, series: &Series) -> Vec<Panel> {
 
 /// The marks on the time axis: faults, elections and the end of the safety phase.
 pub fn scene(data: &Data) -> Scene {
-    let kinds: SortedSet<&str> =
-        data.faults.iter().filter(|fault| fault.happened()).map(|fault| fault.kind.as_str()).collect();
-    let kinds: Vec<(u8, String)> =
-        kinds.into_iter().zip(FAULT_COLOURS.into_iter().cycle()).map(|(kind, colour)| (colour, kind.into())).collect();
-    let colour_of = |kind: &str| kinds.iter().find(|(_, name)| name == kind).map_or(GREY, |(colour, _)| *colour);
-    let bands = data.faults.iter().filter(|fault| fault.happened()).map(|fault| Band {
-        from: fault.began_s,
-        to: fault.ended_s.unwrap_or(fault.began_s),
-        colour: colour_of(&fault.kind),
-        text: fault.title(),
-    });
+    let faults = data.faults.iter().filter(|fault| fault.happened());
+    let faults = faults.map(|one| (&one.kind[..], one.title(), one.began_s, one.ended_s.unwrap_or(one.began_s)));
     let started =
         data.replicas.leader_starts.iter().filter(|start| start.time_s >= 0.0 && !is_internal(&start.partition));
     let elections = started.map(|start| Tick {
@@ -73,12 +64,22 @@ pub fn scene(data: &Data) -> Scene {
         text: format!("b{} leads {} in epoch {}", start.broker, start.partition, start.epoch),
     });
     Scene {
-        bands: bands.collect(),
         elections: elections.collect(),
         healed: data.run.healed_s,
         violation: data.verdict.violations.first().map(|violation| violation.time_s),
-        kinds,
+        ..scene_of(faults)
     }
+}
+
+/// The marks of faults alone: the kind, the name, the beginning and the end of each.
+pub(crate) fn scene_of<'f>(faults: impl Iterator<Item = (&'f str, String, f64, f64)>) -> Scene {
+    let faults = Vec::from_iter(faults);
+    let kinds: SortedSet<&str> = faults.iter().map(|(kind, ..)| *kind).collect();
+    let kinds: Vec<(u8, String)> =
+        kinds.into_iter().zip(FAULT_COLOURS.into_iter().cycle()).map(|(kind, colour)| (colour, kind.into())).collect();
+    let colour_of = |kind: &str| kinds.iter().find(|(_, name)| name == kind).map_or(GREY, |(colour, _)| *colour);
+    let bands = faults.into_iter().map(|(kind, text, from, to)| Band { from, to, colour: colour_of(kind), text });
+    Scene { bands: bands.collect(), kinds, ..Scene::default() }
 }
 
 fn time_axis(data: &Data) -> Axis {

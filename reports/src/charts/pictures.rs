@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use super::{Panel, Scene, png, svg};
+use super::draw::{overlaid_png, overlaid_svg};
+use super::{Overlay, Panel, Scene};
 use crate::ReportError;
 
 /// Writes each chart into a folder as SVG, and also as PNG if `also_png` is set. Creates the folder.
@@ -10,13 +11,23 @@ use crate::ReportError;
 /// # Errors
 /// If a file cannot be written.
 pub fn write_pictures(panels: &[Panel], scene: &Scene, folder: &Path, also_png: bool) -> Result<(), ReportError> {
+    write_overlaid(panels, (scene, &Overlay::default()), folder, also_png)
+}
+
+pub(crate) fn write_overlaid(
+    panels: &[Panel],
+    marks: (&Scene, &Overlay),
+    folder: &Path,
+    also_png: bool,
+) -> Result<(), ReportError> {
     std::fs::create_dir_all(folder).map_err(ReportError::io(folder))?;
     for panel in panels {
         let path = folder.join(format!("{}.svg", panel.id));
         let undrawn = |why: String| ReportError::Corrupt { path: path.clone(), why };
-        crate::whole_file::write(&path, svg(panel, scene).map_err(undrawn)?).map_err(ReportError::io(&path))?;
+        crate::whole_file::write(&path, overlaid_svg(panel, marks).map_err(undrawn)?)
+            .map_err(ReportError::io(&path))?;
         if also_png {
-            png(panel, scene, &path.with_extension("png")).map_err(undrawn)?;
+            overlaid_png(panel, marks, &path.with_extension("png")).map_err(undrawn)?;
         }
     }
     Ok(())

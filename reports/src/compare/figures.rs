@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use hdrhistogram::Histogram;
 use tribunal_contract::StableSort;
 
+use super::settings::Settings;
 use super::statistics::Mean;
 use crate::data::Data;
 use crate::series::{Availability, Distribution, Series, Window, send_histogram};
@@ -33,22 +34,60 @@ pub struct Figures {
     pub outage_s: f64,
     /// The longest time from a send until a consumer had the record.
     pub delivery_s: Option<f64>,
-    /// The slowest send of each bin: its seconds and its milliseconds.
-    pub(super) slowest: Vec<(f64, f64)>,
+    /// The time in which any partition had an outage, in seconds.
+    pub(super) outages_s: f64,
+    /// The bins in which something was sent.
+    pub(super) moments: Vec<Moment>,
+    pub(super) end_s: f64,
+    pub(super) faults: Vec<Fault>,
     /// The share of sends that were acknowledged promptly.
     pub(super) available: Option<f64>,
     /// Empty for a folder without them.
     pub(super) key: KeyFigures,
 }
 
-/// Runs shown as one: the runs of one value of a sweep, or a single run.
+impl Figures {
+    /// A figure of sends, which means nothing without any.
+    #[doc(hidden)]
+    pub fn if_sent(&self, value: f64) -> Option<f64> {
+        (!self.moments.is_empty()).then_some(value)
+    }
+
+    /// The same for a figure of acknowledged sends.
+    #[doc(hidden)]
+    pub fn if_acknowledged(&self, value: f64) -> Option<f64> {
+        self.moments.iter().any(|moment| moment.p99_ms.is_some()).then_some(value)
+    }
+}
+
+/// The sends that were due in a bin.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Moment {
+    pub(super) at_s: f64,
+    pub(super) sends: u64,
+    /// Those that were acknowledged promptly.
+    pub(super) prompt: u64,
+    /// `None` if none was acknowledged.
+    pub(super) p99_ms: Option<f64>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Fault {
+    pub(super) kind: String,
+    pub(super) title: String,
+    pub(super) from_s: f64,
+    pub(super) to_s: f64,
+}
+
+/// Runs shown as one: those of a scenario or of one value of a sweep, or a single run.
 #[derive(Debug)]
 pub struct Group {
     /// The name of the group.
     pub label: String,
     /// Its runs.
     pub runs: Vec<Figures>,
-    sends: Histogram<u64>,
+    pub(super) sends: Histogram<u64>,
+    pub(super) settings: Settings,
     /// Where the timeouts of its runs come from.
     pub(super) defaults: String,
 }
@@ -56,7 +95,13 @@ pub struct Group {
 impl Group {
     /// A group without runs.
     pub fn new(label: String) -> Group {
-        Group { label, runs: Vec::new(), sends: send_histogram(None), defaults: String::new() }
+        Group {
+            label,
+            runs: Vec::new(),
+            sends: send_histogram(None),
+            settings: Settings::default(),
+            defaults: String::new(),
+        }
     }
 
     /// Adds a run.
@@ -75,10 +120,36 @@ impl Group {
         let mut broken: Vec<String> = broken.map(|violation| violation.property.clone()).collect();
         broken.stable_sort();
         broken.dedup();
+        let mut settings = Settings::of(&data.plan);
+        if !verdict.bugs.is_empty() {
+            settings.set("planted bugs", verdict.bugs.join(", "));
+        }
+        self.add_settings(settings);
+        let prompt = Availability::prompt(data).overall;
+        let moments = (0..data.bins.count).filter(|bin| prompt.sends[*bin] > 0).map(|bin| Moment {
+            at_s: data.bins.middle_s(bin),
+            sends: prompt.sends[bin],
+            prompt: prompt.ok[bin],
+            p99_ms: series.latency.by_bin.iter().find(|own| own.bin == bin).map(|own| own.quantiles_ms[2].max(1e-3)),
+        });
+        let faults = data.faults.iter().filter(|fault| fault.happened()).map(|fault| Fault {
+            kind: fault.kind.clone(),
+            title: crate::words::spell_brokers(&fault.title(), &[]),
+            from_s: fault.began_s,
+            to_s: fault.ended_s.unwrap_or(fault.began_s),
+        });
+        let (in_all, _) = availability.windows.iter().fold((0.0, f64::NEG_INFINITY), |(sum, until), window| {
+            (sum + (window.end_s - window.start_s.max(until)).max(0.0), until.max(window.end_s))
+        });
         self.runs.push(Figures {
+            // The longest wait may be too short for a window.
+            outages_s: availability.longest_s.max(in_all),
+            moments: moments.collect(),
+            end_s: data.run.end_s,
+            faults: faults.collect(),
             seed: verdict.seed.clone(),
             broken,
-            available: Availability::prompt(data).overall.total(),
+            available: prompt.total(),
             key: KeyFigures::default(),
             p50_ms,
             p99_ms,
@@ -87,14 +158,13 @@ impl Group {
             unavailable_s: unavailable / availability.partitions.len().max(1) as f64,
             outage_s: availability.longest_s,
             delivery_s: (series.latency.delivery.count > 0).then(|| series.latency.delivery.quantiles_ms[3] / 1e3),
-            slowest: series
-                .latency
-                .by_bin
-                .iter()
-                .map(|bin| (data.bins.middle_s(bin.bin), bin.quantiles_ms[3].max(1e-3)))
-                .collect(),
             failover_s: Mean::of(failovers).map(|mean| mean.mean),
         });
+    }
+
+    /// Takes the settings of runs that are about to be added.
+    fn add_settings(&mut self, settings: Settings) {
+        if self.runs.is_empty() { self.settings = settings } else { self.settings.merge(settings) }
     }
 
     /// Adds the run of a folder, with its key figures.
@@ -115,6 +185,7 @@ impl Group {
         let _ = self.sends.add(&other.sends);
         if !other.runs.is_empty() {
             self.defaults = other.defaults;
+            self.add_settings(other.settings);
         }
         self.runs.extend(other.runs);
     }

@@ -4,6 +4,16 @@ use tribunal_contract::StableSort;
 
 use super::{Comparison, Figures, Group};
 use crate::figures::range_and_median;
+use crate::thousands;
+use crate::words::percent;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Unit {
+    Milliseconds,
+    Percent,
+    Records,
+    Seconds,
+}
 
 pub(super) struct Metric {
     /// The name of its chart.
@@ -12,58 +22,58 @@ pub(super) struct Metric {
     pub(super) column: &'static str,
     pub(super) name: &'static str,
     pub(super) title: &'static str,
-    pub(super) unit: &'static str,
+    pub(super) unit: Unit,
     pub(super) of: fn(&Figures) -> Option<f64>,
 }
 
 /// In the order of the CSV columns, which scripts may read by position.
-pub(super) static METRICS: [Metric; 15] = [
+pub(super) static METRICS: [Metric; 17] = [
     Metric {
         id: "p50",
         column: "p50_ms",
         name: "send p50",
         title: "Latency of sends, p50",
-        unit: "ms",
-        of: |run| Some(run.p50_ms),
+        unit: Unit::Milliseconds,
+        of: |run| run.if_acknowledged(run.p50_ms),
     },
     Metric {
         id: "p99",
         column: "p99_ms",
         name: "send p99",
         title: "Latency of sends, p99",
-        unit: "ms",
-        of: |run| Some(run.p99_ms),
+        unit: Unit::Milliseconds,
+        of: |run| run.if_acknowledged(run.p99_ms),
     },
     Metric {
         id: "max",
         column: "max_ms",
         name: "send max",
         title: "Latency of sends, max",
-        unit: "ms",
-        of: |run| Some(run.max_ms),
+        unit: Unit::Milliseconds,
+        of: |run| run.if_acknowledged(run.max_ms),
     },
     Metric {
         id: "acknowledged",
         column: "acknowledged_percent",
         name: "acknowledged",
         title: "Sends that were acknowledged in the end",
-        unit: "%",
-        of: |run| Some(run.acknowledged * 100.0),
+        unit: Unit::Percent,
+        of: |run| run.if_sent(run.acknowledged * 100.0),
     },
     Metric {
         id: "unavailable",
         column: "unavailable_s",
-        name: "outages in all",
+        name: "outages of a partition, mean",
         title: "Time in outages, mean over partitions",
-        unit: "s",
-        of: |run| Some(run.unavailable_s),
+        unit: Unit::Seconds,
+        of: |run| run.if_sent(run.unavailable_s),
     },
     Metric {
         id: "failover",
         column: "failover_s",
         name: "failover",
         title: "Failover: from the fault to the next leader's first acknowledgement",
-        unit: "s",
+        unit: Unit::Seconds,
         of: |run| run.failover_s,
     },
     Metric {
@@ -71,15 +81,15 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "outage_s",
         name: "longest outage",
         title: "Longest outage of a partition",
-        unit: "s",
-        of: |run| Some(run.outage_s),
+        unit: Unit::Seconds,
+        of: |run| run.if_sent(run.outage_s),
     },
     Metric {
         id: "delivery",
         column: "slowest_delivery_s",
         name: "slowest delivery",
         title: "Slowest delivery, with the consumers' start",
-        unit: "s",
+        unit: Unit::Seconds,
         of: |run| run.delivery_s,
     },
     Metric {
@@ -87,7 +97,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "lost",
         name: "lost",
         title: "Acknowledged records that were lost",
-        unit: "records",
+        unit: Unit::Records,
         of: |run| Some(run.key.lost? as f64),
     },
     Metric {
@@ -95,7 +105,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "duplicated",
         name: "duplicated",
         title: "Records that were written more than once",
-        unit: "records",
+        unit: Unit::Records,
         of: |run| Some(run.key.duplicated? as f64),
     },
     Metric {
@@ -103,7 +113,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "availability_percent",
         name: "availability",
         title: "Availability: sends acknowledged within 0.5 s",
-        unit: "%",
+        unit: Unit::Percent,
         of: |run| Some(run.available? * 100.0),
     },
     Metric {
@@ -111,7 +121,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "consumer_stall_s",
         name: "consumer stall",
         title: "Longest consumer stall",
-        unit: "s",
+        unit: Unit::Seconds,
         of: |run| Some(run.key.consumer_stall.as_ref()?.length_s),
     },
     Metric {
@@ -119,7 +129,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "peak_lag",
         name: "peak lag",
         title: "Peak lag of a group or consumer",
-        unit: "records",
+        unit: Unit::Records,
         of: |run| Some(run.key.peak_lag? as f64),
     },
     Metric {
@@ -127,7 +137,7 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "redelivered",
         name: "redelivered",
         title: "Records that a group or consumer polled again",
-        unit: "records",
+        unit: Unit::Records,
         of: |run| run.key.peak_lag.map(|_| run.key.redelivered as f64),
     },
     Metric {
@@ -135,43 +145,105 @@ pub(super) static METRICS: [Metric; 15] = [
         column: "skipped",
         name: "skipped",
         title: "Records that a group or consumer never processed",
-        unit: "records",
+        unit: Unit::Records,
         of: |run| Some(run.key.skipped? as f64),
+    },
+    Metric {
+        id: "reordered",
+        column: "reordered",
+        name: "reordered",
+        title: "Records that are behind a later one of their producer",
+        unit: Unit::Records,
+        of: |run| run.key.lost.map(|_| run.key.reordered as f64),
+    },
+    Metric {
+        id: "outages",
+        column: "outages_in_all_s",
+        name: "outages in all",
+        title: "Time in which any partition had an outage",
+        unit: Unit::Seconds,
+        of: |run| run.if_sent(run.outages_s),
     },
 ];
 
 /// The figures that come first on a page, and the only ones on a terminal.
-const KEY: [&str; 10] =
-    ["lost", "duplicated", "skipped", "redelivered", "outage", "failover", "p50", "p99", "stall", "peak-lag"];
+const KEY: [&str; 12] = [
+    "lost",
+    "duplicated",
+    "reordered",
+    "skipped",
+    "redelivered",
+    "outage",
+    "failover",
+    "p50",
+    "p99",
+    "stall",
+    "peak-lag",
+    "available",
+];
 /// Those of them that come first only if some run has such records.
-const RARE: [&str; 3] = ["duplicated", "skipped", "redelivered"];
+const RARE: [&str; 4] = ["duplicated", "reordered", "skipped", "redelivered"];
 
 impl Metric {
     pub(super) fn range_and_median(&self, group: &Group) -> Option<[f64; 3]> {
         range_and_median(group.runs.iter().filter_map(self.of))
     }
 
-    /// A value with about three significant digits.
-    fn number(&self, value: f64) -> String {
-        let digits = match value {
-            _ if self.unit == "records" || value >= 100.0 => 0,
-            _ if self.unit == "%" => return format!("{:.2}", (value * 100.0).floor() / 100.0),
-            10.0.. => 1,
-            0.1.. | 0.0 => 2,
-            _ => 3,
+    /// Whether it counts the records that something has happened to.
+    pub(super) fn counts_harm(&self) -> bool {
+        self.id == "lost" || RARE.contains(&self.id)
+    }
+
+    /// A value with three significant digits, and the unit that suits it.
+    fn parts(&self, value: f64) -> (String, &'static str) {
+        let (value, unit) = match self.unit {
+            Unit::Records => return (thousands(value.round() as u64), ""),
+            Unit::Percent => return (percent(value / 100.0).replace('%', ""), "%"),
+            Unit::Milliseconds if value >= 999.5 => (value / 1e3, " s"),
+            Unit::Milliseconds => (value, " ms"),
+            Unit::Seconds if value > 0.0 && value < 0.9995 => (value * 1e3, " ms"),
+            Unit::Seconds => (value, " s"),
         };
-        format!("{value:.digits$}")
+        (three_digits(value), unit)
     }
 
     pub(super) fn shown(&self, value: f64) -> String {
-        if self.unit == "records" { self.number(value) } else { format!("{} {}", self.number(value), self.unit) }
+        let (number, unit) = self.parts(value);
+        number + unit
+    }
+
+    /// A clause that says by how much it has grown or fallen.
+    pub(super) fn change(&self, by: f64) -> String {
+        let (name, word) = (self.name, |more: &'static str, less: &'static str| if by > 0.0 { more } else { less });
+        let records =
+            if by.abs() < 9.95 && by.fract() != 0.0 { format!("{:.1}", by.abs()) } else { self.shown(by.abs()) };
+        match self.unit {
+            Unit::Records if self.counts_harm() => format!("{records} {} records are {name}", word("more", "fewer")),
+            Unit::Records => format!("{name} is {records} records {}", word("higher", "lower")),
+            Unit::Percent => format!("{name} is {} points {}", three_digits(by.abs()), word("higher", "lower")),
+            _ => format!("{name} is {} {}", self.shown(by.abs()), word("longer", "shorter")),
+        }
     }
 
     fn cell(&self, group: &Group) -> String {
-        let Some([least, median, most]) = self.range_and_median(group) else { return "–".to_owned() };
-        let (least, median, most) = (self.number(least), self.shown(median), self.number(most));
-        if least == most { median } else { format!("{median} ({least}–{most})") }
+        let Some(values) = self.range_and_median(group) else { return "–".to_owned() };
+        let [least, (median, unit), most] = values.map(|value| self.parts(value));
+        match (&least, &most) {
+            _ if least == most => median + unit,
+            ((least, low), (most, high)) if low == high => format!("{median}{unit} ({least}–{most})"),
+            ((least, low), (most, high)) => format!("{median}{unit} ({least}{low}–{most}{high})"),
+        }
     }
+}
+
+fn three_digits(value: f64) -> String {
+    let digits = match value {
+        0.0 | 99.95.. => 0,
+        9.995.. => 1,
+        0.9995.. => 2,
+        _ => 3,
+    };
+    format!("{value:.digits$}")
 }
 
 impl Group {
@@ -185,12 +257,15 @@ impl Comparison {
     /// The figures that some run has: the key figures, or the others.
     pub(super) fn metrics(&self, key: bool) -> Vec<&'static Metric> {
         let is_known = |metric: &&Metric| self.groups.iter().any(|group| metric.range_and_median(group).is_some());
-        let occurs =
-            |metric: &Metric| self.groups.iter().flat_map(|group| &group.runs).any(|run| (metric.of)(run) > Some(0.0));
-        let is_key = |metric: &Metric| KEY.contains(&metric.id) && (!RARE.contains(&metric.id) || occurs(metric));
+        let is_key = |metric: &Metric| KEY.contains(&metric.id) && (!RARE.contains(&metric.id) || self.occurs(metric));
         let mut all = Vec::from_iter(METRICS.iter().filter(|metric| is_key(metric) == key).filter(is_known));
         all.stable_sort_by_key(|metric| KEY.iter().position(|id| *id == metric.id));
         all
+    }
+
+    /// Whether some run has more than 0 of it.
+    pub(super) fn occurs(&self, metric: &Metric) -> bool {
+        self.groups.iter().flat_map(|group| &group.runs).any(|run| (metric.of)(run) > Some(0.0))
     }
 
     pub(super) fn first_column(&self) -> &str {

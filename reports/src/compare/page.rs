@@ -1,106 +1,79 @@
 //! The page of a comparison.
 
-use super::metrics::{METRICS, Metric};
-use super::{Comparison, Group};
+use super::Comparison;
+use super::charts::Charts;
+use super::metrics::METRICS;
 use crate::ReportError;
-use crate::charts::{Axis, Draw, Layer, Panel, distributions};
-use crate::charts::{axis, log_axis};
-use crate::page::{Section, charts, escaped, page_of_charts, table};
+use crate::page::{Section, charts, escaped, existing_charts, page_of_charts, table};
 use crate::text::cells;
 use tribunal_contract::SortedSet;
 
+/// More figures do not fit side by side.
+const FIGURES_OF_A_TABLE: usize = 6;
+/// More different settings are folded, so that the conclusion is in view.
+const SHOWN_SETTINGS: usize = 10;
+
 impl Comparison {
-    /// The charts: the latencies of all groups, and each figure by group.
-    pub(super) fn panels(&self) -> Vec<Panel> {
-        let named: Vec<_> = self.groups.iter().map(|group| (group.label.clone(), group.distribution())).collect();
-        let mut panels = vec![distributions("distributions", "Latency of sends, empirical distribution", &named)];
-        panels.push(self.overlay());
-        panels.extend([self.metrics(true), self.metrics(false)].concat().into_iter().map(|metric| self.panel(metric)));
-        // The table says already that nothing was lost.
-        panels
-            .retain(|panel| panel.y.label != "records" || panel.layers[0].points.iter().any(|(_, count)| *count > 0.0));
-        panels.retain(|panel| panel.layers.iter().any(|layer| !layer.points.is_empty()));
-        panels
-    }
-
-    /// The chart of a figure by group: every run, and the median with the range.
-    fn panel(&self, metric: &Metric) -> Panel {
-        let log = metric.unit == "ms";
-        let (mut runs, mut medians, mut intervals) = (Vec::new(), Vec::new(), Vec::new());
-        for (n, group) in self.groups.iter().enumerate() {
-            let x = n as f64 + 1.0;
-            runs.extend(group.runs.iter().filter_map(metric.of).map(|value| (x + 0.08, value)));
-            let Some([least, median, most]) = metric.range_and_median(group) else { continue };
-            medians.push((x, median));
-            if least < most {
-                intervals.extend([(x, least), (x, most), (x, f64::NAN)]);
-            }
+    pub(super) fn page(&self, drawn: &Charts) -> String {
+        let (panels, first) = (&drawn.panels, ["overlay", "availability", "tail"]);
+        let others = Vec::from_iter(panels.iter().map(|panel| panel.id.as_str()).filter(|id| !first.contains(id)));
+        let mut over_time = existing_charts(&first[..2], panels);
+        if drawn.has_other_faults && !over_time.is_empty() {
+            over_time += "<p class=\"hint\">Faults whose times differ between the seeds are not drawn.</p>";
         }
-        let values: Vec<f64> = runs.iter().chain(&intervals).map(|(_, y)| *y).filter(|y| y.is_finite()).collect();
-        let (low, high) = values.iter().fold((f64::INFINITY, 0f64), |(low, high), y| (low.min(*y), high.max(*y)));
-        let (from, to) = match log {
-            true if high > 0.0 => (10f64.powf(low.max(1e-3).log10().floor()), 10f64.powf((high * 1.01).log10().ceil())),
-            _ if metric.unit == "%" => ((low - 2.0).max(0.0).floor(), 100.0),
-            _ => (0.0, if high > 0.0 { high * 1.1 } else { 1.0 }),
-        };
-        let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
-        let names: Vec<String> = self.groups.iter().map(|group| group.label.clone()).collect();
-        let knob = self.first_column();
-        let x = Axis { label: knob.to_owned(), from: 0.5, to: names.len() as f64 + 0.5, log: false, names };
-        let y = Axis { label: metric.unit.to_owned(), from, to, log, names: Vec::new() };
-        let mut layers = vec![layer("a run", 5, Draw::Crosses, runs), layer("median", 0, Draw::Circles, medians)];
-        if !intervals.is_empty() {
-            layers.insert(1, layer("range", 0, Draw::Line, intervals));
-        }
-        Panel::of_layers(metric.id, metric.title, x, y, layers)
-    }
-
-    /// The page.
-    pub(super) fn page(&self, panels: &[Panel]) -> String {
-        let ids: Vec<&str> = panels.iter().map(|panel| panel.id.as_str()).collect();
-        let head = format!("<h1>{}</h1><p>{}</p>", escaped(&self.title), escaped(&self.about));
         let sections = [
+            Section { id: "over-time", title: "Latency and availability over time", body: over_time },
+            Section { id: "tail", title: "Tail of latency", body: existing_charts(&first[2..], panels) },
             Section { id: "figures", title: "Figures", body: self.figures() },
-            Section { id: "charts", title: "Charts", body: charts(&ids) },
+            Section { id: "charts", title: "Charts of the figures", body: charts(&others) },
             Section { id: "runs", title: "Runs", body: self.runs() },
         ];
-        page_of_charts(&self.title, &head, &sections, panels)
+        page_of_charts(&self.title, &self.head(), &sections, panels, Some((&drawn.scene, &drawn.overlay)))
+    }
+
+    /// The settings that differ, and the conclusion.
+    fn head(&self) -> String {
+        let mut out = format!("<h1>{}</h1>", escaped(&self.title));
+        out.extend((!self.about.is_empty()).then(|| format!("<p>{}</p>", escaped(&self.about))));
+        let (rows, labels) = (self.different_settings(), self.groups.iter().map(|group| group.label.as_str()));
+        let settings = table(&Vec::from_iter(["setting that differs"].into_iter().chain(labels)), &rows);
+        out += &match rows.len() {
+            0 => "<p>No setting differs.</p>".to_owned(),
+            ..=SHOWN_SETTINGS => settings,
+            many => format!("<details><summary>{many} settings differ</summary>{settings}</details>"),
+        };
+        out.extend(self.conclusions().iter().map(|text| format!("<p class=\"conclusion\">{}</p>", escaped(text))));
+        out + &format!(
+            "<p class=\"hint\">These are differences of the means of {}. One is beyond chance if their 95% confidence intervals \
+             do not overlap.</p>",
+            self.seeds()
+        )
     }
 
     fn figures(&self) -> String {
-        let tables = [true, false].map(|key| numbers(&self.rows(key)));
-        let hint = "<p class=\"hint\">Medians over the runs, with the range in parentheses.</p>";
+        let mut out = String::new();
+        for rows in [true, false].map(|key| self.rows(key)) {
+            let figures = rows[0].len() - 1;
+            let each = figures.div_ceil(figures.div_ceil(FIGURES_OF_A_TABLE).max(1)).max(1);
+            for from in (1..=figures).step_by(each) {
+                let part = |row: &Vec<String>| [&row[..1], &row[from..row.len().min(from + each)]].concat();
+                out += &numbers(&Vec::from_iter(rows.iter().map(part)));
+            }
+        }
         let defaults: SortedSet<&str> = self
             .groups
             .iter()
             .map(|group| if group.defaults.is_empty() { "not recorded" } else { &group.defaults })
             .collect();
-        format!(
-            "{}{hint}<p class=\"hint\">Timeouts: {}.</p>",
-            tables.concat(),
+        out + &format!(
+            "<p class=\"hint\">Medians over the runs, with the range in parentheses. A dash means that it was not observed.</p>\
+             <p class=\"hint\">Timeouts: {}.</p>",
             escaped(&Vec::from_iter(defaults).join(" · "))
         )
     }
 
-    /// The first runs of each group over time, in the group's colour.
-    fn overlay(&self) -> Panel {
-        let layer = |(colour, group): (u8, &Group)| Layer {
-            name: group.label.clone(),
-            colour,
-            draw: [Draw::Circles, Draw::Crosses][usize::from(colour % 2)],
-            points: group.runs.iter().take(5).flat_map(|run| run.slowest.clone()).collect(),
-        };
-        let layers: Vec<Layer> = (0..8).zip(&self.groups).map(layer).collect();
-        let points = || layers.iter().flat_map(|layer| &layer.points);
-        let (x, y) = (
-            axis("time (s)", 0.0, points().map(|point| point.0).fold(0.0, f64::max)),
-            log_axis("latency (ms)", points().map(|point| point.1)),
-        );
-        Panel::of_layers("overlay", "Slowest send, by when it was due", x, y, layers)
-    }
-
     fn runs(&self) -> String {
-        let metrics = &[self.metrics(true), self.metrics(false)].concat();
+        let metrics = &self.metrics(true);
         let header = [self.first_column(), "seed"]
             .into_iter()
             .chain(metrics.iter().map(|metric| metric.name))
@@ -116,13 +89,14 @@ impl Comparison {
                     .collect()
             })
         });
-        numbers(&Vec::from_iter([header.map(str::to_owned).collect()].into_iter().chain(rows)))
+        let table = numbers(&Vec::from_iter([header.map(str::to_owned).collect()].into_iter().chain(rows)));
+        format!("<details><summary>The key figures of each run; compare.csv has all</summary>{table}</details>")
     }
 
     /// Writes the figures of every run as CSV, with units in the header.
     pub(super) fn write_csv(&self, path: &std::path::Path) -> Result<(), ReportError> {
         let wrong = |error| ReportError::csv(path, error);
-        let mut out = csv::Writer::from_path(path).map_err(wrong)?;
+        let mut out = csv::Writer::from_writer(Vec::new());
         let mut header =
             Vec::from_iter([self.first_column(), "seed"].into_iter().chain(METRICS.iter().map(|metric| metric.column)));
         header.insert(8, "did_not_hold");
@@ -136,7 +110,8 @@ impl Comparison {
                 out.write_record(cells(&row)).map_err(wrong)?;
             }
         }
-        out.flush().map_err(ReportError::io(path))
+        let bytes = out.into_inner().map_err(csv::IntoInnerError::into_error);
+        bytes.and_then(|bytes| crate::whole_file::write(path, bytes)).map_err(ReportError::io(path))
     }
 }
 

@@ -142,7 +142,7 @@ impl<'p> DrillPage<'p> {
             body: self.remarks,
         }));
         sections.extend((!notes.is_empty()).then(|| Section { id: "notes", title: "Notes", body: paragraphs(notes) }));
-        page_of_charts(&format!("Drill of {name}"), &head, &sections, &[])
+        page_of_charts(&format!("Drill of {name}"), &head, &sections, &[], None)
     }
 }
 

@@ -72,7 +72,7 @@ impl HuntPage<'_> {
             body: self.coverage(),
         }));
         sections.extend(self.sections);
-        crate::whole_file::write(&page, page_of_charts("Hunt", &head, &sections, self.panels))
+        crate::whole_file::write(&page, page_of_charts("Hunt", &head, &sections, self.panels, None))
             .map_err(ReportError::io(&page))?;
         Ok(page)
     }

@@ -10,6 +10,7 @@ mod hunt;
 mod output;
 mod run;
 mod spacetime;
+mod steps;
 mod timeline;
 
 use serde::Serialize;
@@ -21,8 +22,9 @@ pub(crate) use html::{escaped, table};
 pub use hunt::{hunt_file, write_hunt_page};
 pub(crate) use run::answered_page;
 pub use run::run_page;
+pub(crate) use steps::page as steps_page;
 
-use crate::charts::{Panel, Scene};
+use crate::charts::{Overlay, Panel, Scene};
 use html::script_json;
 
 const CSS: &str = include_str!("../../assets/page/page.css");
@@ -42,6 +44,7 @@ struct PageData<'d> {
     to: f64,
     panels: &'d [Panel],
     scene: &'d Scene,
+    overlay: &'d Overlay,
     timeline: timeline::Timeline,
     spacetime: spacetime::SpaceTime,
 }
@@ -53,8 +56,9 @@ pub(crate) struct Section {
     pub(crate) body: String,
 }
 
-/// Assembles a page. `head` stands above the first section.
+/// Assembles a page. `head` stands above the first section. A section without a body is left out.
 fn document(title: &str, head: &str, sections: &[Section], data: &PageData<'_>) -> String {
+    let sections = Vec::from_iter(sections.iter().filter(|section| !section.body.is_empty()));
     let links = sections.iter().map(|section| format!("<li><a href=\"#{}\">{}</a></li>", section.id, section.title));
     let links: String = links.collect();
     let sections = sections
@@ -80,9 +84,24 @@ fn document(title: &str, head: &str, sections: &[Section], data: &PageData<'_>) 
 pub(crate) fn charts(ids: &[&str]) -> String {
     ids.iter().map(|id| format!("<div data-panels=\"{id}\"></div>")).collect()
 }
+
+/// The placeholders of those of these charts that exist.
+pub(crate) fn existing_charts(ids: &[&str], panels: &[Panel]) -> String {
+    charts(&Vec::from_iter(ids.iter().copied().filter(|id| panels.iter().any(|panel| panel.id == *id))))
+}
+
 /// A page whose data is charts only.
-pub(crate) fn page_of_charts(title: &str, head: &str, sections: &[Section], panels: &[Panel]) -> String {
+pub(crate) fn page_of_charts(
+    title: &str,
+    head: &str,
+    sections: &[Section],
+    panels: &[Panel],
+    marks: Option<(&Scene, &Overlay)>,
+) -> String {
+    let none = (Scene::default(), Overlay::default());
+    let (scene, overlay) = marks.unwrap_or((&none.0, &none.1));
+    let to = panels.iter().find(|panel| panel.timed).map_or(1.0, |panel| panel.x.to);
     let (timeline, spacetime) = Default::default();
-    let data = PageData { from: 0.0, to: 1.0, panels, scene: &Scene::default(), timeline, spacetime };
+    let data = PageData { from: 0.0, to, panels, scene, overlay, timeline, spacetime };
     document(title, head, sections, &data)
 }

@@ -7,11 +7,12 @@ use tribunal_contract::StableSort;
 use super::html::{escaped, milliseconds, table, thousands};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
-use super::{PageData, Section, answer, charts, cycle, document};
-use crate::charts::{Panel, Scene};
+use super::{PageData, Section, answer, charts, cycle, document, existing_charts};
+use crate::charts::{Overlay, Panel, Scene};
 use crate::data::Data;
 use crate::operations::{Outcome, is_internal};
 use crate::series::{Availability, Distribution, QUANTILE_NAMES, Series};
+use crate::steps::Steps;
 use crate::words::count;
 use crate::{Answer, Finding, OutputLine, PropertyRecord, ViolationRecord};
 
@@ -26,25 +27,29 @@ pub fn run_page(
     scene: &Scene,
     trace: &[u8],
 ) -> Result<String, tribunal_sim::trace::TraceError> {
-    answered_page(Answer::default(), &[], data, series, panels, scene, trace)
+    answered_page(Answer::default(), (&[], &Steps::default()), data, series, panels, scene, trace)
 }
 
-/// The same, with the run's key figures, its findings and its programs' output.
+/// The same, with the run's key figures, its findings, its programs' output and the steps of a counterexample.
 pub(crate) fn answered_page(
     mut answer: Answer,
-    output: &[OutputLine],
+    (output, steps): (&[OutputLine], &Steps),
     data: &Data,
     series: &Series,
     panels: &[Panel],
     scene: &Scene,
     trace: &[u8],
 ) -> Result<String, tribunal_sim::trace::TraceError> {
-    answer.figures = answer.figures.or_else(|| answer::figures_of(series));
     if answer.findings.is_empty() {
         answer.findings = data.verdict.violations.iter().map(finding_of).collect();
     }
-    // The main chart moves to the top from its section.
+    // A counterexample has an order of steps, but its times mean nothing.
+    let is_timed = steps.steps.is_empty();
+    let panels = if is_timed { panels } else { &[] };
+    answer.findings.iter_mut().filter(|_| !is_timed).for_each(|finding| finding.steps.clear());
+    answer.figures = answer.figures.or_else(|| answer::figures_of(series).filter(|_| is_timed));
     let main = answer::main_chart(data, &answer, panels);
+    // The main chart moves to the top from its section.
     let others =
         Vec::from_iter(panels.iter().filter(|panel| main.as_ref().is_none_or(|main| main.id != panel.id)).cloned());
     let panels = &Vec::from_iter(others.into_iter().chain(main.map(|panel| Panel { id: "main".to_owned(), ..panel })));
@@ -54,12 +59,24 @@ pub(crate) fn answered_page(
         Section { id: "availability", title: "Availability", body: availability(data, series) },
         Section { id: "partitions", title: "Partitions", body: partitions(panels) },
         Section { id: "operations", title: "Operations", body: operations(series) },
-        Section { id: "spacetime", title: "Space-time", body: space_time(data) },
+        Section {
+            id: "spacetime",
+            title: "Space-time",
+            body: if trace.is_empty() { String::new() } else { space_time(data) },
+        },
         Section { id: "faults", title: "Faults", body: faults(data, series) },
         Section { id: "reached", title: "Reached", body: reached(data) },
-        Section { id: "disks", title: "Disks and links", body: charts(&["syncs", "sync-queue", "links"]) },
+        Section {
+            id: "disks",
+            title: "Disks and links",
+            body: existing_charts(&["syncs", "sync-queue", "links"], panels),
+        },
         Section { id: "plan", title: "Plan", body: plan(data) },
     ];
+    if !is_timed {
+        sections.retain(|section| ["reached", "plan"].contains(&section.id));
+        sections.splice(0..0, super::steps::sections(steps));
+    }
     if !answer.nodes.is_empty() {
         sections.insert(2, Section { id: "topology", title: "Topology", body: topology(&answer.nodes) });
     }
@@ -70,10 +87,17 @@ pub(crate) fn answered_page(
         sections
             .insert(0, Section { id: "output", title: "Output", body: super::output::section(data, &answer, output) });
     }
-    let json =
-        PageData { from: 0.0, to: data.run.end_s.max(0.05), panels, scene, timeline: Timeline::of(data), spacetime };
+    let json = PageData {
+        from: 0.0,
+        to: data.run.end_s.max(0.05),
+        panels,
+        scene,
+        overlay: &Overlay::default(),
+        timeline: Timeline::of(data),
+        spacetime,
+    };
     let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
-    Ok(document(&title, &head(data, &answer), &sections, &json))
+    Ok(document(&title, &head(data, &answer, steps), &sections, &json))
 }
 
 /// What has decided the course of the run.
@@ -82,7 +106,7 @@ fn origin(data: &Data) -> String {
 }
 
 /// The verdict, its reason, and the command that repeats the run.
-fn head(data: &Data, answer: &Answer) -> String {
+fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
     let verdict = &data.verdict;
     let (word, class) = match verdict.verdict.as_str() {
         "held" => ("PASS", ""),
@@ -105,6 +129,11 @@ fn head(data: &Data, answer: &Answer) -> String {
             format!(" · planted: {}", escaped(&verdict.bugs.join(", ")))
         },
     );
+    if !steps.steps.is_empty() {
+        let planted = String::from_iter(verdict.bugs.iter().map(|bug| format!(" · planted: {}", escaped(bug))));
+        let (steps, faults) = (count(steps.steps.len() as u64, "step"), count(verdict.faults, "fault"));
+        facts = format!("<p class=\"facts\">a counterexample of the model checker · {steps} · {faults}{planted}</p>");
+    }
     if !data.run.about.is_empty() {
         let _ = write!(facts, "<p id=\"about\">{}</p>", escaped(&data.run.about));
     }
@@ -120,6 +149,7 @@ fn head(data: &Data, answer: &Answer) -> String {
     }
     out.extend(answer.findings.first().map(|first| format!("<p id=\"harm\">{}</p>", escaped(&first.harm))));
     out.extend(answer.figures.as_ref().map(answer::figures));
+    out += &super::steps::faults(steps);
     out += &charts(if answer.reruns.is_empty() { &["main"] } else { &["reruns", "main"] });
     for (nth, finding) in answer.findings.iter().enumerate() {
         let own = verdict.violations.iter().filter(|violation| finding.properties.contains(&violation.property));
@@ -278,6 +308,9 @@ fn latency(series: &Series) -> String {
         rows.extend(latency.by_client.iter().map(|(client, of)| row(format!("send, {client}"), of)));
     }
     rows.retain(|row| row[1] != "0");
+    if rows.is_empty() && latency.raw.is_empty() {
+        return String::new();
+    }
     let names: Vec<String> = QUANTILE_NAMES.iter().map(|name| format!("#{name}")).collect();
     let mut header = vec!["operation", "#count", "#mean"];
     header.extend(names.iter().map(String::as_str));
@@ -288,6 +321,9 @@ fn latency(series: &Series) -> String {
 
 fn availability(data: &Data, series: &Series) -> String {
     let availability = &Availability::prompt(data);
+    if availability.overall.total().is_none() && series.recovery.rows.is_empty() {
+        return String::new();
+    }
     let share = |of: &crate::series::Share| {
         of.total().map_or("–".to_owned(), |share| format!("{} %", (share * 1e6 + 1e-6).floor() / 1e4))
     };
@@ -346,6 +382,11 @@ fn folded(body: &str) -> String {
 }
 
 fn partitions(panels: &[Panel]) -> String {
+    let of_partitions =
+        ["leaders", "isr", "offsets-", "owners", "group-lag", "lag", "internal-", crate::shares::CHARTS[0]];
+    if !panels.iter().any(|panel| of_partitions.iter().any(|id| panel.id.starts_with(id))) {
+        return String::new();
+    }
     let own =
         format!("{}<div data-offsets></div>{}", charts(&["leaders", "isr"]), charts(&["owners", "group-lag", "lag"]));
     let own = if panels.iter().any(|panel| panel.id == crate::shares::CHARTS[0]) {
@@ -371,6 +412,9 @@ fn operations(series: &Series) -> String {
         vec![kind.clone(), format!("{}: {meaning}", outcome.name()), thousands(*count)]
     });
     let rows: Vec<Vec<String>> = rows.collect();
+    if rows.is_empty() {
+        return String::new();
+    }
     let errors = series.rate.errors.iter().map(|(error, count)| vec![error.clone(), thousands(*count)]);
     let errors: Vec<Vec<String>> = errors.collect();
     let mut out = table(&["operation", "outcome", "#records"], &rows);
@@ -395,7 +439,7 @@ fn space_time(data: &Data) -> String {
 
 fn faults(data: &Data, series: &Series) -> String {
     if data.faults.is_empty() {
-        return "<p class=\"hint\">No fault happened.</p>".to_owned();
+        return String::new();
     }
     let rows = data.faults.iter().zip(&series.recovery.effects).map(|(fault, effect)| {
         let lasted = fault.ended_s.map_or("a moment".to_owned(), |ended| format!("{:.3} s", ended - fault.began_s));
@@ -435,7 +479,7 @@ fn reached(data: &Data) -> String {
     let mut all: Vec<(&String, &u64)> = data.run.reached.iter().collect();
     all.stable_sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
     let rows: Vec<Vec<String>> = all.into_iter().map(|(name, count)| vec![name.clone(), thousands(*count)]).collect();
-    table(&["observation", "#times"], &rows)
+    if rows.is_empty() { String::new() } else { table(&["observation", "#times"], &rows) }
 }
 
 fn plan(data: &Data) -> String {

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tribunal_client::group::{Assignor, GroupConfig, GroupConsumer, GroupEvent, GroupProtocol};
 use tribunal_client::{
-    ClientIo, ConsumerConfig, NetConfig, Partitioner, Producer, ProducerConfig, ProducerRecord, TransactionError,
-    TransactionEvent,
+    ClientIo, ConsumerConfig, NetConfig, Partitioner, Producer, ProducerConfig, ProducerRecord, RecordId,
+    TransactionError, TransactionEvent,
 };
 use tribunal_common::{Fx, Obs, lanes};
 use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 
 use super::{PartInput, TOPIC, value};
+use crate::tolerance::Settings;
 
 /// The group of the members.
 pub const GROUP: &str = "payments";
@@ -55,6 +56,8 @@ enum Machine {
     Member(Arc<GroupConsumer>),
     /// An idempotent producer, which sends a record when it is told to.
     Producer(Arc<Producer>),
+    /// A producer with a user's settings, and its records: the id and the number of each, and whether it is acknowledged.
+    Reporting(Arc<Producer>, Vec<(RecordId, u8, bool)>),
     /// A transactional producer, which begins a transaction, sends its records and commits when it is told to. It aborts what
     /// cannot be committed. Whether it can begin another one.
     Transactional(Arc<Producer>, bool),
@@ -92,15 +95,17 @@ fn member(protocol: GroupProtocol, brokers: Vec<NodeId>) -> Machine {
     Machine::Member(Arc::new(GroupConsumer::new(config)))
 }
 
-fn producer(brokers: Vec<NodeId>, transactional_id: Option<Str>) -> Arc<Producer> {
-    let config = ProducerConfig {
+fn producer_config(brokers: Vec<NodeId>) -> ProducerConfig {
+    ProducerConfig {
         net: net(brokers.clone()),
         linger: Span::ZERO,
         partitioner: Partitioner::RoundRobin,
-        transactional_id,
         ..ProducerConfig::new(brokers)
-    };
-    Arc::new(Producer::new(config))
+    }
+}
+
+fn producer(brokers: Vec<NodeId>, transactional_id: Option<Str>) -> Arc<Producer> {
+    Arc::new(Producer::new(ProducerConfig { transactional_id, ..producer_config(brokers) }))
 }
 
 /// Shows a client to people.
@@ -115,7 +120,9 @@ impl fmt::Display for Client {
                 }
                 owned.try_for_each(|(topic, partition)| write!(f, " {topic}/{partition}"))
             }
-            Machine::Producer(producer) => write!(f, "producer · {} records undelivered", producer.undelivered()),
+            Machine::Producer(producer) | Machine::Reporting(producer, _) => {
+                write!(f, "producer · {} records undelivered", producer.undelivered())
+            }
             Machine::Transactional(_, true) => f.write_str("producer · no transaction"),
             Machine::Transactional(producer, false) => {
                 write!(f, "producer · in a transaction · {} records undelivered", producer.undelivered())
@@ -138,11 +145,27 @@ impl Client {
         Client { number, machine }
     }
 
+    /// A producer with these settings that keeps its delivery reports.
+    pub(crate) fn reporting(settings: &Settings, brokers: Vec<NodeId>) -> Client {
+        let Settings { acks, idempotent, max_in_flight, retries, .. } = *settings;
+        let mut config = ProducerConfig { acks, idempotent, max_in_flight, retries, ..producer_config(brokers) };
+        // It must find a leader while the first broker is isolated.
+        config.net.asks_all_brokers = true;
+        Client { number: 0, machine: Machine::Reporting(Arc::new(Producer::new(config)), Vec::new()) }
+    }
+
+    /// The numbers of the records that such a producer has reported as written, and how many have no report yet.
+    pub(crate) fn reports(&self) -> (Vec<u8>, u64) {
+        let Machine::Reporting(producer, records) = &self.machine else { return Default::default() };
+        let acknowledged = records.iter().filter(|(.., is_acknowledged)| *is_acknowledged);
+        (acknowledged.map(|(_, number, _)| *number).collect(), producer.undelivered())
+    }
+
     /// Whether it has nothing to do: a member has its assignment, a producer has delivered every record.
     pub fn is_at_rest(&self) -> bool {
         match &self.machine {
             Machine::Member(member) => member.is_stable() && member.generation() >= 0,
-            Machine::Producer(producer) => producer.undelivered() == 0,
+            Machine::Producer(producer) | Machine::Reporting(producer, _) => producer.undelivered() == 0,
             Machine::Transactional(_, is_ready) => *is_ready,
         }
     }
@@ -161,7 +184,8 @@ impl Client {
         let io = &mut ClientIo { now, fx: &mut Same { fx, choice: self.number.into() } };
         match &mut self.machine {
             Machine::Member(member) => of_member(Arc::make_mut(member), event, io),
-            Machine::Producer(producer) => of_producer(Arc::make_mut(producer), event, io),
+            Machine::Producer(producer) => of_producer(Arc::make_mut(producer), &mut Vec::new(), event, io),
+            Machine::Reporting(producer, records) => of_producer(Arc::make_mut(producer), records, event, io),
             Machine::Transactional(producer, is_ready) => {
                 of_transactional(Arc::make_mut(producer), is_ready, event, io);
             }
@@ -219,14 +243,23 @@ fn of_member<F: Fx>(member: &mut GroupConsumer, event: Event<Message, PartInput>
     }
 }
 
-fn of_producer<F: Fx>(producer: &mut Producer, event: Event<Message, PartInput>, io: &mut ClientIo<'_, F>) {
+fn of_producer<F: Fx>(
+    producer: &mut Producer,
+    records: &mut Vec<(RecordId, u8, bool)>,
+    event: Event<Message, PartInput>,
+    io: &mut ClientIo<'_, F>,
+) {
     if let Some(Event::Input(PartInput::Produce(number))) = producer.handle(event, io) {
         let value: Bytes = value(number);
         let record = ProducerRecord::new(Str::from_static(TOPIC), value).to_partition(0);
         // The buffer is never full with so few records.
-        let _ = producer.send(record, io);
+        records.extend(producer.send(record, io).map(|id| (id, number, false)));
     }
-    while producer.next_delivery().is_some() {}
+    while let Some(delivery) = producer.next_delivery() {
+        for (.., is_acknowledged) in records.iter_mut().filter(|(id, ..)| *id == delivery.id) {
+            *is_acknowledged = delivery.result.is_ok();
+        }
+    }
 }
 
 fn of_transactional<F: Fx>(

@@ -219,6 +219,11 @@ fn value(number: u8) -> Bytes {
     Bytes::from(format!("r{number}"))
 }
 
+/// The number of the record with this value.
+pub(crate) fn number_of(value: &[u8]) -> Option<u8> {
+    str::from_utf8(value).ok()?.strip_prefix('r')?.parse().ok()
+}
+
 /// A batch that has only the record with this number.
 fn batch(number: u8) -> Bytes {
     let mut batch = BatchBuilder::new(BatchOptions::default());

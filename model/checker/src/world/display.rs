@@ -6,7 +6,7 @@ use tribunal_protocol::Message;
 
 use super::{Budget, State, UNLIMITED, Wire, lane};
 use crate::node::Node;
-use crate::parts::{Active, Replica, Voter};
+use crate::parts::{Active, Part, Replica, Voter};
 
 impl Debug for State {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -44,19 +44,25 @@ impl Debug for State {
 
 fn describe(node: &Node, f: &mut Formatter<'_>) -> fmt::Result {
     let Some(part) = &node.part else { return f.write_str("down") };
-    match (part.as_voter(), part.as_replica(), part.as_controller()) {
-        (Some(voter), ..) => of_voter(voter, f)?,
-        (_, Some(replica), _) => of_replica(replica, f)?,
-        (.., Some(active)) => of_controller(active, f)?,
-        _ => match part.as_client() {
-            Some(client) => write!(f, "{client}")?,
-            None => f.write_str("starting")?,
-        },
-    }
+    write!(f, "{}", **part)?;
     match node.disk.open_syncs().count() {
         0 => Ok(()),
         1 => f.write_str(" · a sync under way"),
         n => write!(f, " · {n} syncs under way"),
+    }
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match (self.as_voter(), self.as_replica(), self.as_controller()) {
+            (Some(voter), ..) => of_voter(voter, f),
+            (_, Some(replica), _) => of_replica(replica, f),
+            (.., Some(active)) => of_controller(active, f),
+            _ => match self.as_client() {
+                Some(client) => write!(f, "{client}"),
+                None => f.write_str("starting"),
+            },
+        }
     }
 }
 

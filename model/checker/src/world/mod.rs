@@ -38,6 +38,7 @@ use crate::parts::{Part, PartInput};
 use crate::remembered::Steps;
 
 pub use action::{Action, lane, timer};
+pub(crate) use display::name as message_name;
 pub use state::{Budget, Budgets, State, UNLIMITED, Way, Wire};
 
 /// A configuration, ready to be explored.
@@ -60,7 +61,7 @@ pub struct World {
 }
 
 /// A state as a [`Cluster`].
-struct Here<'w> {
+pub(crate) struct Here<'w> {
     world: &'w World,
     state: &'w State,
 }
@@ -99,7 +100,7 @@ impl World {
         Some(next)
     }
 
-    fn perform(&self, state: &mut State, action: Action) -> Option<()> {
+    pub(crate) fn perform(&self, state: &mut State, action: Action) -> Option<()> {
         let spend = |state: &mut State, budget: Budget| {
             let left = &mut state.budgets[budget as usize];
             *left = left.checked_sub(1)?;
@@ -193,7 +194,7 @@ impl World {
         (0..self.config.nodes).map(|id| NodeId(id.into()))
     }
 
-    fn cluster<'w>(&'w self, state: &'w State) -> Here<'w> {
+    pub(crate) fn cluster<'w>(&'w self, state: &'w State) -> Here<'w> {
         Here { world: self, state }
     }
 
@@ -202,7 +203,7 @@ impl World {
     }
 
     /// Passes an event to a node, and performs what follows at once.
-    fn happen(&self, state: &mut State, node: NodeId, what: Happening, choice: u16) {
+    pub(crate) fn happen(&self, state: &mut State, node: NodeId, what: Happening, choice: u16) {
         let mut waiting = VecDeque::from([(node, what, choice)]);
         let mut events = 0;
         while let Some((node, what, choice)) = waiting.pop_front() {
@@ -213,11 +214,11 @@ impl World {
             assert!(events < MAX_FOLLOWING, "b{} and its peers exchange messages without end", node.0);
             let outcome = self.step(state, node, &what, choice);
             state.nodes[node.index()] = outcome.node.clone();
-            if matches!(what, Happening::Start) {
+            if self.config.is_judged && matches!(what, Happening::Start) {
                 let judged = self.bench.started(&state.truth, node);
                 update_truth(state, judged);
             }
-            if !outcome.observed.is_empty() {
+            if self.config.is_judged && !outcome.observed.is_empty() {
                 let judged = self.bench.observed(&state.truth, node, &outcome.observed);
                 update_truth(state, judged);
             }
@@ -330,8 +331,10 @@ impl World {
             let what = if lost { Happening::PowerLoss } else { Happening::Crash };
             state.nodes[node.index()] = self.step(state, node, &what, 0).node.clone();
         }
-        let judged = self.bench.crashed(&state.truth, node, lost);
-        update_truth(state, judged);
+        if self.config.is_judged {
+            let judged = self.bench.crashed(&state.truth, node, lost);
+            update_truth(state, judged);
+        }
         if let Some(feed) = state.feeds.get_mut(node.index()) {
             feed.clear();
         }

@@ -199,3 +199,15 @@ fn a_sequence_that_no_path_finishes_is_reported() {
     assert_eq!(never("sequence = [{ produce = 1 }]"), ["the end of `sequence`"]);
     assert!(never("sequence = [{ fence = 0 }, { produce = 1 }, { unfence = 0 }]").is_empty());
 }
+
+#[test]
+fn the_reference_has_every_key() {
+    for (table, text) in
+        [("", "unknown = 1"), ("cluster", "[cluster]\nunknown = 1"), ("expect", "[expect]\nunknown = 1")]
+    {
+        let mut known = CheckConfig::parse("mine.toml", text).unwrap_err().known;
+        known.retain(|key| !["budgets", "cluster", "expect"].contains(&key.as_str()));
+        let listed = tribunal_checker::config::KEYS.iter().filter(|(of, ..)| *of == table);
+        assert_eq!(known, Vec::from_iter(listed.map(|(_, key, ..)| *key)));
+    }
+}

@@ -3,3 +3,4 @@
 mod configurations;
 mod kip320;
 mod released;
+mod tolerance;

@@ -57,12 +57,12 @@ pub(crate) enum Command {
     /// Repeats one run: a run's folder, a plan, a scenario with a seed, or a recording
     #[command(after_help = EXIT_CODES)]
     Replay(ReplayArgs),
-    /// Model-checks the broker's state machines: every interleaving of a small configuration
+    /// Finds the fewest faults that harm your topics, or tries every interleaving of a small configuration
     #[command(after_help = EXIT_CODES)]
     Check(CheckArgs),
     /// Measures healthy brokers in real time, and fits the simulated link, service and sync times to them
     Calibrate(super::calibrate::CalibrateArgs),
-    /// Runs scenarios on Tribunal's brokers in simulated time and in another world, and compares verdicts, figures and errors
+    /// Compares scenarios with each other, or with --world each on Tribunal's brokers and on others
     #[command(after_help = EXIT_CODES)]
     Compare(super::compare::CompareArgs),
     /// Checks scenario and plan files without running them
@@ -244,8 +244,21 @@ pub(crate) struct OutputArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// Configuration files, or built-in names [default: all but the nightly ones]
+    /// Scenario files with your topics and producers, configuration files, or built-in names [default: all built-in configurations
+    /// but the nightly ones]
+    #[arg(conflicts_with_all = ["chart_version", "strimzi_version"])]
     pub(crate) configurations: Vec<PathBuf>,
+    /// The files that describe your cluster, or their folder, as for `new --from`
+    #[arg(long, value_name = "PATH", num_args = 1.., conflicts_with_all = ["configurations", "nightly"], help_heading = "Selection")]
+    pub(crate) from: Vec<PathBuf>,
+    /// The cluster to take, if the files describe several
+    #[arg(long, value_name = "NAME", requires = "from", help_heading = "Selection")]
+    pub(crate) cluster: Option<String>,
+    #[command(flatten)]
+    pub(crate) versions: tribunal_import::Versions,
+    /// Exit with 100 if so many faults can harm a topic [default: 1]
+    #[arg(long, value_name = "FAULTS", value_parser = clap::value_parser!(u8).range(..=10), help_heading = "Checking")]
+    pub(crate) tolerate: Option<u8>,
     /// Also the large configurations, which take up to an hour each
     #[arg(long, conflicts_with = "configurations", help_heading = "Selection")]
     pub(crate) nightly: bool,
@@ -255,7 +268,7 @@ pub(crate) struct CheckArgs {
     /// Order in which states are visited [default: depth; breadth with --bug]
     #[arg(long, value_enum, help_heading = "Checking")]
     pub(crate) order: Option<CheckOrder>,
-    /// Stop after this many generated states [default: the configuration's own limit]
+    /// Stop after this many generated states [default: the configuration's own limit; 40,000 for a topic]
     #[arg(long, value_name = "STATES", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Checking")]
     pub(crate) limit: Option<u64>,
     /// Stop after this many seconds for each configuration
@@ -270,6 +283,8 @@ pub(crate) struct CheckArgs {
     /// Folder for counterexamples [default: target/tribunal/check]
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
 }
@@ -296,12 +311,16 @@ pub(crate) struct ValidateArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
-    /// A run's folder, such as target/tribunal/latest; a hunt's hunt.json, or its folder; with --compare, several runs
+    /// A run's folder, such as target/tribunal/latest; a hunt's hunt.json, or its folder; with --compare, several runs, folders
+    /// of runs, or scenario files
     #[arg(required = true)]
     pub(crate) runs: Vec<PathBuf>,
     /// Put the runs side by side on one page
     #[arg(long)]
     pub(crate) compare: bool,
+    /// These seeds of each compared scenario file, the end not included [default: the scenario's own]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, requires = "compare")]
+    pub(crate) seeds: Option<Seeds>,
     /// Also write plots as PNG, beside the SVG
     #[arg(long, help_heading = "Output")]
     pub(crate) png: bool,

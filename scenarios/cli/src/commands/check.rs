@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tribunal_checker::{CheckConfig, Found, Order, Search, Stopped, World, explore};
 use tribunal_language::command::CommandLine;
+use tribunal_model::Property;
 use tribunal_reports::{ReportOptions, RunFolder, thousands, write_report};
 use tribunal_world::Script;
 use tribunal_world::{Followed, follow_into};
@@ -15,6 +16,7 @@ use tribunal_world::{Followed, follow_into};
 use super::args::{CheckArgs, CheckOrder, MessageFormat, OutputArgs, ReplayArgs};
 use super::configurations::selected;
 use super::output::{line_of, note, one_line, print_line};
+use super::worlds::Chosen;
 use super::{Exit, ci, json, print, say_error};
 
 /// The result of a search, as JSON.
@@ -41,13 +43,16 @@ struct CheckRecord<'c> {
     events: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<String>,
+    /// Whether some state has lost committed records by an unclean election.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    excused_loss: bool,
 }
 
-/// Checks the configurations one after the other. The exit code is that of the worst result.
-pub(super) fn check(args: &CheckArgs) -> Exit {
+/// Checks the configurations and scenarios one after the other. The exit code is that of the worst result.
+pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
     let output = args.output;
-    let configs = match selected(args) {
-        Ok(configs) => configs,
+    let (configs, subjects) = match selected(args) {
+        Ok(selected) => selected,
         Err(wrong) => return args.machines.refuse("check", &wrong, output),
     };
     if let Some(address) = &args.explore {
@@ -68,9 +73,17 @@ pub(super) fn check(args: &CheckArgs) -> Exit {
         };
     }
     let (mut worst, mut cases) = (Exit::AllHeld, Vec::new());
-    for (config, text) in &configs {
+    if let Err(why) = chosen.install(&[]) {
+        say_error(why, output);
+        return args.machines.finish("check", cases, Exit::Failed, output);
+    }
+    let of_configs = configs.iter().map(|(config, text)| {
         let (exit, text) = one(config, text, args);
-        cases.push(ci::case(&config.name, exit, &text));
+        (exit, ci::case(&config.name, exit, &text))
+    });
+    let out = args.out.as_deref().unwrap_or(Path::new(OUT));
+    for (exit, case) in of_configs.chain(subjects.iter().flat_map(|subject| subject.check(args, chosen, out))) {
+        cases.push(case);
         worst = match (worst, exit) {
             (Exit::Violation, _) | (_, Exit::Violation) => Exit::Violation,
             (Exit::Failed, _) | (_, Exit::Failed) => Exit::Failed,
@@ -163,6 +176,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
         detail: None,
         events: None,
         plan: plan.map(|path| path.display().to_string()),
+        excused_loss: world.bench.has_excused_loss(),
     };
     let seconds = found.took.as_secs_f64();
     let covered = format!(
@@ -172,6 +186,13 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
         found.depth
     );
     let name = &config.name;
+    let excused = match record.excused_loss {
+        true => {
+            "  note: committed records are lost in some states, which an unclean election or one of the last known leader \
+                 excuses here; `tribunal check SCENARIO` excuses no loss\n"
+        }
+        false => "",
+    };
     let (exit, text) = match &found.stopped {
         Stopped::Exhausted if !found.never.is_empty() => {
             record.result = "never";
@@ -187,7 +208,10 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
                     thousands(states)
                 )
             });
-            (Exit::AllHeld, format!("ok {name}: {covered}{note}\n"))
+            let invariants = Vec::from_iter(config.main_invariants().into_iter().map(Property::name)).join(", ");
+            let progress = if config.liveness_every > 0 { "; so did progress after the faults" } else { "" };
+            let held = format!("{invariants} and the other invariants held{progress}");
+            (Exit::AllHeld, format!("ok {name}: {covered}{note}\n  {held}\n{excused}"))
         }
         Stopped::Limit => {
             record.result = "limit";
@@ -207,7 +231,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
             (
                 Exit::Inconclusive,
                 format!(
-                    "LIMIT {name}: {covered}; all of them held\n  of about {} distinct states ({how}); all would take about {}\n",
+                    "LIMIT {name}: {covered}; all of them held\n  of about {} distinct states ({how}); all would take about {}\n{excused}",
                     thousands(states as u64),
                     duration(states / rate)
                 ),

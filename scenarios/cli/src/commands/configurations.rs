@@ -1,4 +1,4 @@
-//! Selects the configurations of `tribunal check`, and reports mistakes in their files.
+//! Selects the configurations and scenarios of `tribunal check`, and reports mistakes in their files.
 
 use std::path::Path;
 
@@ -9,11 +9,16 @@ use tribunal_language::{Diagnostic, Diagnostics, Source};
 
 use super::args::CheckArgs;
 use super::select::Wrong;
+use super::tolerance::Subject;
 
-/// The selected configurations, and the texts of their files.
-pub(super) fn selected(args: &CheckArgs) -> Result<Vec<(CheckConfig, String)>, Wrong> {
-    let mut configs = Vec::new();
-    if args.configurations.is_empty() {
+/// The configurations with the texts of their files, and the scenarios.
+type Selection = (Vec<(CheckConfig, String)>, Vec<Subject>);
+
+pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
+    let (mut configs, mut subjects) = (Vec::new(), Vec::new());
+    if !args.from.is_empty() {
+        subjects.push(Subject::imported(args)?);
+    } else if args.configurations.is_empty() {
         for (name, text) in SHIPPED {
             let config = parse(name, text)?;
             if args.nightly || !config.nightly {
@@ -27,13 +32,47 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Vec<(CheckConfig, String)>, W
         let (name, text) = match shipped {
             Some((file, text)) if !wanted.is_file() => ((*file).to_owned(), (*text).to_owned()),
             _ => match std::fs::read_to_string(wanted) {
+                Ok(_)
+                    if wanted.extension().is_some_and(|ending| {
+                        ["yml", "yaml", "properties", "json"].iter().any(|own| ending == *own)
+                    }) =>
+                {
+                    return Err(Wrong::Usage(format!(
+                        "{name} is no scenario file; give the files of a deployment with --from"
+                    )));
+                }
+                Ok(text) if is_scenario(&text) => {
+                    subjects.push(Subject::of(files::load(wanted)?)?);
+                    continue;
+                }
                 Ok(text) => (name.into_owned(), text),
+                Err(_) if let Some(source) = files::builtin(&name) => {
+                    subjects.push(Subject::of(source)?);
+                    continue;
+                }
                 Err(error) => return Err(unknown(wanted, &error)),
             },
         };
         configs.push((parse(&name, &text)?, text));
     }
-    Ok(configs.into_iter().map(|(config, text)| (config.with_planted(&args.bugs), text)).collect())
+    let of_configurations = !args.bugs.is_empty() || args.order.is_some() || args.explore.is_some();
+    if of_configurations && !subjects.is_empty() {
+        return Err(Wrong::Usage(
+            "--bug, --order and --explore go with a configuration, not with a scenario".to_owned(),
+        ));
+    } else if subjects.is_empty() && (args.tolerate.is_some() || args.world.is_given()) {
+        return Err(Wrong::Usage(
+            "--tolerate and --world go with a scenario or --from, not with a configuration".to_owned(),
+        ));
+    }
+    Ok((configs.into_iter().map(|(config, text)| (config.with_planted(&args.bugs), text)).collect(), subjects))
+}
+
+/// Whether a file has keys of a scenario and none that only a configuration has, even if it has mistakes.
+fn is_scenario(text: &str) -> bool {
+    let (root, _) = toml::de::DeTable::parse_recoverable(text);
+    let has_any = |keys: &[&str]| keys.iter().any(|key| root.get_ref().contains_key(*key));
+    has_any(&["name", "topic", "workload"]) && !has_any(&["machines", "nodes", "budgets"])
 }
 
 fn parse(name: &str, text: &str) -> Result<CheckConfig, Wrong> {
@@ -45,10 +84,7 @@ fn diagnostic(text: &str, wrong: ConfigError) -> Diagnostic {
     let word = text.get(wrong.range.clone()).unwrap_or_default().trim_matches('"').to_owned();
     let known: Vec<&str> = wrong.known.iter().map(String::as_str).collect();
     let label = if known.is_empty() { String::new() } else { suggestion(&word, &known) };
-    // A scenario that is given to `check` gets a hint to `run`.
-    let is_scenario = text.contains("[[workload]]") || text.contains("[[fault]]");
-    let help = is_scenario.then(|| "this is a scenario: run it with `tribunal run`".to_owned());
-    Diagnostic { source: Source::new(wrong.file, text), range: wrong.range, message: wrong.message, label, help }
+    Diagnostic { source: Source::new(wrong.file, text), range: wrong.range, message: wrong.message, label, help: None }
 }
 
 fn unknown(wanted: &Path, error: &std::io::Error) -> Wrong {

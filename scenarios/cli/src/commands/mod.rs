@@ -9,6 +9,7 @@ mod check;
 mod ci;
 mod clients;
 mod compare;
+mod comparison;
 mod compat;
 mod configurations;
 mod demo;
@@ -49,6 +50,7 @@ mod shrink;
 mod slurm;
 mod sweep;
 mod terminal;
+mod tolerance;
 mod variations;
 mod welcome;
 mod worlds;
@@ -112,7 +114,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Bench(args) => bench::bench(&args, worlds),
         Command::Bisect(args) => bisect::bisect(&args),
         Command::Calibrate(args) => calibrate::calibrate(&args, &chosen),
-        Command::Check(args) => check::check(&args),
+        Command::Check(args) => check::check(&args, &chosen),
         Command::Compare(args) => compare::compare(&args, worlds.sim, &chosen),
         Command::Completions(args) => manual::completions(&args),
         Command::Demo(args) => demo::demo(&args, world),

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
+use tribunal_checker::config::KEYS;
+use tribunal_checker::world::Budget;
 use tribunal_clusters::processes::Brokers;
 use tribunal_language::internal::Expect;
 use tribunal_language::{faults, reference};
@@ -22,6 +24,7 @@ const NOTICE: &str = "<!-- Generated. To update: cargo run -- man --markdown doc
 pub(super) fn write(folder: &Path) -> Result<(), String> {
     let pages = [
         ("bugs.md", bugs_page()),
+        ("checker-keys.md", checker_page()),
         ("commands.md", commands_page()),
         ("faults.md", faults_page()),
         ("observations.md", observations_page()),
@@ -148,6 +151,20 @@ fn properties_page() -> String {
         ]
     });
     page + "\n## Excuses\n" + &table(["Excuse", "Applies", "Observed event", "Covers", "Properties", "Source"], rows)
+}
+
+fn checker_page() -> String {
+    let mut page =
+        String::from("# Keys of the model checker\n\nEvery key of a [configuration](../checking.md#configurations).\n");
+    for (name, title) in [("", "Top level"), ("cluster", "`[cluster]`"), ("expect", "`[expect]`")] {
+        let rows = KEYS.iter().filter(|(table, ..)| *table == name).map(|(_, key, default, about)| {
+            [code(key), if default.is_empty() { String::new() } else { code(default) }, escaped(about)]
+        });
+        page += &format!("\n## {title}\n{}", table(["Key", "Default", "Meaning"], rows));
+    }
+    let rows = Budget::ALL.iter().map(|budget| [code(budget.key()), escaped(budget.about())]);
+    page + "\n## `[budgets]`\n\nHow often each event may happen; never if its key is left out. A timer can also be `\"free\"`, without a limit.\n"
+        + &table(["Key", "Counts"], rows)
 }
 
 fn bugs_page() -> String {

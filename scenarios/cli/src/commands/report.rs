@@ -3,13 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use tribunal_reports::compare::Comparison;
 use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file, write_hunt_page, write_report};
 
-use super::args::{DEFAULT_OUT, ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
+use super::args::{ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
 use super::output::print_line;
-use super::{Exit, json, recording, say_error};
+use super::{Exit, comparison, json, recording, say_error};
 
 /// A written file, as JSON.
 #[derive(Serialize)]
@@ -20,14 +19,21 @@ struct Written<'p> {
 
 pub(super) fn report(args: &ReportArgs) -> Exit {
     let options = ReportOptions { png: args.png };
+    if args.compare {
+        let (paths, seeds, out, output) = (&args.runs[..], args.seeds, args.out.as_deref(), args.output);
+        return comparison::compare(&comparison::Request {
+            paths,
+            seeds,
+            out,
+            options,
+            output,
+            prints_only_path: true,
+        });
+    }
     let runs: Vec<PathBuf> = match args.runs.iter().map(|run| recording::as_run(run, args.output)).collect() {
         Ok(runs) => runs,
         Err(exit) => return exit,
     };
-    if args.compare {
-        let out = args.out.clone().unwrap_or_else(|| PathBuf::from(DEFAULT_OUT).join("compare"));
-        return told(Comparison::of_runs(&runs).and_then(|all| all.write(&out, options)), args.output);
-    }
     for run in &runs {
         let page = ProgramHunt::read(run).map(|record| record?.write_page(run));
         let written = match (page, hunt_file(run)) {

@@ -136,11 +136,11 @@ fn record(outcome: &SweepOutcome, group: &Group) {
         knob: &outcome.comparison.knob,
         value: &group.label,
         runs: group.runs.len(),
-        p50_ms: mean(|run| Some(run.p50_ms)),
-        p99_ms: mean(|run| Some(run.p99_ms)),
-        max_ms: mean(|run| Some(run.max_ms)),
-        acknowledged: mean(|run| Some(run.acknowledged)),
-        unavailable_s: mean(|run| Some(run.unavailable_s)),
+        p50_ms: mean(|run| run.if_acknowledged(run.p50_ms)),
+        p99_ms: mean(|run| run.if_acknowledged(run.p99_ms)),
+        max_ms: mean(|run| run.if_acknowledged(run.max_ms)),
+        acknowledged: mean(|run| run.if_sent(run.acknowledged)),
+        unavailable_s: mean(|run| run.if_sent(run.unavailable_s)),
         failover_s: mean(|run| run.failover_s),
         figures: group
             .ranges()
@@ -154,17 +154,7 @@ fn shown(outcome: &SweepOutcome) -> String {
     let comparison = &outcome.comparison;
     let title = [&comparison.title[..], &comparison.about].join(": ");
     let mut text = tribunal_language::text::message(title.trim_end_matches(": ")) + "\n";
-    let seeds = comparison.groups.first().map_or(0, |group| group.runs.len());
-    if seeds > 1 {
-        text += &format!("  median (range) of {seeds} seeds\n");
-    }
-    let rows = comparison.rows(true);
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..rows[0].len()).map(width).collect();
-    for row in &rows {
-        let line: String = row.iter().zip(&widths).map(|(cell, width)| format!("  {cell:<width$}")).collect();
-        text += &line_of(line.trim_end());
-    }
+    text += &super::comparison::figures(comparison);
     for (value, seed, what) in &outcome.violated {
         text += &line_of(format!("  FAIL {} = {value}, seed {seed:#x}: {what}", comparison.knob));
     }

@@ -10,7 +10,7 @@ Start here
   tribunal run                  run every built-in scenario at its seeds
   tribunal new my-scenario      write a scenario with comments, to edit and run
   tribunal hunt --budget 1m     search generated scenarios for failures
-  tribunal check replica        try every interleaving of a small configuration
+  tribunal check FILE           find the fewest faults that harm your topics
   tribunal serve                start brokers in real time on 127.0.0.1, for any Kafka client
 
 Two choices

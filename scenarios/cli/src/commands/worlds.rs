@@ -62,6 +62,11 @@ pub(crate) struct RepeatArgs {
 }
 
 impl WorldArgs {
+    /// Whether any of these flags is given.
+    pub(super) fn is_given(&self) -> bool {
+        !self.flags().is_empty()
+    }
+
     /// The `--repeats` of a command that runs a failing scenario only once.
     fn no_repeats(&self) -> Option<u32> {
         Some(0).filter(|_| !self.deterministic && self.world.as_deref().is_some_and(|name| !SIMULATORS.contains(&name)))
@@ -117,6 +122,7 @@ impl<'w> Worlds<'w> {
             Command::Compare(args) => {
                 (args.world.clone(), None, args.world.no_repeats().filter(|_| !args.world.deterministic))
             }
+            Command::Check(args) if args.world.is_given() => (args.world.clone(), None, args.world.no_repeats()),
             Command::Drill(args) => (args.world.clone(), None, args.world.no_repeats()),
             Command::Diff(args) if args.deterministic => {
                 (WorldArgs { deterministic: true, ..WorldArgs::default() }, None, None)
@@ -240,7 +246,7 @@ fn deterministic<'w>(
         (repeats.is_some(), "a run in simulated time always repeats: leave out --repeats"),
         (matches!(command, Command::Calibrate(_)), "this command measures real time: leave out the flag"),
         (
-            brokers.is_none() && matches!(command, Command::Drill(_)),
+            brokers.is_none() && matches!(command, Command::Check(_) | Command::Drill(_)),
             "this command starts no program: add --world kafka:VERSION, or leave out the flag",
         ),
     ];

@@ -114,7 +114,7 @@ const SLIPS: &[(&str, i32, &str)] = &[
     ("merge part-1.json", 96, "part-1.json: no such file; a hunt writes its record to --out"),
     ("check replca", 4, "did you mean replica?"),
     ("check nothere.toml", 96, "nothere.toml: no such file; `tribunal list checks` lists the configurations"),
-    ("check mine.toml", 96, "this is a scenario: run it with `tribunal run`"),
+    ("check mine.toml --bug KIP-101", 2, "go with a configuration, not with a scenario"),
     ("validate", 2, "<FILES>..."),
     ("list bug", 2, "a similar value exists: 'bugs'"),
     ("new", 2, "<NAME>"),

@@ -215,19 +215,28 @@ mod tests {
         Span::from_millis((one.0 + one.1).max(other.0 + other.1) - one.0.min(other.0))
     }
 
-    proptest! {
-        #[test]
+    #[test]
     fn only_a_fault_of_another_kind_or_of_more_brokers_is_a_replacement() {
         let plan = |faults: &str| {
-            let text = format!("name = 's'\nduration = '9s'\nfault = [{faults}]");
-            Plan::generate(&tribunal_language::internal::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(), 0)
+            let text = format!(
+                "name = 's'\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
+            );
+            Plan::generate(
+                &tribunal_language::internal::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(),
+                0,
+            )
         };
-        let original = plan("{ at = '1s', crash = { broker = 'any' } }, { at = '2s', crash = { broker = 'controller' } }");
+        let original =
+            plan("{ at = '1s', crash = { broker = 'any' } }, { at = '2s', crash = { broker = 'controller' } }");
         let count = |fault: &str| replacements(&original, &plan(&format!("{{ at = '1s', {fault} }}"))).len();
-        assert_eq!(["crash = { broker = 'broker 1' }", "crash = { broker = 'all' }", "rolling_restart = {}"].map(count), [0, 1, 1]);
+        assert_eq!(
+            ["crash = { broker = 'broker 1' }", "crash = { broker = 'all' }", "rolling_restart = {}"].map(count),
+            [0, 1, 1]
+        );
     }
 
-    #[test]
+    proptest! {
+        #[test]
         fn overlapping_isolations_merge_into_one_for_both_periods(one in spell(), other in spell()) {
             let apart = |times| of(What::Apart(Target::Broker(1)), times);
             let actions = apart(one).with(&apart(other));

@@ -1,13 +1,16 @@
 //! Writes a counterexample that was followed as the folder of a run, so that `report` and `export` work on it.
 
+use tribunal_checker::cluster::Cluster;
 use tribunal_checker::node::Kind;
 use tribunal_checker::parts::{Role as Client, TOPIC};
+use tribunal_checker::world::lane;
 use tribunal_checker::{CheckConfig, Step};
-use tribunal_common::Obs;
+use tribunal_common::{Obs, timers};
 use tribunal_contract::{NodeId, Time};
 use tribunal_language::command::CommandLine;
 use tribunal_model::{History, Names, Violation};
 use tribunal_protocol::Str;
+use tribunal_reports::steps::{StepRecord, Steps};
 use tribunal_reports::{
     FORMAT, FaultRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, VerdictRecord,
 };
@@ -16,7 +19,7 @@ use tribunal_sim::{Kernel, Stop};
 use crate::Script;
 use crate::recording::observation_log::{ObservationLog, RunDetails};
 use crate::recording::records;
-use crate::replay::script::{Actor, Bench};
+use crate::replay::script::{Actor, Bench, Stage};
 use crate::run;
 
 /// The observations of a followed counterexample.
@@ -25,6 +28,7 @@ pub(crate) struct Recorded {
     observations: ObservationLog,
     /// The number of the observation that broke the property, from 0.
     broken_at: Option<u64>,
+    steps: Vec<StepRecord>,
 }
 
 impl Recorded {
@@ -36,17 +40,43 @@ impl Recorded {
     }
 }
 
+impl Stage {
+    /// Notes a step that has happened, with the state of each node after it.
+    pub(crate) fn note(&mut self, step: &Step, began: Time) {
+        let faults = self.faults.0.len();
+        self.faults.note(step, began, self.kernel.now());
+        if self.kernel.observer().recorded.is_none() {
+            return;
+        }
+        let nodes = self.members().chain(self.config.controller()).chain(self.config.client_nodes());
+        let states = nodes.map(|node| self.part(node).map_or("down".to_owned(), ToString::to_string));
+        let mut record = StepRecord::new(step.to_string(), self.faults.0.len() > faults, states.collect());
+        let controller = u32::from(self.config.nodes);
+        let message = match *step {
+            Step::Request { from, to, lane: on, .. } => Some((from, to, format!("{} request", lane(on)))),
+            Step::Answer { from, to, lane: on, .. } => Some((to, from, format!("{} response", lane(on)))),
+            Step::Heartbeat { node } => Some((node, controller, "heartbeat".to_owned())),
+            Step::Metadata { node } => Some((controller, node, "metadata".to_owned())),
+            _ => None,
+        };
+        record.messages.extend(message.map(|(from, to, name)| (from as usize, to as usize, name)));
+        self.kernel.observer_mut().recorded.iter_mut().for_each(|recorded| recorded.steps.push(record.clone()));
+    }
+}
+
 /// The faults of the schedule: kind, nodes, start and end.
 #[derive(Default)]
 pub(crate) struct Faults(Vec<(&'static str, Vec<NodeId>, Time, Option<Time>)>);
 
 impl Faults {
-    pub(crate) fn note(&mut self, step: &Step, began: Time, now: Time) {
+    fn note(&mut self, step: &Step, began: Time, now: Time) {
         let (kind, nodes) = match step {
             Step::Crash { node } => ("crash", vec![*node]),
             Step::Cut { a, b } => ("partition", vec![*a, *b]),
             Step::FailSync { node, .. } => ("disk", vec![*node]),
             Step::Heal { a, b } => return self.end("partition", &[NodeId(*a), NodeId(*b)], now),
+            Step::Heartbeat { node } => return self.end("expired session", &[NodeId(*node)], now),
+            Step::Timer { class: timers::SESSION, index, .. } => ("expired session", vec![*index]),
             Step::PowerLoss { node } => ("crash", vec![*node]),
             Step::Reset { from, to, .. } => ("reset", vec![*from, *to]),
             Step::Start { node } => return self.end("crash", &[NodeId(*node)], now),
@@ -96,6 +126,8 @@ impl ReplayedRun<'_> {
         let (history, seen_at) = (&History::new(), recorded.broken_at.as_slice());
         let details = RunDetails { history, trace, names: &names, zero, violations: &broken, seen_at };
         let told = recorded.observations.write(folder, details)?;
+        let nodes = (0..self.config.rules().machines.len()).map(|id| format!("b{id}"));
+        Steps::new(nodes.collect(), recorded.steps.clone()).write(folder)?;
         folder.write_text("plan.toml", &script.to_toml())?;
         folder.write_verdict(&VerdictRecord {
             format: FORMAT,

@@ -48,7 +48,7 @@ impl Stage {
     fn goes_on_by(&mut self, step: &Step, progress: &mut Progress) -> Result<(), String> {
         let began = self.kernel.now();
         self.perform(step)?;
-        self.faults.note(step, began, self.kernel.now());
+        self.note(step, began);
         if let Step::Append { node, .. } | Step::Produce { node, .. } = step {
             progress.wrote(NodeId(*node), self);
         }
@@ -61,7 +61,7 @@ impl Stage {
             for to in &nodes[at + 1..] {
                 let began = self.kernel.now();
                 self.kernel.apply(Fault::Heal { from: *from, to: *to, both: true });
-                self.faults.note(&Step::Heal { a: from.0, b: to.0 }, began, self.kernel.now());
+                self.note(&Step::Heal { a: from.0, b: to.0 }, began);
             }
         }
         self.settle();
@@ -83,7 +83,7 @@ impl Stage {
         let began = self.kernel.now();
         let returned = self.part(node).is_none() && self.may_start(node) && self.start(node).is_ok();
         if returned {
-            self.faults.note(&Step::Start { node: node.0 }, began, self.kernel.now());
+            self.note(&Step::Start { node: node.0 }, began);
         }
         returned
     }

@@ -174,7 +174,7 @@ impl Stage {
             if let Err(why) = self.perform(step) {
                 return (Followed::Lost { step: index + 1, why }, None);
             }
-            self.faults.note(step, began, self.kernel.now());
+            self.note(step, began);
             if let Some((property, detail)) = self.broken() {
                 return (Followed::Broke { property, detail, step: index + 1 }, None);
             }

@@ -1,4 +1,4 @@
-//! `tribunal compare`: the same scenarios in the simulator and in another world.
+//! `tribunal compare`: the same scenarios in the simulator and in another world. Without a world, `comparison.rs` takes over.
 
 mod rows;
 
@@ -9,8 +9,8 @@ use clap::Args;
 use serde::Serialize;
 use tribunal_contract::StableSort;
 use tribunal_language::{Seeds, files, parse_seeds};
-use tribunal_reports::RunFolder;
 use tribunal_reports::words::{count, describe_brokers};
+use tribunal_reports::{ReportOptions, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, Verdict, World, execute};
 
@@ -19,9 +19,10 @@ use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, SeedArgs, parse_count}
 use super::output::print_line;
 use super::select::Wrong;
 use super::worlds::{Chosen, WorldArgs, runs_in_real_time};
-use super::{Exit, complain, json, say_error, select};
+use super::{Exit, comparison, complain, json, say_error, select};
 
 const SIM: &str = "sim";
+const TOLERANCE: u32 = 20;
 /// Every run gets a folder.
 const MAX_SEEDS: u64 = 1_000;
 
@@ -29,11 +30,14 @@ const MAX_SEEDS: u64 = 1_000;
 pub(crate) struct CompareArgs {
     /// Scenario or plan files, folders of them such as a drill's, or built-in names [default: the catalog]
     paths: Vec<PathBuf>,
-    /// The seeds of each scenario in each world, the end not included
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "0..3", help_heading = "Selection")]
-    seeds: Seeds,
+    /// The seeds of each scenario in each world, the end not included [default: 0..3; without --world, the scenario's own]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
+    seeds: Option<Seeds>,
+    /// Without --world: also write plots as PNG, beside the SVG
+    #[arg(long, conflicts_with = "world", help_heading = "Output")]
+    png: bool,
     /// By how much the medians of a figure may differ. Times may always differ by 0.5 s
-    #[arg(long, value_name = "PERCENT", default_value_t = 20, value_parser = clap::value_parser!(u32).range(..=100), help_heading = "Comparing")]
+    #[arg(long, value_name = "PERCENT", default_value_t = TOLERANCE, value_parser = clap::value_parser!(u32).range(..=100), help_heading = "Comparing")]
     tolerance: u32,
     /// Also count an error that clients handle themselves, usually by a retry, as a difference
     #[arg(long, help_heading = "Comparing")]
@@ -84,10 +88,23 @@ struct Summary {
 }
 
 pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chosen<'_>) -> Exit {
+    // The flags of a comparison of worlds would do nothing there.
+    if !args.world.is_given() && args.paths.len() > 1 && !args.strict && args.tolerance == TOLERANCE {
+        let (paths, seeds, out, output) = (&args.paths[..], args.seeds, args.out.as_deref(), args.output);
+        let options = ReportOptions { png: args.png };
+        return comparison::compare(&comparison::Request {
+            paths,
+            seeds,
+            out,
+            options,
+            output,
+            prints_only_path: false,
+        });
+    }
     let is_simulator = [SIM, tribunal_clusters::deterministic::DeterministicWorld::NAME].contains(&chosen.name());
     let Some((sim, other)) = sim.zip(chosen.world()).filter(|_| !is_simulator) else {
         say_error(
-            "name the world to compare with Tribunal's brokers in simulated time, such as --world kafka:4.1.1",
+            "name the world to compare with Tribunal's brokers in simulated time, such as --world kafka:4.1.1, or a second scenario",
             args.output,
         );
         return Exit::Usage;
@@ -130,11 +147,12 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
 
 /// The runs, with those of each file together.
 fn requests(args: &CompareArgs) -> Result<Vec<RunRequest>, Wrong> {
-    if args.seeds.count() > MAX_SEEDS {
+    let seeds = args.seeds.unwrap_or(Seeds { start: 0, end: 3 });
+    if seeds.count() > MAX_SEEDS {
         return Err(Wrong::Usage(format!("a comparison takes at most {MAX_SEEDS} seeds: narrow --seeds")));
     }
     let sources = if args.paths.is_empty() { files::catalog().collect() } else { select::files(&args.paths)? };
-    let mut all = select::runs_of(sources, &SeedArgs { seed: None, seeds: Some(args.seeds) })?;
+    let mut all = select::runs_of(sources, &SeedArgs { seed: None, seeds: Some(seeds) })?;
     all.stable_sort_by(|a, b| a.subject.path().cmp(b.subject.path()));
     Ok(all)
 }

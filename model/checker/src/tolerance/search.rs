@@ -1,0 +1,189 @@
+//! Visits situations in the order of their number of faults, so that the first one with a harm has the fewest.
+
+use std::collections::{BTreeMap, HashSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tribunal_model::Violation;
+
+use super::situation::{Partition, Scope, Situation};
+use super::{Fault, Harm, Move, Settings};
+use crate::hash::Fingerprint;
+
+/// The limits of a search.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Limits {
+    /// The most faults on a path.
+    pub faults: u8,
+    /// The most moves that one search computes.
+    pub moves: u64,
+    /// The longest that one search takes.
+    pub time: Option<Duration>,
+}
+
+impl Limits {
+    /// Enough faults to hit every replica, and at least three.
+    pub fn of(settings: &Settings) -> Limits {
+        Limits { faults: settings.replicas.max(3), moves: 40_000, time: None }
+    }
+}
+
+/// What some settings tolerate.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Tolerance {
+    /// The answer for each harm that was asked about.
+    pub answers: Vec<Answer>,
+    /// The number of distinct states that were visited.
+    pub states: u64,
+}
+
+/// The answer for one harm.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Answer {
+    /// The harm.
+    pub harm: Harm,
+    /// It does not happen with fewer faults than these.
+    pub needs_faults: u8,
+    /// Whether a limit has ended the search, so that a counterexample may not have the fewest faults, and one may be missed.
+    pub is_cut_short: bool,
+    /// A way to it.
+    pub counterexample: Option<Counterexample>,
+}
+
+/// A way to a harm.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Counterexample {
+    /// The number of its faults.
+    pub faults: u8,
+    /// Each broker, the controller and the producer before the first step, in words.
+    pub start: Vec<String>,
+    /// The steps.
+    pub steps: Vec<Step>,
+}
+
+/// A move with its effects.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Step {
+    /// The move.
+    pub action: Move,
+    /// It as a clause.
+    pub text: String,
+    /// The messages that have changed something.
+    pub messages: Vec<Sent>,
+    /// Each broker, the controller and the producer after it, in words.
+    pub states: Vec<String>,
+}
+
+/// A message. Nodes are positions in [`Step::states`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sent {
+    /// The sender.
+    pub from: usize,
+    /// The receiver.
+    pub to: usize,
+    /// Its API, and what became of it.
+    pub name: String,
+}
+
+/// Answers for each of `harms`.
+///
+/// # Errors
+/// If a machine panics.
+pub fn tolerance(settings: Settings, harms: &[Harm], limits: Limits) -> Result<Tolerance, Arc<Violation>> {
+    let partition = Partition::new(settings);
+    let mut search = Search { start: Rc::new(partition.begin()?), partition, limits, states: 0 };
+    let (of_writes, of_records): (Vec<Harm>, Vec<Harm>) = harms.iter().partition(|harm| **harm == Harm::WritesStop);
+    let mut answers = search.run(&of_records, Scope::All)?;
+    let open = Vec::from_iter(answers.iter().filter(|answer| answer.is_cut_short).map(|answer| answer.harm));
+    for found in search.run(&open, Scope::Few)? {
+        let answer = answers.iter_mut().find(|answer| answer.harm == found.harm).expect("it was asked about");
+        answer.counterexample = found.counterexample;
+    }
+    answers.extend(search.run(&of_writes, Scope::Crashes)?);
+    Ok(Tolerance { answers, states: search.states })
+}
+
+struct Search {
+    partition: Partition,
+    start: Rc<Situation>,
+    limits: Limits,
+    states: u64,
+}
+
+/// The order of paths: by faults, then by power losses, which are the rarest, then by length.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Cost {
+    faults: u8,
+    power_losses: u8,
+    moves: usize,
+}
+
+impl Cost {
+    fn after(self, next: Move) -> Cost {
+        Cost {
+            faults: self.faults + u8::from(next.fault().is_some()),
+            power_losses: self.power_losses + u8::from(matches!(next, Move::Fault(Fault::PowerLoss(_)))),
+            moves: self.moves + 1,
+        }
+    }
+}
+
+impl Search {
+    fn run(&mut self, harms: &[Harm], scope: Scope) -> Result<Vec<Answer>, Arc<Violation>> {
+        let unanswered =
+            |harm: &Harm| Answer { harm: *harm, needs_faults: 0, is_cut_short: false, counterexample: None };
+        let (mut answers, began) = (Vec::from_iter(harms.iter().map(unanswered)), Instant::now());
+        // A path waits with the situation before its last move, so that moves beyond the last answer are never computed.
+        let mut waiting = BTreeMap::from([((Cost::default(), 0), (Rc::clone(&self.start), Vec::new()))]);
+        let (mut seen, mut queued, mut computed, mut cut_at) = (HashSet::new(), 0_u64, 0, None);
+        while answers.iter().any(|answer| answer.counterexample.is_none())
+            && let Some(((cost, _), (before, path))) = waiting.pop_first()
+        {
+            if computed >= self.limits.moves || self.limits.time.is_some_and(|time| began.elapsed() > time) {
+                cut_at = Some(cost.faults);
+                break;
+            }
+            computed += 1;
+            let now = match path.last() {
+                Some(last) => Rc::new(self.partition.after(&before, (*last, scope), None)?),
+                None => before,
+            };
+            let view = self.partition.view(&now);
+            if !seen.insert(Fingerprint::of(&view)) {
+                continue;
+            }
+            for answer in answers.iter_mut().filter(|one| one.counterexample.is_none() && view.shows(one.harm, scope)) {
+                answer.needs_faults = cost.faults;
+                answer.counterexample = Some(self.follow(&path, cost.faults, scope)?);
+            }
+            for next in self.partition.moves(&now, &view, scope) {
+                if cost.after(next).faults <= self.limits.faults {
+                    queued += 1;
+                    waiting.insert((cost.after(next), queued), (Rc::clone(&now), [&path[..], &[next]].concat()));
+                }
+            }
+        }
+        self.states += seen.len() as u64;
+        for answer in answers.iter_mut().filter(|answer| answer.counterexample.is_none()) {
+            (answer.needs_faults, answer.is_cut_short) = (cut_at.unwrap_or(self.limits.faults + 1), cut_at.is_some());
+        }
+        Ok(answers)
+    }
+
+    fn follow(&self, path: &[Move], faults: u8, scope: Scope) -> Result<Counterexample, Arc<Violation>> {
+        let (mut now, mut steps) = (Situation::clone(&self.start), Vec::new());
+        for &action in path {
+            let (text, mut messages) = (action.text(self.partition.view(&now).leader), Vec::new());
+            now = self.partition.after(&now, (action, scope), Some(&mut messages))?;
+            steps.push(Step { action, text, messages, states: self.partition.view(&now).in_words() });
+        }
+        Ok(Counterexample { faults, start: self.partition.view(&self.start).in_words(), steps })
+    }
+}

@@ -1,0 +1,71 @@
+//! What a comparison shows, in sentences.
+//!
+//! A figure differs beyond chance if the 95 % confidence intervals of its two means do not overlap. That is stricter than a test
+//! at 5 %, which suits a dozen figures that are compared at once.
+
+use super::metrics::{Metric, Unit};
+use super::{Comparison, Group};
+use crate::words::{count, list};
+
+/// A smaller share of a figure is not worth a sentence, however certain it is.
+const LEAST_SHARE: f64 = 0.02;
+/// The same where single runs are compared.
+const LEAST_SHARE_OF_ONE_RUN: f64 = 0.1;
+
+impl Comparison {
+    /// A sentence for each group after the first, which it is compared with.
+    #[doc(hidden)]
+    pub fn conclusions(&self) -> Vec<String> {
+        let Some((first, others)) = self.groups.split_first() else { return Vec::new() };
+        let metrics = self.metrics(true);
+        let sentence = |group: &Group| {
+            let has_seeds = first.runs.len() > 1 && group.runs.len() > 1;
+            let clauses = Vec::from_iter(metrics.iter().filter_map(|metric| clause(metric, first, group, has_seeds)));
+            let clauses = clauses.join(", ");
+            let result = match (clauses.is_empty(), has_seeds) {
+                (true, true) => "nothing differs beyond chance".to_owned(),
+                (false, true) => format!("{clauses}, and nothing else differs beyond chance"),
+                (true, false) => "no key figure differs by a tenth; one seed says little about others".to_owned(),
+                (false, false) => format!("{clauses}; with one seed that may be chance"),
+            };
+            format!("{} against {}: {result}.", self.name_of(group), first.label)
+        };
+        others.iter().map(sentence).collect()
+    }
+
+    /// A group's name where nothing else says what its label means.
+    pub(super) fn name_of(&self, group: &Group) -> String {
+        if self.knob.is_empty() { group.label.clone() } else { format!("{} = {}", self.knob, group.label) }
+    }
+
+    /// The number of runs of the groups, in words.
+    pub(super) fn seeds(&self) -> String {
+        let mut counts = Vec::from_iter(self.groups.iter().map(|group| group.runs.len() as u64));
+        counts.dedup();
+        list(counts.into_iter().map(|runs| count(runs, "seed")))
+    }
+}
+
+fn clause(metric: &Metric, first: &Group, group: &Group, has_seeds: bool) -> Option<String> {
+    let (before, after) = match (first.mean(metric.of), group.mean(metric.of)) {
+        (Some(before), Some(after)) => (before, after),
+        (None, None) => return None,
+        (before, _) => {
+            let only = if before.is_some() { first } else { group };
+            return Some(format!("{} is observed only with {}", metric.name, only.label));
+        }
+    };
+    let change = after.mean - before.mean;
+    let size = |mean: f64| if metric.unit == Unit::Percent { 100.0 - mean } else { mean };
+    let least = size(before.mean).max(size(after.mean)) * if has_seeds { LEAST_SHARE } else { LEAST_SHARE_OF_ONE_RUN };
+    let is_certain = before.half.zip(after.half).map_or(!has_seeds, |(a, b)| change.abs() > a + b);
+    if is_certain && change.abs() > least {
+        return Some(metric.change(change));
+    }
+    // A loss in a few seeds says more than the mean of all.
+    let harmed = [group, first].map(|own| own.runs.iter().filter(|run| (metric.of)(run) > Some(0.0)).count());
+    (metric.counts_harm() && (harmed[0] == 0) != (harmed[1] == 0)).then(|| {
+        let (runs, others) = (count(group.runs.len() as u64, "run"), first.runs.len());
+        format!("records are {} in {} of {runs} instead of {} of {others}", metric.name, harmed[0], harmed[1])
+    })
+}

@@ -1,0 +1,123 @@
+//! A comparison of scenarios or of their runs: `report --compare`, and `compare` without a world.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+
+use tribunal_hunt::internal::SweepRequest;
+use tribunal_language::files::LoadError;
+use tribunal_language::internal::{Scenario, Seeds, Sweep, SweepPoint};
+use tribunal_reports::compare::{Comparison, Group};
+use tribunal_reports::{ReportError, ReportOptions};
+
+use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
+use super::output::{line_of, note};
+use super::report::say_written;
+use super::select::{self, Wrong};
+use super::{Exit, complain, print, progress, recording, say_error};
+
+/// More different settings are only on the page.
+const SHOWN_SETTINGS: usize = 8;
+
+/// What to compare, and where to.
+pub(super) struct Request<'r> {
+    pub(super) paths: &'r [PathBuf],
+    /// Those of scenario files.
+    pub(super) seeds: Option<Seeds>,
+    pub(super) out: Option<&'r Path>,
+    pub(super) options: ReportOptions,
+    pub(super) output: OutputArgs,
+    /// Whether the standard output has only the path of the page, for scripts.
+    pub(super) prints_only_path: bool,
+}
+
+pub(super) fn compare(request: &Request<'_>) -> Exit {
+    let out = request.out.map_or_else(|| Path::new(DEFAULT_OUT).join("compare"), Path::to_owned);
+    let comparison = match request.paths.iter().all(|path| is_scenario(path)) {
+        true => of_scenarios(request, &out),
+        false if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) => {
+            let why = "compare either scenario files, with --seeds if you like, or folders of runs";
+            Err(complain(&Wrong::Usage(why.to_owned()), request.output))
+        }
+        false => Result::<Vec<_>, _>::from_iter(request.paths.iter().map(|run| recording::as_run(run, request.output)))
+            .and_then(|runs| Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))),
+    };
+    let written = comparison.and_then(|comparison| {
+        match request.output.message_format {
+            MessageFormat::Json => {}
+            MessageFormat::Human if request.prints_only_path => comparison.conclusions().iter().for_each(note),
+            MessageFormat::Human => {
+                print(&(line_of(&comparison.title) + &settings(&comparison) + &figures(&comparison)))
+            }
+        }
+        comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))
+    });
+    written.map_or_else(
+        |exit| exit,
+        |page| {
+            say_written(&page, request.output);
+            Exit::AllHeld
+        },
+    )
+}
+
+fn unreadable(error: ReportError, output: OutputArgs) -> Exit {
+    say_error(error, output);
+    Exit::BadFile
+}
+
+/// Whether it is a file or a built-in name.
+fn is_scenario(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ending == "toml") && !path.is_dir()
+        || !path.exists() && select::files(&[path.to_owned()]).is_ok()
+}
+
+/// Runs the seeds of each file. The mistakes of all files are reported before anything runs.
+fn of_scenarios(request: &Request<'_>, out: &Path) -> Result<Comparison, Exit> {
+    let jobs = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+    let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64), Wrong> {
+        let source = select::files(std::slice::from_ref(path))?.remove(0);
+        let mut scenario = Scenario::parse(source.clone()).map_err(LoadError::from)?;
+        scenario.sweep =
+            Some(Sweep { knob: String::new(), points: vec![SweepPoint { value: scenario.name.clone(), source }] });
+        let sweep = SweepRequest { scenario, seeds: request.seeds, jobs, out: out.to_owned() };
+        let runs = sweep.runs().map_err(|error| Wrong::Usage(error.to_string()))?;
+        Ok((sweep, runs))
+    };
+    let sweeps = Result::<Vec<_>, _>::from_iter(request.paths.iter().map(sweep_of));
+    let sweeps = sweeps.map_err(|wrong| complain(&wrong, request.output))?;
+    let (bar, mut groups) =
+        (progress::bar(sweeps.iter().map(|(_, runs)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
+    for ((sweep, _), path) in sweeps.iter().zip(request.paths) {
+        let outcome = sweep.run(&tribunal_world::KernelWorld, &|| bar.inc(1)).map_err(|error| {
+            say_error(error, request.output);
+            Exit::Failed
+        })?;
+        groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
+    }
+    bar.finish_and_clear();
+    Ok(Comparison::of_groups(groups))
+}
+
+fn settings(comparison: &Comparison) -> String {
+    let rows = comparison.different_settings();
+    let shown = rows.iter().take(SHOWN_SETTINGS).map(|row| line_of(format!("  {}: {}", row[0], row[1..].join(" → "))));
+    let more = rows.len().checked_sub(SHOWN_SETTINGS).filter(|more| *more > 0);
+    shown.chain(more.map(|more| line_of(format!("  and {more} more, on the page")))).collect()
+}
+
+/// The conclusions, and a table with a line for each group.
+pub(super) fn figures(comparison: &Comparison) -> String {
+    let mut text = String::from_iter(comparison.conclusions().iter().map(|sentence| line_of(format!("  {sentence}"))));
+    let seeds = comparison.groups.first().map_or(0, |group| group.runs.len());
+    if seeds > 1 && comparison.groups.iter().all(|group| group.runs.len() == seeds) {
+        text += &format!("  median (range) of {seeds} seeds\n");
+    }
+    let rows = comparison.rows(true);
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..rows[0].len()).map(width).collect();
+    for row in &rows {
+        let line: String = row.iter().zip(&widths).map(|(cell, width)| format!("  {cell:<width$}")).collect();
+        text += &line_of(line.trim_end());
+    }
+    text
+}
