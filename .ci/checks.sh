@@ -47,3 +47,9 @@ delete-records KAFKA-9491
 min-insync-change stale-eligible-leader
 END
 }
+
+# Eight usual configurations are answered within their limits, and the counterexamples of three also show on Apache Kafka.
+usual_configurations() {
+    tests/accuracy/tolerance.py "$release" "$work/tolerance" &&
+        tests/accuracy/tolerance.py "$release" "$work/tolerance" --world kafka:4.1.1 one-of-three unclean acks-1
+}

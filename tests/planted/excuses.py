@@ -68,6 +68,9 @@ class Result:
     def has(self, name: str) -> bool:
         return any(one["property"] == name for one in self.line["violations"])
 
+    def has_final_read(self) -> bool:
+        return self.line["figures"].get("duplicated") is not None
+
     def excused(self, name: str) -> int:
         return sum(one["cases"] for one in self.line.get("excused", []) if one["property"] == name)
 
@@ -89,8 +92,7 @@ class Result:
     def harmed(self, name: str) -> dict[str, tuple[str, int]]:
         """The values that the history alone shows as lost or as written twice, each with a place."""
         final = {one.get("value") for one in self.history if one["event"] == "polled" and one["client"] == "auditor"}
-        if "duplicated" not in self.line["figures"]:
-            # The run has ended without its final read.
+        if not self.has_final_read():
             final = set(self.places())
         is_harmed = {"lost-write": lambda value, _: value not in final, "duplicate": lambda _, places: len(places) > 1}.get(name)
         return {value: max(places) for value, places in self.places().items() if is_harmed and is_harmed(value, places)}
@@ -245,7 +247,7 @@ def judge(args: argparse.Namespace, bug: Bug, causes: list[Placed], before: Resu
         if hidden:
             return f"the records at {sorted(hidden)} are harmed and not reported"
         is_gone = earlier and not earlier & result.harmed(name).keys()
-        return None if result.has(name) or is_gone and (causes[0].is_before or "duplicated" not in result.line["figures"]) else f"{name} is not reported"
+        return None if result.has(name) or is_gone and (causes[0].is_before or not result.has_final_read()) else f"{name} is not reported"
     if result.has(name):
         return None
     if result.excused(name) > before.excused(name):

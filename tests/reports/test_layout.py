@@ -43,7 +43,9 @@ def pages(tmp_path_factory, held, failed):
     tribunal("run", out / "s.toml", "--seed", 0, "--out", out, code=100)
     tribunal("sweep", out / "s.toml", "--seeds", "0..2", "--out", out, code=100)
     tribunal("hunt", out / "s.toml", "--seeds", "0x6b3500000000..0x6b3500000003", "--no-shrink", "--out", out / "hunt", code=100)
-    return {"held": held / "report.html", "failed": failed / "report.html", "groups": out / "long-names/0x0/report.html",
+    (out / "t.toml").write_text('name = "t"\ntopic = [{ name = "orders", replication = 2 }]\n')
+    tribunal("check", out / "t.toml", "--out", out)
+    return {"steps": out / "t/lost.html", "held": held / "report.html", "failed": failed / "report.html", "groups": out / "long-names/0x0/report.html",
             "sweep": out / "long-names/compare.html", "hunt": out / "hunt/hunt.html"}
 
 
@@ -73,6 +75,14 @@ def test_labels_are_whole_and_apart(chromium, pages, width, kind):
             assert "…" not in text and min(left - area[0], top - area[1], area[2] - right, area[3] - bottom) > -0.5, (name, text)
         for (one, a, _), (other, b, _) in combinations(texts, 2):
             assert min(a[2] - b[0], b[2] - a[0], a[3] - b[1], b[3] - a[1]) <= 0, (name, one, other)
+
+
+@pytest.mark.parametrize("kind", ["steps", "sweep"])
+def test_no_column_is_cut_off(chromium, pages, width, kind):
+    chromium.get(pages[kind].as_uri())
+    edges = chromium.execute_script("""
+        return [...document.querySelectorAll("section table")].map((table) => table.getBoundingClientRect().right);""")
+    assert edges and max(edges) <= width
 
 
 def test_the_answer_comes_first_and_internal_topics_are_folded(chromium, pages):

@@ -67,16 +67,16 @@ pub fn scene(data: &Data) -> Scene {
         elections: elections.collect(),
         healed: data.run.healed_s,
         violation: data.verdict.violations.first().map(|violation| violation.time_s),
-        ..scene_of(faults)
+        ..scene_of(faults, &FAULT_COLOURS)
     }
 }
 
 /// The marks of faults alone: the kind, the name, the beginning and the end of each.
-pub(crate) fn scene_of<'f>(faults: impl Iterator<Item = (&'f str, String, f64, f64)>) -> Scene {
+pub(crate) fn scene_of<'f>(faults: impl Iterator<Item = (&'f str, String, f64, f64)>, colours: &[u8]) -> Scene {
     let faults = Vec::from_iter(faults);
     let kinds: SortedSet<&str> = faults.iter().map(|(kind, ..)| *kind).collect();
     let kinds: Vec<(u8, String)> =
-        kinds.into_iter().zip(FAULT_COLOURS.into_iter().cycle()).map(|(kind, colour)| (colour, kind.into())).collect();
+        kinds.into_iter().zip(colours.iter().copied().cycle()).map(|(kind, colour)| (colour, kind.into())).collect();
     let colour_of = |kind: &str| kinds.iter().find(|(_, name)| name == kind).map_or(GREY, |(colour, _)| *colour);
     let bands = faults.into_iter().map(|(kind, text, from, to)| Band { from, to, colour: colour_of(kind), text });
     Scene { bands: bands.collect(), kinds, ..Scene::default() }

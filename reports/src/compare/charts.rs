@@ -9,6 +9,8 @@ use crate::range_and_median;
 
 /// The number of groups that a chart can tell apart by colour. Further ones get dashes.
 const COLOURS: usize = 8;
+/// Those that the first groups do not have.
+const FAULT_COLOURS: [u8; 4] = [7, 4, 6, 3];
 /// Faults of different runs are the same if their times differ by less than this, in seconds.
 const SAME_TIME_S: f64 = 0.25;
 /// The points of the tail of latency.
@@ -50,8 +52,10 @@ impl Comparison {
         panels.extend(metrics.map(|metric| self.by_group(metric)));
         panels.retain(|panel| panel.layers.iter().flat_map(|layer| &layer.points).any(|(_, y)| y.is_finite()));
         let (faults, has_other_faults) = self.common_faults();
-        let scene =
-            scene_of(faults.iter().map(|fault| (&fault.kind[..], fault.title.clone(), fault.from_s, fault.to_s)));
+        let scene = scene_of(
+            faults.iter().map(|fault| (&fault.kind[..], fault.title.clone(), fault.from_s, fault.to_s)),
+            &FAULT_COLOURS,
+        );
         Charts { panels, scene, overlay, has_other_faults }
     }
 

@@ -198,7 +198,10 @@ impl Metric {
     fn parts(&self, value: f64) -> (String, &'static str) {
         let (value, unit) = match self.unit {
             Unit::Records => return (thousands(value.round() as u64), ""),
-            Unit::Percent => return (percent(value / 100.0).replace('%', ""), "%"),
+            Unit::Percent => {
+                let number = percent(value / 100.0).replace('%', "");
+                return (if number.len() < 3 { number + ".0" } else { number }, "%");
+            }
             Unit::Milliseconds if value >= 999.5 => (value / 1e3, " s"),
             Unit::Milliseconds => (value, " ms"),
             Unit::Seconds if value > 0.0 && value < 0.9995 => (value * 1e3, " ms"),

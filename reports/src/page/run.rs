@@ -201,7 +201,8 @@ fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
             let _ = write!(out, "<details{open}><summary>{title}: {}</summary>{all}</details>", violations.len());
         }
     }
-    out + &properties(&data.properties) + &timeouts(data) + &readers(data)
+    let timeouts = if steps.steps.is_empty() { timeouts(data) } else { String::new() };
+    out + &properties(&data.properties) + &timeouts + &readers(data)
 }
 
 fn topology(nodes: &[crate::NodePlacement]) -> String {

@@ -52,10 +52,10 @@ fn table(steps: &Steps) -> String {
     let mut before: &[String] = &[];
     for (number, step) in (1..).zip(&steps.steps) {
         let class = if step.is_fault { " class=\"fault\"" } else { "" };
-        let _ = write!(out, "<tr id=\"step-{number}\"{class}><td>{number}. {}</td>", escaped(&step.text));
+        let _ = write!(out, "<tr id=\"step-{number}\"{class}><td><span>{number}. {}</span></td>", escaped(&step.text));
         for (node, state) in step.states.iter().enumerate() {
             let class = if before.get(node) == Some(state) { " class=\"same\"" } else { "" };
-            let _ = write!(out, "<td{class}>{}</td>", escaped(state));
+            let _ = write!(out, "<td{class}><span>{}</span></td>", escaped(state).replace(" · ", "<br>"));
         }
         out += "</tr>";
         before = &step.states;

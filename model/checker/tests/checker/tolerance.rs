@@ -32,6 +32,7 @@ fn one_replica() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn two_replicas_that_must_both_be_in_sync() {
     check(settings(2, 2, |_| ()), [2, 0, 0, 2, 1], 2);
 }
@@ -42,11 +43,13 @@ fn three_replicas_with_kafkas_defaults() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn three_replicas_of_which_two_must_be_in_sync() {
     check(settings(3, 2, |_| ()), [3, 0, 0, 3, 2], 2);
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn unclean_elections() {
     check(settings(3, 1, |own| own.unclean_elections = true), [2, 0, 0, 2, 3], 0);
 }
@@ -57,11 +60,13 @@ fn every_write_is_synced() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn only_the_leader_acknowledges() {
     check(settings(3, 2, |own| (own.acks, own.idempotent) = (Acks::Leader, false)), [1, 1, 1, 3, 3], 0);
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn no_idempotence_and_one_request_in_flight() {
     check(settings(3, 2, |own| (own.idempotent, own.max_in_flight) = (false, 1)), [3, 1, 0, 3, 2], 2);
 }

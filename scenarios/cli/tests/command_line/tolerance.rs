@@ -24,7 +24,7 @@ fn each_counterexample_of_a_topic_shows_as_a_scenario() {
         assert_eq!(run.status.code(), Some(100), "{harm}: {}", out(&run));
     }
     let page = fs::read_to_string(folder.join("target/tribunal/check/shop/lost.html")).unwrap();
-    for part in ["broker 1 (the leader) is isolated", "believes that it leads · log r1 r2 r3", "class=\"sequence\""] {
+    for part in ["broker 1 (the leader) is isolated", "believes that it leads<br>log r1 r2 r3", "class=\"sequence\""] {
         assert!(page.contains(part), "{part}");
     }
 }
