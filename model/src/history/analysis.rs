@@ -375,7 +375,19 @@ impl<'a> Analysis<'a> {
     /// Whether a leader that was elected after the acknowledgement began without the record. False without ground truth.
     pub(super) fn is_lacked_by_later_leader(&self, ack: &Ack) -> bool {
         let mut all = self.truth_of(ack.partition).into_iter().flat_map(|truth| &truth.leaderships);
-        all.any(|one| ack.at < one.at && one.end <= ack.offset) && !self.is_record_deleted(ack)
+        // In real time a broker's report of its election can come a few milliseconds after its first acknowledgement.
+        let is_of_earlier_leader = |one: &Leadership| {
+            let first =
+                self.acks.partition_point(|other| (other.partition, other.offset) < (ack.partition, ack.offset));
+            let mut here = self.acks[first..]
+                .iter()
+                .take_while(|other| (other.partition, other.offset) == (ack.partition, ack.offset));
+            let end =
+                self.truth_of(ack.partition).and_then(|truth| truth.replica(one.node)).map_or(0, |own| own.log.end());
+            one.at.since(ack.at) > Span::from_millis(100) || end <= ack.offset || here.any(|other| other.at > ack.at)
+        };
+        all.any(|one| ack.at < one.at && one.end <= ack.offset && is_of_earlier_leader(one))
+            && !self.is_record_deleted(ack)
     }
 
     /// The node that has led the partition's newest epoch at this time. None without ground truth.

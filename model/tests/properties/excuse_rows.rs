@@ -114,10 +114,10 @@ fn finish(mut run: Run, inside: bool, promises: &Promises, property: Property) {
 /// An offset may repeat only if its first record is lost.
 fn lost_records(inside: bool) {
     let mut run = run(Excuse::LostRecords);
-    let first = || [sent(0, "a"), acknowledged(0, BILLS, 2)];
-    run.tell(PRODUCER, first().into_iter().filter(|_| inside));
+    let offset = if inside { 2 } else { 1 };
+    run.tell(PRODUCER, [sent(0, "a"), acknowledged(0, BILLS, offset)]);
     elect(&mut run, BILLS, 2);
-    run.tell(PRODUCER, first().into_iter().filter(|_| !inside).chain([sent(1, "b"), acknowledged(1, BILLS, 2)]));
+    run.tell(PRODUCER, [sent(1, "b"), acknowledged(1, BILLS, offset)]);
     finish(
         run,
         inside,

@@ -4,6 +4,8 @@ mod nodes;
 mod settings;
 mod versions;
 
+use std::path::Path;
+
 use self::nodes::cluster;
 use self::settings::old_setting;
 use self::versions::CHART;
@@ -20,6 +22,8 @@ use crate::yaml::Yaml;
 pub(crate) struct Values {
     paths: Vec<String>,
     merged: Yaml,
+    /// The version that a wrapper chart beside the values depends on.
+    pinned: Option<Version>,
 }
 
 /// Keys that hardly another chart has.
@@ -47,11 +51,13 @@ impl Values {
     /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
     /// `is_expected` says that the user has named the chart's version.
     pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> bool {
-        let is_override = is_expected || !self.paths.is_empty();
+        let pinned = versions::pinned(Path::new(path));
+        let is_override = is_expected || pinned.is_some() || !self.paths.is_empty();
         let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
         let found = candidates.into_iter().find(|(values, is_named)| is_of_chart(values, *is_named, is_override));
         let Some((values, _)) = found else { return false };
         self.paths.push(path.to_owned());
+        self.pinned = self.pinned.or(pinned);
         merge(&mut self.merged, values);
         true
     }
@@ -62,6 +68,12 @@ impl Values {
             return given.map_or(Ok(()), |_| Err(CHART.unused()));
         };
         let (values, path) = (&self.merged, &self.paths.join(" or "));
+        if let Some(pinned) = self.pinned.filter(|_| given.is_none()) {
+            deployment
+                .remarks
+                .say(format!("Chart.yaml has version {pinned} of Bitnami's chart, so its rules are used"));
+        }
+        let given = given.or(self.pinned);
         let mut cluster = match given {
             Some(chart) => cluster(path, values, chart)?,
             None => {
@@ -103,8 +115,9 @@ fn is_of_chart(values: &Yaml, is_named: bool, is_override: bool) -> bool {
     let is_distinctive = values.has_any(DISTINCTIVE)
         || values["listeners"].has_any("client interbroker")
         || values["provisioning"].has_any("topics");
-    let is_common =
-        values.map().is_some() && values.pairs().all(|(key, _)| is_in(COMMON, key) || old_setting(key).is_some());
+    let unknown = values.pairs().filter(|(key, _)| !is_in(COMMON, key) && old_setting(key).is_none()).count();
+    // The chart has hundreds of keys for its pods. Values that are said to be Kafka's may have them, if most keys are known.
+    let is_common = values.map().is_some() && (unknown == 0 || is_named && unknown * 2 < values.pairs().count());
     let is_likely = has_pool
         || is_override
         || is_named && values.has_any("replicaCount controller broker zookeeper extraConfig overrideConfiguration")

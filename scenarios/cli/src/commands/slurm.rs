@@ -72,9 +72,11 @@ impl Job<'_> {
             .and_then(|output| BufReader::new(output).lines().next())
             .transpose()?
             .unwrap_or_default();
-        let Some(id) = said.split(';').next().filter(|id| id.parse::<u64>().is_ok()) else {
+        // On another cluster than the job's, the same id may be another job.
+        let (id, cluster) = said.split_once(';').map_or((&said[..], None), |(id, cluster)| (id, Some(cluster)));
+        if id.parse::<u64>().is_err() {
             return sbatch.wait().and(Err(io::Error::other("sbatch has refused the job: check --sbatch")));
-        };
+        }
         note(format!(
             "job {id} has {}; their logs and records are in {}",
             count(unfinished.len() as u64, "task"),
@@ -84,7 +86,8 @@ impl Job<'_> {
         while sbatch.try_wait()?.is_none() {
             std::thread::sleep(POLL);
             if !is_cancelled && INTERRUPTED.load(Ordering::Relaxed) {
-                is_cancelled = Command::new("scancel").arg(id).status()?.success();
+                let cluster = cluster.map(|name| format!("--clusters={name}"));
+                is_cancelled = Command::new("scancel").args(cluster).arg(id).status()?.success();
             }
             let reached = self.folder.reached(|_| true);
             bar.set_position(self.tasks - self.unfinished().len() as u64);

@@ -21,7 +21,8 @@ fn each_counterexample_of_a_topic_shows_as_a_scenario() {
     for harm in harms {
         assert_eq!(harm["runs"][0]["showed"], true, "{harm}");
         let run = tribunal(&folder, &["run", harm["scenario"].as_str().unwrap(), "--no-report"]);
-        assert_eq!(run.status.code(), Some(100), "{harm}: {}", out(&run));
+        let shown = if harm["harm"] == "reordered" { "reordered 1" } else { "FAIL" };
+        assert!(out(&run).contains(shown), "{harm}: {}", out(&run));
     }
     let page = fs::read_to_string(folder.join("target/tribunal/check/shop/lost.html")).unwrap();
     for part in ["broker 1 (the leader) is isolated", "believes that it leads<br>log r1 r2 r3", "class=\"sequence\""] {

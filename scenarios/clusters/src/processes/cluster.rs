@@ -257,6 +257,8 @@ impl Cluster {
                     }
                     // Only a fault with `mid_step` kills a simulated process unasked.
                     Some(status) if node.is_simulated() && status.signal() == Some(Signal::KILL.as_raw()) => {}
+                    // A JVM that obeys SIGTERM ends with 143.
+                    Some(status) if running.process.is_stopping() && matches!(status.code(), Some(0 | 143)) => {}
                     Some(status) if running.process.simulated().is_some_and(|own| own.has_faulty_disk()) => {
                         self.facts
                             .borrow_mut()

@@ -1,9 +1,12 @@
 //! Which versions of Bitnami's chart some values fit.
 
+use std::path::Path;
+
 use super::settings::old_setting;
 use crate::generations::{Generation, Tool};
+use crate::remarks::Remarks;
 use crate::version::Version;
-use crate::yaml::Yaml;
+use crate::yaml::{self, Yaml};
 
 pub(super) const CHART: Tool =
     Tool { name: "Bitnami's chart", flag: "--chart-version", hint: "`helm list` shows it under CHART" };
@@ -55,6 +58,17 @@ pub(super) fn fitting(values: &Yaml) -> Vec<Generation> {
     ];
     let newest = limits.iter().find(|(limit, applies)| *applies && *limit >= oldest).map_or(u32::MAX, |found| found.0);
     GENERATIONS.into_iter().filter(|generation| (oldest..=newest).contains(&generation.version.major)).collect()
+}
+
+/// The version of Bitnami's chart that the `Chart.yaml` beside a file of values depends on. A range counts if it has one major version.
+pub(super) fn pinned(values: &Path) -> Option<Version> {
+    let text = crate::read_text(&values.with_file_name("Chart.yaml")).ok()?;
+    let chart = yaml::parse("", &text, &mut Remarks::default()).ok()?.into_iter().next()?;
+    let is_bitnamis = |one: &&Yaml| {
+        one["name"].text() == Some("kafka") && one["repository"].text().is_some_and(|url| url.contains("bitnami"))
+    };
+    let version = chart["dependencies"].items().iter().find(is_bitnamis)?["version"].text()?;
+    Version::parse(version.trim_start_matches(['^', '~', '='])).filter(|_| !version.contains("||"))
 }
 
 pub(super) fn tagged_release(values: &Yaml) -> Option<Version> {

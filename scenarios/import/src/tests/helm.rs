@@ -94,3 +94,12 @@ fn racks_need_the_key_of_their_version() {
         with_chart(version, text).shape(3, 3, "").says("does not read them: brokerRackAssignment");
     }
 }
+
+#[test]
+fn a_wrapper_chart_gives_the_version_and_keys_for_pods_are_passed_over() {
+    let chart = "dependencies: [{name: kafka, repository: 'https://charts.bitnami.com/bitnami', version: ~26.4.0}]";
+    let values = [("v.yaml", "kafka: {replicaCount: 3, zookeeper: {replicaCount: 3}, priorityClassName: urgent}")];
+    let pinned = import_with(&values, &[("Chart.yaml", chart)], None, Versions::default()).unwrap();
+    pinned.says("Chart.yaml has version 26.4.0").says("controllers: 3, on brokers");
+    import(&values).says("controllers: ZooKeeper");
+}

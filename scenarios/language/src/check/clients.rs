@@ -66,7 +66,7 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
     bounds(cx, &at("headers"), producer.headers, 0..=100);
     bounds(cx, &at("max_in_flight"), producer.max_in_flight, 1..=1_000);
     if producer.batch_size > 1 << 20 {
-        cx.error_at(&at("batch_size"), "a batch larger than a broker takes", "message.max.bytes is 1 MiB");
+        cx.error_at(&at("batch_size"), "a batch larger than a workload builds", "Tribunal's own limit is 1 MiB");
     }
     // A scenario that a hunt has written has every key.
     if producer.serializer == Serializer::Integer && producer.value_size != Producer::default().value_size && !cx.plan {
@@ -76,7 +76,7 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
             "an integer has 8 bytes",
         );
     } else if producer.value_size.max > 1_000_000 {
-        cx.error_at(&at("value_size"), "a value larger than a broker takes", "message.max.bytes is 1 MiB");
+        cx.error_at(&at("value_size"), "a value larger than a workload generates", "Tribunal's own limit is 1 MB");
     }
     transactions(cx, &at, producer);
     partitioner(cx, setup, &at, producer);

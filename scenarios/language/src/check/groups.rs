@@ -20,9 +20,9 @@ fn all<'s>(setup: &Setup<'s>) -> impl Iterator<Item = (usize, &'s Group)> + use<
 /// Checks a workload of a group.
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &Group) {
     let at = |key: &str| format!("workload[{index}].{key}");
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.:@+=".contains(c);
     if group.group.is_empty() || !group.group.chars().all(plain) {
-        let label = "letters, digits, dashes, dots and underscores: faults name it";
+        let label = "letters, digits and any of -_.:@+=, because faults name it";
         cx.error_at(&at("group"), format!("`{}` is not the name of a group", group.group), label);
     } else if all(setup).any(|(other, known)| other < index && known.group == group.group) {
         let label = "raise `members` of the first, or give this one another name";

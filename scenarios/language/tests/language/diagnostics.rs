@@ -346,7 +346,7 @@ fn groups_are_checked() {
         ("group = \"payments\"", "15:1 missing key `topics` in [[workload]] | needs `topics`, a list in brackets"),
         (
             "group = \"a b\"\ntopics = [\"orders\"]",
-            "17:9 `a b` is not the name of a group | letters, digits, dashes, dots and underscores: faults name it",
+            "17:9 `a b` is not the name of a group | letters, digits and any of -_.:@+=, because faults name it",
         ),
         ("group = \"g\"\ntopics = [\"orders\", \"order\"]", "18:21 unknown topic `order` | did you mean `orders`?"),
         ("group = \"g\"\ntopics = [\"orders\", \"orders\"]", "18:21 topic `orders` twice | "),

@@ -30,6 +30,8 @@ impl Run<'_> {
             let is_named = named.contains(&property);
             let why = match (record.outcome, self.lacks(property, promises)) {
                 _ if !is_named && !promised.contains(&property) => continue,
+                // The workload is only the input of a program, whose own checks are in the verdict.
+                _ if !is_named && self.serving().is_some_and(|serving| !serving.checks(property)) => continue,
                 (Outcome::NotChecked, _) => record.detail.clone(),
                 (Outcome::Off, _) if is_named => record.detail.clone(),
                 // It was checked, and nothing has failed that a consumer could have read.

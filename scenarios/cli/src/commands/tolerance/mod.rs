@@ -104,7 +104,6 @@ fn check<'k>(kind: &'k Kind, args: &CheckArgs, chosen: &Chosen<'_>, folder: &Pat
     let (settings, changes) = kinds::safer(&kind.settings);
     if !changes.is_empty() {
         let broken = found.answers.iter().filter(|answer| answer.counterexample.is_some());
-        // Writes are always asked about, because safer settings may stop them sooner.
         let harms = Vec::from_iter(broken.map(|answer| answer.harm));
         checked.safer = Some((changes, search(settings, &harms, limits)?.answers));
     }

@@ -28,6 +28,11 @@ fn when(answer: &Answer) -> String {
     }
 }
 
+fn row(answer: &Answer) -> String {
+    let width = Harm::ALL.iter().map(|harm| harm.text().len()).max().unwrap_or(0);
+    format!("  {:width$}  {}", answer.harm.text(), when(answer))
+}
+
 fn run_line((world, shown): &(String, Option<String>)) -> String {
     format!("on {world}: {}", shown.as_deref().unwrap_or("its scenario did not show that"))
 }
@@ -52,9 +57,8 @@ impl Checked<'_> {
             format!("  {}", kinds::in_words(&self.kind.settings).join(", ")),
             String::new(),
         ];
-        let width = Harm::ALL.iter().map(|harm| harm.text().len()).max().unwrap_or(0);
         for HarmResult { answer, runs, .. } in &self.results {
-            lines.push(format!("  {:width$}  {}", answer.harm.text(), when(answer)));
+            lines.push(row(answer));
             let steps = answer
                 .counterexample
                 .iter()
@@ -62,7 +66,7 @@ impl Checked<'_> {
             lines.extend(steps.chain(runs.iter().map(run_line)).map(|line| format!("      {line}")));
         }
         lines.push(String::new());
-        lines.extend(self.safer_line());
+        lines.extend(self.safer_lines());
         lines.push(format!(
             "  searched {} of one partition with 3 records and up to {}; the controller never fails, and writes face only crashes",
             count(self.states, "state"),
@@ -88,22 +92,14 @@ impl Checked<'_> {
     }
 
     /// What the usual safe settings would change, for better or worse.
-    fn safer_line(&self) -> Option<String> {
-        let (changes, answers) = self.safer.as_ref()?;
+    fn safer_lines(&self) -> Vec<String> {
+        let Some((changes, answers)) = &self.safer else { return Vec::new() };
         let own = |harm: Harm| self.results.iter().map(|result| &result.answer).find(|answer| answer.harm == harm);
-        let changed =
-            answers.iter().filter(|answer| !answer.is_cut_short && own(answer.harm).map(when) != Some(when(answer)));
-        let changed = Vec::from_iter(changed.map(|answer| {
-            format!(
-                "{} {}",
-                answer.harm.text(),
-                match answer.counterexample {
-                    Some(_) => when(answer),
-                    None => "never within these bounds".to_owned(),
-                }
-            )
-        }));
-        (!changed.is_empty()).then(|| format!("  with {}: {}", list(changes), changed.join("; ")))
+        let changed = answers.iter().filter(|answer| own(answer.harm).map(when) != Some(when(answer)));
+        match Vec::from_iter(changed.map(row)) {
+            rows if rows.is_empty() => rows,
+            rows => [vec![format!("  with {}:", list(changes))], rows, vec![String::new()]].concat(),
+        }
     }
 
     pub(super) fn record(&self, exit: Exit) -> Value {

@@ -55,10 +55,14 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
             text += &format!("{key} = \"{}s\"\n", until - at(index));
         }
     }
-    if harm == Harm::WritesStop {
-        text += &format!("\n[expect]\nlongest_outage = \"{STEP_S}s\"\n");
+    // A run allows these harms where the settings do, unless its file forbids them.
+    let none = |figure: &str| format!("\n[expect]\nat_most = [{{ records = \"{figure}\", count = 0 }}]\n");
+    text + &match harm {
+        Harm::Duplicated => none(harm.name()),
+        Harm::Lost if settings.acks == Acks::None => none(harm.name()),
+        Harm::WritesStop => format!("\n[expect]\nlongest_outage = \"{STEP_S}s\"\n"),
+        _ => String::new(),
     }
-    text
 }
 
 /// The line of a fault, and the key and the move that end it.

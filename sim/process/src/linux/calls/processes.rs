@@ -370,9 +370,9 @@ impl Processes {
                 self.process().adopts_orphans = argument != 0;
                 self.pass()
             }
-            libc::PR_SET_SECCOMP | libc::PR_SET_TSC => {
-                Err(self.unsupported(&format!("makes the system call `prctl` with option {option}")))
-            }
+            // As from a kernel without seccomp. A program's own filter could hide its calls from the simulator.
+            libc::PR_SET_SECCOMP => Err(Fails(libc::EINVAL)),
+            libc::PR_SET_TSC => Err(self.unsupported(&format!("makes the system call `prctl` with option {option}"))),
             _ => self.pass(),
         }
     }

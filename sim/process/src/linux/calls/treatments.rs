@@ -282,7 +282,7 @@ table! {
     SYS_clone3 SYS_statx SYS_openat2 SYS_rseq SYS_io_uring_setup SYS_io_setup
         SYS_get_mempolicy SYS_set_mempolicy SYS_mbind SYS_move_pages SYS_sched_getattr SYS_sched_setattr SYS_kcmp
         SYS_name_to_handle_at SYS_landlock_create_ruleset SYS_perf_event_open SYS_keyctl SYS_add_key SYS_request_key
-        SYS_userfaultfd SYS_bpf => Absent(ENOSYS);
+        SYS_userfaultfd SYS_bpf SYS_seccomp => Absent(ENOSYS);
     SYS_adjtimex SYS_chroot SYS_clock_adjtime SYS_clock_settime SYS_settimeofday SYS_sethostname SYS_syslog
         => Absent(EPERM);
     SYS__sysctl SYS_acct SYS_afs_syscall SYS_delete_module SYS_epoll_ctl_old SYS_epoll_wait_old
@@ -295,7 +295,7 @@ table! {
         SYS_nfsservctl SYS_open_by_handle_at SYS_open_tree SYS_personality SYS_pidfd_getfd SYS_pivot_root
         SYS_process_madvise SYS_process_mrelease SYS_process_vm_readv SYS_process_vm_writev SYS_ptrace SYS_putpmsg
         SYS_quotactl SYS_quotactl_fd SYS_reboot SYS_remap_file_pages SYS_restart_syscall SYS_rt_sigqueueinfo
-        SYS_seccomp SYS_security SYS_semctl SYS_semget SYS_semop SYS_semtimedop
+        SYS_security SYS_semctl SYS_semget SYS_semop SYS_semtimedop
         SYS_set_thread_area SYS_setdomainname SYS_setns
         SYS_swapoff SYS_swapon SYS_sysfs SYS_tuxcall SYS_umount2 SYS_unshare SYS_uselib SYS_ustat
         SYS_vhangup SYS_vmsplice SYS_vserver => Refused;
