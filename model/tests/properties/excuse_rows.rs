@@ -148,6 +148,7 @@ fn lost_transactions(inside: bool) {
         let lost = Obs::TransactionWritten { partition: BILLS, producer: (5, 0), offsets: (3, 3), leader_epoch: 0 };
         run.tell(1, (inside && log == BILLS).then_some(lost));
         elect(&mut run, if inside || log == BILLS { log } else { OTHER }, 2);
+        run.tell(2, (2..4).filter(|_| log == BILLS).map(|offset| appended(BILLS, offset, 1, 0)));
         run.tell(2, anomaly);
         finish(run, inside, &Promises::default(), Property::TransactionEpochs);
     }
