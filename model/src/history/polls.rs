@@ -70,7 +70,8 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
     offsets.dedup();
     let rank = |partition, offset| offsets.partition_point(|known| *known < (partition, offset));
     // The last record and its time. After a reset that does not start over, whether the position had been deleted.
-    let mut last: SortedMap<(NodeId, PartitionRef), ((i64, ValueRef), Time, Option<bool>)> = SortedMap::new();
+    type Last = ((i64, ValueRef), Time, Option<bool>);
+    let mut last: SortedMap<(NodeId, PartitionRef), Last> = SortedMap::new();
     let mut steps = Vec::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         match kind {

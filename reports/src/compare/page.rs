@@ -39,7 +39,7 @@ impl Comparison {
         let settings = table(&Vec::from_iter(["setting that differs"].into_iter().chain(labels)), &rows);
         out += &match rows.len() {
             0 => "<p>No setting differs.</p>".to_owned(),
-            ..=SHOWN_SETTINGS => settings,
+            1..=SHOWN_SETTINGS => settings,
             many => format!("<details><summary>{many} settings differ</summary>{settings}</details>"),
         };
         out.extend(self.conclusions().iter().map(|text| format!("<p class=\"conclusion\">{}</p>", escaped(text))));

@@ -135,6 +135,7 @@ fn a_lost_write_counts_where_the_file_forbids_it() {
             assert!(
                 code == 0
                     || !said.contains("by the console")
+                    || said.contains("3 of 6 acknowledged records were lost from t/0")
                     || said.contains("3 acknowledged records of t/0 were lost"),
                 "{said}"
             );

@@ -66,7 +66,8 @@ fn a_second_crash_takes_a_follower_that_runs_or_gives_no_pass() {
         format!(
             "{TOPIC}cluster = {{ fault_atlas = false, dedicated_controllers = 1 }}
             workload = [{{ kind = 'producer', topic = 't', rate = '5/s', for = '8s' }}]
-            fault = [{{ at = '1s', crash = {{ broker = '{target}' }}, restart_after = '7s' }}, {{ at = '1200ms', crash = {{ broker = '{target}' }}, restart_after = '7s' }}]
+            fault = [{{ at = '1s', crash = {{ broker = '{target}' }}, restart_after = '7s' }},
+                {{ at = '1200ms', crash = {{ broker = '{target}' }}, restart_after = '7s' }}]
             expect = {{ longest_outage = '5s' }}"
         )
     };
