@@ -151,7 +151,7 @@ function steps(shared) {
 function stackTables() {
   for (const table of document.querySelectorAll(".wide table")) {
     const names = [...table.rows[0].cells].map((cell) => cell.textContent);
-    if (names.length < 6 && !table.classList.contains("steps")) continue;
+    if (names.length < 6 && !table.matches(".steps, #figures table")) continue;
     table.classList.add("stacked");
     for (const cell of table.querySelectorAll("td")) cell.dataset.column = names[cell.cellIndex];
   }
