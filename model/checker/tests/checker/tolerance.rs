@@ -1,7 +1,8 @@
 //! What usual settings tolerate. The expected numbers come from Kafka's documentation and KIP-966, not from a search:
 //!
 //! * With `acks=all`, a record is on every replica of the ISR, which has at least `min.insync.replicas` members. KIP-966 keeps it
-//!   through one unclean shutdown fewer than that. So a loss needs that many power losses, and one more fault if the ISR must shrink first.
+//!   through one unclean shutdown fewer than that. So a loss needs that many, and one more fault if the ISR must shrink first.
+//!   A crash is an unclean shutdown too. Once no replica is eligible, the last leader is elected, so only that one must lose power.
 //! * With `acks=1` or 0, one failover loses records. Consumers still read only what the ISR holds.
 //! * A synced log survives a power loss, but an unclean election needs none.
 //! * Without idempotence one retry duplicates a record, and with several requests in flight it can reorder them.
@@ -32,9 +33,8 @@ fn one_replica() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn two_replicas_that_must_both_be_in_sync() {
-    check(settings(2, 2, |_| ()), [2, 0, 0, 2, 1], 2);
+    check(settings(2, 2, |_| ()), [2, 0, 0, 2, 1], 1);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn three_replicas_with_kafkas_defaults() {
 #[test]
 #[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn three_replicas_of_which_two_must_be_in_sync() {
-    check(settings(3, 2, |_| ()), [3, 0, 0, 3, 2], 2);
+    check(settings(3, 2, |_| ()), [3, 0, 0, 3, 2], 1);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn only_the_leader_acknowledges() {
 #[test]
 #[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn no_idempotence_and_one_request_in_flight() {
-    check(settings(3, 2, |own| (own.idempotent, own.max_in_flight) = (false, 1)), [3, 1, 0, 3, 2], 2);
+    check(settings(3, 2, |own| (own.idempotent, own.max_in_flight) = (false, 1)), [3, 1, 0, 3, 2], 1);
 }
 
 #[test]
