@@ -203,6 +203,7 @@ impl<A: Check, B: Check> Checks<A, B> {
         let (mut judgement, counts) = judgement.unwrap_or_default();
         self.found.violations.append(&mut judgement.violations);
         self.found.excused.append(&mut judgement.excused);
+        self.listeners.apply_losses(names, self.invariants.truth());
         each!(self, |check| Check::finish(check, &end, &mut self.found));
         self.found.violations.retain(|one| !self.listeners.is_excused(one, self.invariants.truth()));
         if is_complete {

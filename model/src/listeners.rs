@@ -42,9 +42,14 @@ pub struct Listeners {
     sent: SortedMap<(NodeId, u64), Bytes>,
     /// The values that a broker has refused for their size.
     oversized: SortedSet<Bytes>,
+    /// The anomalies that `lost-listener-records` covers, by their records.
+    excused: SortedSet<(Property, Vec<Place>)>,
 }
 
 type Place = (TopicIdPartition, i64);
+
+/// Says whether an anomaly at a time is excused, from the records that it is about.
+type IsExcused<'a> = &'a mut dyn FnMut(Property, Time, Vec<Place>) -> bool;
 
 #[derive(Clone, Debug)]
 struct Step {
@@ -112,21 +117,43 @@ impl Listeners {
 
     /// The same. The ground truth says which dead letters were deleted.
     pub(crate) fn finish_with(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
+        self.anomalies(names, truth, &mut |property, _, records| self.excused.contains(&(property, records)))
+    }
+
+    /// Finds the anomalies that a loss explains, so that none of them hides a later one.
+    pub(crate) fn apply_losses(&mut self, names: &Names, events: &Truth) {
+        let mut excused = SortedSet::new();
+        self.anomalies(names, None, &mut |property, at, records| {
+            // Keys and values come from the final reads, so a later loss changes them too.
+            let until =
+                if matches!(property, Property::DeadLetterIntact | Property::KeyOrder) { Time(u64::MAX) } else { at };
+            if events.excuses_during(property, Case::ListenerRecords(&records), Time(0)..=until) {
+                excused.insert((property, records));
+            }
+            true
+        });
+        self.excused = excused;
+    }
+
+    fn anomalies(&self, names: &Names, truth: Option<&Truth>, is_excused: IsExcused<'_>) -> Vec<Violation> {
         let mut violations = Vec::new();
         for promise in &self.promises {
             let steps = self.steps.get(&promise.group).map_or(&[][..], Vec::as_slice);
             let (shortened, damaged): (Vec<_>, Vec<_>) = steps
                 .iter()
-                .filter_map(|step| self.damaged(&promise.group, step, names))
+                .filter_map(|step| {
+                    let (found, records) = (self.damaged(&promise.group, step, names)?, vec![step.from, step.to?]);
+                    (!is_excused(found.property, step.at, records)).then_some(found)
+                })
                 .partition(|one| !one.subjects.is_empty());
             let shortened = shortened.into_iter().reduce(|mut all, one| {
                 all.subjects.extend(one.subjects);
                 all
             });
             violations.extend(damaged.into_iter().next().or(shortened));
-            violations.extend(self.attempts.finish(promise, names));
+            violations.extend(self.attempts.finish(promise, names, is_excused));
             if promise.in_order {
-                violations.extend(self.overtaken(&promise.group, steps, names, truth));
+                violations.extend(self.overtaken(&promise.group, steps, names, truth, is_excused));
             }
         }
         violations
@@ -162,7 +189,14 @@ impl Listeners {
     }
 
     /// The violation of a record that was processed after an earlier one with its key had become a dead letter.
-    fn overtaken(&self, group: &Str, steps: &[Step], names: &Names, truth: Option<&Truth>) -> Option<Violation> {
+    fn overtaken(
+        &self,
+        group: &Str,
+        steps: &[Step],
+        names: &Names,
+        truth: Option<&Truth>,
+        is_excused: IsExcused<'_>,
+    ) -> Option<Violation> {
         let mut letters: SortedMap<(TopicIdPartition, &Bytes), Vec<&Step>> = SortedMap::new();
         for step in steps {
             let Some(Content { key: Some(key), .. }) = self.contents.get(&step.from) else { continue };
@@ -181,6 +215,8 @@ impl Listeners {
                 && letter.from.1 < step.from.1
                 && letter.assignment <= step.assignment
                 && !all.last().is_some_and(is_forgotten)
+                && let records = all.iter().flat_map(|one| one.to.into_iter().chain([one.from])).chain([step.from])
+                && !is_excused(Property::KeyOrder, step.at, records.collect())
             {
                 let detail = format!(
                     "{group}: {} processes offset {} of {}, after offset {} with the same key has become a dead letter",

@@ -3,6 +3,7 @@
 mod acknowledged;
 mod ledger;
 mod offsets;
+mod stored;
 
 use std::collections::BTreeSet;
 
@@ -14,6 +15,7 @@ use crate::{Case, Entity, Names, Property, Subject, Truth, Violation};
 use acknowledged::Acknowledged;
 use ledger::{Kind, Ledger, Written};
 use offsets::Offsets;
+use stored::StoredStates;
 
 /// The judge of the transactions of a run. Without transactions it costs nothing.
 #[derive(Clone, Debug, Default, Hash)]
@@ -28,6 +30,7 @@ pub struct Transactions {
     offsets: Offsets,
     /// What producers were told.
     acknowledged: Acknowledged,
+    stored: StoredStates,
 }
 
 /// The state of a producer's transaction, according to its coordinator.
@@ -114,6 +117,7 @@ impl Transactions {
                 None
             }
             Obs::TransactionMoved { id, producer: (producer_id, epoch), state, partitions } => {
+                self.stored.add((at, node), id, (*producer_id, *epoch), truth);
                 let (id, partitions) = (id.clone(), partitions.to_vec());
                 let decision = Decision { id, coordinator: node, epoch: *epoch, state: *state, partitions };
                 self.moved(*producer_id, decision, names, truth)
@@ -145,7 +149,7 @@ impl Transactions {
             }
             Obs::Client(client) => {
                 aborted = self.acknowledged.observe(node, client, &self.ledgers);
-                aborted.and_then(|(partition, offset)| taken_back(partition, offset, None, names, truth))
+                aborted.and_then(|(partition, offset)| self.taken_back(partition, offset, names, truth))
             }
             _ => None,
         };
@@ -251,7 +255,7 @@ impl Transactions {
         }
         let first = ended?;
         if let Some(offset) = self.acknowledged.ended(id, ledger) {
-            return taken_back(id, offset, self.name_of(producer_id), names, truth);
+            return self.taken_back(id, offset, names, truth);
         }
         let ends = if committed { "commits" } else { "aborts" };
         let why = match self.decisions.get(&producer_id) {
@@ -279,7 +283,7 @@ impl Transactions {
     fn fenced(&self, id: TopicIdPartition, written: Written, names: &Names, truth: &Truth) -> Option<Broken> {
         let (producer_id, epoch) = written.producer;
         let decision = self.decisions.get(&producer_id).filter(|decision| decision.epoch > epoch)?;
-        if decision.is_ending() || truth.excuses(Property::TransactionEpochs, Case::DecisionOf(Some(&decision.id))) {
+        if decision.is_ending() || self.stored.excuse(Property::TransactionEpochs, (producer_id, epoch), truth) {
             return None;
         }
         let (called, offset) = (names.of_partition(id), written.offsets.0);
@@ -340,7 +344,8 @@ impl Transactions {
             self.offsets.end(producer_id, state == TransactionState::Committing);
         }
         let before = self.decisions.insert(producer_id, decision)?;
-        if before.epoch > epoch && !truth.excuses(Property::TransactionEpochs, Case::DecisionOf(Some(&before.id))) {
+        if before.epoch > epoch && !self.stored.excuse(Property::TransactionEpochs, (producer_id, before.epoch), truth)
+        {
             let Decision { id, epoch: known, .. } = before;
             let detail =
                 format!("the coordinator of {id} takes producer {producer_id} back from epoch {known} to {epoch}");
@@ -462,22 +467,24 @@ impl Transactions {
         }
         None
     }
-}
 
-/// The violation by an aborted record whose producer was told that its transaction is committed.
-fn taken_back(
-    id: TopicIdPartition,
-    offset: i64,
-    producer: Option<&Str>,
-    names: &Names,
-    truth: &Truth,
-) -> Option<Broken> {
-    let called = names.of_partition(id);
-    let detail =
-        format!("{called} offset {offset} is aborted, but its producer was told that the transaction is committed");
-    (!truth.excuses(Property::TransactionAtomicity, Case::DecisionOf(producer))).then_some((
-        Property::TransactionAtomicity,
-        Some(id),
-        detail,
-    ))
+    /// Whether a loss in this partition or in `__transaction_state` has touched the open transaction of a transactional id.
+    #[doc(hidden)]
+    pub fn is_hanging_excused(&self, id: TopicIdPartition, name: Option<&Str>, truth: &Truth) -> bool {
+        let (Some(ledger), property) = (self.ledgers.get(&id), Property::HangingTransaction) else { return false };
+        ledger.all_open().filter(|(producer, _)| self.name_of(*producer) == name).any(|(producer, first)| {
+            self.is_excused_by_loss(property, id, (Some(producer), first), truth)
+                || ledger.producers_at(first).any(|producer| self.stored.excuse(property, producer, truth))
+        })
+    }
+
+    /// The violation by an aborted record whose producer was told that its transaction is committed.
+    fn taken_back(&self, id: TopicIdPartition, offset: i64, names: &Names, truth: &Truth) -> Option<Broken> {
+        let (called, property) = (names.of_partition(id), Property::TransactionAtomicity);
+        let detail =
+            format!("{called} offset {offset} is aborted, but its producer was told that the transaction is committed");
+        let is_excused =
+            self.ledgers[&id].producers_at(offset).any(|producer| self.stored.excuse(property, producer, truth));
+        (!is_excused).then_some((property, Some(id), detail))
+    }
 }

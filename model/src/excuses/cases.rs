@@ -132,6 +132,12 @@ pub enum Case<'a> {
         /// Whether there are too many outputs.
         is_surplus: bool,
     },
+    /// A state of a transactional id, with the time at which it was stored and the end of the coordinator's log then.
+    StoredState(&'a Str, Time, i64),
+    /// The records that a listener's anomaly is about.
+    ListenerRecords(&'a [(TopicIdPartition, i64)]),
+    /// A record of a program's history, which may be one of an earlier topic with the same name.
+    RecordByTopicName(TopicIdPartition, i64),
 }
 
 /// The observed event that makes a row apply.
@@ -226,6 +232,9 @@ impl Truth {
             }
             (Excuse::LostTransactionRecords, Case::TransactionsIn(own)) => loss(&|id, _| id == own),
             (Excuse::LostDecision, Case::DecisionOf(name)) => loss(&|id, _| self.may_store_transaction(id, name)),
+            (Excuse::LostDecision, Case::StoredState(name, at, end)) => {
+                loss(&|id, lost| self.may_store_transaction(id, Some(name)) && at <= lost.until && lost.from < end)
+            }
             (Excuse::LostPipelineRecords, Case::Pipeline(pipeline)) => {
                 self.cause(rule, property, Case::PipelineInput { pipeline, sent: None, is_surplus: true }, time)
             }
@@ -240,14 +249,10 @@ impl Truth {
                         || self.has_lost_results(pipeline, (id, lost), Some(sent), is_surplus)
                 })
             }
-            (Excuse::LostListenerRecords, Case::Listener(own)) => {
-                // Keys and values come from the final reads, so a later loss changes them too.
-                if matches!(property, Property::DeadLetterIntact | Property::KeyOrder) && *time != ANY_TIME {
-                    return self.cause(rule, property, case, &ANY_TIME);
-                }
-                let possible = |id: &_| self.cause(Excuse::PossibleLoss, property, Case::Polled(Some(*id)), &ANY_TIME);
-                loss(&|id, _| own.contains(&id)).or_else(|| own.iter().find_map(possible))
-            }
+            (Excuse::LostListenerRecords, Case::ListenerRecords(own)) => own.iter().find_map(|&(id, offset)| {
+                self.cause(Excuse::LostRecords, property, Case::ReusedOffset(id, offset), time)
+                    .or_else(|| self.cause(Excuse::PossibleLoss, property, Case::PolledRecord(id, offset), &ANY_TIME))
+            }),
             (Excuse::AddedPartitions, Case::Listener(own)) => {
                 own.iter().find_map(|id| noted(RunEvent::AddedPartitions(id.topic)))
             }
@@ -300,6 +305,9 @@ impl Truth {
                 let is_earlier = self.events.get(&RunEvent::DeletingTopic(id.topic)).is_some_and(|one| at < one.first);
                 noted(RunEvent::DeletedTopic(id.topic)).filter(|_| !is_earlier || !DECIDED_EARLY.contains(&property))
             }
+            (Excuse::DeletedTopic, Case::RecordByTopicName(id, offset)) => {
+                any(&|event| matches!(event, RunEvent::ReplacedPartition(own, end) if own == id && offset < end))
+            }
             (Excuse::RecreatedTopicOrder, Case::FirstRecordsOf(topic)) => noted(RunEvent::RecreatedTopic(topic)),
             (Excuse::ProgramRecords, Case::History(id, _)) => noted(RunEvent::ProgramWrites(id)),
             (Excuse::ProgramWeakAcks, Case::History(id, _)) => noted(RunEvent::ProgramWritesWeakly(id)),
@@ -328,7 +336,12 @@ impl Truth {
             }
             (Excuse::PossibleLoss, Case::PolledRecord(id, offset)) => {
                 let is_kept = |event| matches!(event, RunEvent::KeptBefore(own, end) if own == id && offset < end);
-                let is_safe = noted(RunEvent::PossibleLoss(None)).is_none() && any(&is_kept).is_some();
+                let is_later = |event| matches!(event, RunEvent::KeptFrom(own, start) if own == id && start <= offset);
+                // A record that was kept can have lost its marker.
+                let needs_marker = matches!(property, Property::TransactionAtomicity | Property::TransactionIsolation);
+                let is_earlier =
+                    !needs_marker && noted(RunEvent::PossibleLoss(None)).is_none() && any(&is_kept).is_some();
+                let is_safe = is_earlier || any(&is_later).is_some();
                 self.cause(rule, property, Case::Polled(Some(id)), time).filter(|_| !is_safe)
             }
             (Excuse::PossibleLoss, Case::Polled(own)) => any(&|event| match (event, own) {

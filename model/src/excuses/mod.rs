@@ -113,7 +113,10 @@ impl Excuses {
             let case =
                 |id| if is_of_workload { Case::HistoryOfWorkload(id, one.at) } else { Case::History(id, one.at) };
             let is_excused = |id| (0..one.subjects.len().max(1)).all(|_| truth.excuses(one.property, case(id)));
-            !one.partition.is_some_and(is_excused)
+            let last_case = one.subjects.iter().filter_map(|subject| Some(subject.records?.1)).max().unwrap_or(0);
+            let is_of_deleted =
+                |id| !is_of_workload && truth.excuses(one.property, Case::RecordByTopicName(id, last_case));
+            !one.partition.is_some_and(|id| is_excused(id) || is_of_deleted(id))
         });
     }
 

@@ -133,7 +133,7 @@ excuses! {
         [HangingTransaction, LastStableOffset, TransactionAtomicity, TransactionEpochs, TransactionMarkers];
     LostDecision = "lost-decision", true, Kafka,
         "A partition of __transaction_state loses committed records.",
-        "The outcomes and epochs of the transactional ids that it stores.", "transaction.state.log.min.isr",
+        "The outcomes and epochs of the producers whose states it has lost, up to the last producer epoch in those states.", "transaction.state.log.min.isr",
         [HangingTransaction, TransactionAtomicity, TransactionEpochs];
     LostPipelineRecords = "lost-pipeline-records", true, Kafka,
         "A pipeline's input, its output, its group's offsets or __transaction_state loses committed records.",
@@ -141,7 +141,7 @@ excuses! {
         [ExactlyOnce];
     LostListenerRecords = "lost-listener-records", true, Limit,
         "A partition that a listener reads or writes loses committed records, or with brokers in child processes may have lost some.",
-        "The attempts and dead letters of that listener.", "the check knows a record by its offset",
+        "The attempts, the dead letters and the order of the records at the lost offsets.", "the check knows a record by its offset",
         [AttemptsBounded, DeadLetterIntact, KeyOrder, RetryDelayed];
     AddedPartitions = "added-partitions", true, Kafka,
         "A topic that a listener reads or writes gets more partitions.",
@@ -153,7 +153,7 @@ excuses! {
         [OffsetLookup];
     DeletedTopic = "deleted-topic", true, Kafka,
         "A topic is deleted.",
-        "The history of its records. Without a program, what clients saw before the deletion is still checked. A program's requests may name no topic id, so for a program it also covers a later topic with that name.",
+        "The history of its records. Without a program, what clients saw before the deletion is still checked. A program's requests may name no topic id, so for a program it also covers the offsets that it had in a later topic with its name. With brokers in child processes, those are not known, and it covers all.",
         "DeleteTopics",
         [AbortedRead, AttemptsBounded, DeadLetterIntact, DeletedKeyReturns, Duplicate, ExactlyOnce, FracturedRead, G0, G0Process,
             G0Realtime, G1c, G1cProcess, G1cRealtime, G2Item, GSingle, GroupMissed, GroupRepeated, GroupSkipped, InconsistentOffsets,
@@ -252,7 +252,7 @@ excuses! {
         [FollowerRejoins, HighWatermarkAdvances, MajorityElects, NoNeedlessShrink, StalledFollowerLeaves];
     PossibleLoss = "possible-loss", true, Limit,
         "Brokers in child processes have an unclean election, lose a disk without the fault atlas, or leave a metadata log that cannot be read.",
-        "The elected partition; in the other cases every partition that has had an election. A changed read is not covered before the loss of a disk, nor among the records that a partition's only unclean election has kept.", "polls do not show which records were lost",
+        "That election, and the records of its partition from before all replicas were in sync again. In the other cases the same for every partition that has had an election. A changed read is not covered before the loss of a disk, nor among the records that a partition's only unclean election has kept.", "polls do not show which records were lost",
         [ConsistentRead, LastStableOffset, LateCommitsRefused, LeaderCompleteness, TransactionAtomicity, TransactionEpochs,
             TransactionIsolation, TransactionalOffsets];
     AskedDeletion = "asked-deletion", true, Limit,

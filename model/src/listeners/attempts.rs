@@ -4,7 +4,7 @@ use tribunal_common::ClientObs;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
-use super::{ListenerPromise, Place};
+use super::{IsExcused, ListenerPromise, Place};
 use crate::{Names, Property, Violation};
 
 /// The header that says when a record of a retry topic is due has whole milliseconds.
@@ -59,16 +59,18 @@ impl Attempts {
     }
 
     /// The first attempt of a group that is one too many, and the first that is too early.
-    pub(super) fn finish(&self, promise: &ListenerPromise, names: &Names) -> Vec<Violation> {
+    pub(super) fn finish(&self, promise: &ListenerPromise, names: &Names, is_excused: IsExcused<'_>) -> Vec<Violation> {
         let Some(group) = self.groups.get(&promise.group) else { return Vec::new() };
         let mut violations: Vec<Violation> = Vec::new();
         // The number of each attempt at its record, from 1, and each turn's last attempt at a record.
         let (mut numbers, mut last) = (Vec::with_capacity(group.attempts.len()), SortedMap::new());
+        let mut previous = Vec::with_capacity(group.attempts.len());
         for (index, &Attempt { at, node, turn, place }) in group.attempts.iter().enumerate() {
             let in_place = last.insert((node, turn, place), index);
             let before = in_place.or_else(|| group.after.get(&place).copied().filter(|_| promise.in_topics));
             let before = before.filter(|before| *before < index);
             numbers.push(before.map_or(1, |before| numbers[before] + 1));
+            previous.push(before);
             let Some(before) = before else { continue };
             let (number, waited): (usize, _) = (numbers[index], at.since(group.attempts[before].at));
             let (property, what) = match promise.waits.get(number - 2) {
@@ -78,7 +80,10 @@ impl Attempts {
                 }
                 Some(_) => continue,
             };
-            if violations.iter().all(|violation| violation.property != property) {
+            let chain = std::iter::successors(Some(index), |index| previous[*index]).take(promise.waits.len() + 2);
+            if violations.iter().all(|violation| violation.property != property)
+                && !is_excused(property, at, chain.map(|index| group.attempts[index].place).collect())
+            {
                 let (name, who, called) = (&promise.group, names.of_node(node), names.of_partition(place.0));
                 let detail = format!("{name}: {who} makes attempt {number} at offset {} of {called}, {what}", place.1);
                 let (partition, node) = (Some(place.0), Some(node));

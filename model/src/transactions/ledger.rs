@@ -155,6 +155,14 @@ impl Ledger {
         })
     }
 
+    /// The id and epoch of each producer that has written a batch with this offset.
+    pub(super) fn producers_at(&self, offset: i64) -> impl Iterator<Item = (i64, i16)> {
+        self.written
+            .values()
+            .filter(move |one| (one.offsets.0..=one.offsets.1).contains(&offset))
+            .map(|one| one.producer)
+    }
+
     /// The producer epoch, and the coordinator epoch of the last marker.
     pub(super) fn epochs(&self, producer_id: i64) -> Option<(i16, i32)> {
         self.epochs.get(&producer_id).copied()

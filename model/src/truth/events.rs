@@ -79,6 +79,10 @@ pub enum RunEvent {
     KeptBefore(TopicIdPartition, i64),
     /// The node is a workload's producer, in a run with a user's program.
     WorkloadProducer(NodeId),
+    /// The records of a polled partition from this offset on were written after its last possible loss.
+    KeptFrom(TopicIdPartition, i64),
+    /// A partition has the name of a deleted one, which had no record from this offset on.
+    ReplacedPartition(TopicIdPartition, i64),
 }
 
 impl RunEvent {
@@ -94,7 +98,8 @@ impl RunEvent {
             RunEvent::DeletedTopic(id) | RunEvent::DeletingTopic(id) => format!("{} was deleted", topic(id)),
             RunEvent::RecreatedTopic(id) => format!("{} was deleted and created again", topic(id)),
             RunEvent::PolledBrokers => "the brokers were seen only through polls".to_owned(),
-            RunEvent::KeptBefore(id, _) | RunEvent::PossibleLoss(Some(id)) => {
+            RunEvent::ReplacedPartition(id, _) => format!("{} was deleted and created again", topic(id.topic)),
+            RunEvent::KeptBefore(id, _) | RunEvent::KeptFrom(id, _) | RunEvent::PossibleLoss(Some(id)) => {
                 format!("{} had an unclean election", partition(id))
             }
             RunEvent::PossibleLoss(None) => "a disk has lost data, or the metadata log could not be read".to_owned(),

@@ -147,7 +147,10 @@ fn lost_transactions(inside: bool) {
         let mut run = run(rule);
         let lost = Obs::TransactionWritten { partition: BILLS, producer: (5, 0), offsets: (3, 3), leader_epoch: 0 };
         run.tell(1, (inside && log == BILLS).then_some(lost));
-        elect(&mut run, if inside || log == BILLS { log } else { OTHER }, 2);
+        // The state is stored before the loss, or only after it.
+        run.tell(1, (inside && log == PRODUCERS).then(|| moved(1)));
+        elect(&mut run, log, 2);
+        run.1 = run.1 + Span::from_secs(1);
         run.tell(2, (2..4).filter(|_| log == BILLS).map(|offset| appended(BILLS, offset, 1, 0)));
         run.tell(2, anomaly);
         finish(run, inside, &Promises::default(), Property::TransactionEpochs);
@@ -362,10 +365,12 @@ fn listeners(inside: bool) {
         }]);
         match event {
             Some(event) => run.0.invariants.note(Time(0), event),
-            None => elect(&mut run, id, 2),
+            None => elect(&mut run, BILLS, 2),
         }
+        // The election has lost offsets 2 and 3.
+        let to_offset = if inside { 3 } else { 4 };
         let given_up =
-            ClientObs::GivenUp { group: group(), partition, offset: 0, leader_epoch: 0, to: BILLS, to_offset: 3 };
+            ClientObs::GivenUp { group: group(), partition, offset: 0, leader_epoch: 0, to: BILLS, to_offset };
         let processed = ClientObs::Processed { group: group(), partition, offset: 1, leader_epoch: 0 };
         run.tell(11, [given_up, processed].map(Obs::Client));
         let read = |offset| ClientObs::Polled { partition, offset, timestamp: 0, key: Some("k".into()), value: None };
@@ -599,4 +604,23 @@ fn a_partition_without_an_election_has_lost_nothing() {
     run.0.invariants.note(Time(0), RunEvent::NoElection(Some(ORDERS)));
     let covers = |id| run.0.invariants.truth().excuses(Property::ConsistentRead, Case::Polled(Some(id)));
     assert_eq!([ORDERS, BILLS].map(covers), [false, true]);
+}
+
+#[test]
+fn records_after_a_possible_loss_or_a_deleted_topic_are_not_excused() {
+    let mut run = run(Excuse::PossibleLoss);
+    for event in
+        [RunEvent::PossibleLoss(Some(ORDERS)), RunEvent::KeptFrom(ORDERS, 5), RunEvent::ReplacedPartition(BILLS, 5)]
+    {
+        run.0.invariants.note(Time(0), event);
+    }
+    for (offset, is_covered) in [(4, true), (5, false)] {
+        for (property, case) in [
+            (Property::TransactionIsolation, Case::PolledRecord(ORDERS, offset)),
+            (Property::KeyOrder, Case::ListenerRecords(&[(ORDERS, offset)])),
+            (Property::Duplicate, Case::RecordByTopicName(BILLS, offset)),
+        ] {
+            assert_eq!(run.0.invariants.truth().excuses(property, case), is_covered, "{case:?}");
+        }
+    }
 }

@@ -24,7 +24,8 @@ pub(super) struct Quorum {
 /// What the present step has done.
 #[derive(Default)]
 struct Done {
-    fetched_from: Option<i64>,
+    /// The offset of a Fetch, and the epoch of the record before it.
+    fetched_from: Option<(i64, i32)>,
     /// The high watermark before a response of the leader that has a higher one.
     heard_above: Option<i64>,
     has_won: bool,
@@ -96,8 +97,11 @@ impl Quorum {
     pub(super) fn fetch_message(&mut self, conn: ConnId, message: &Message) -> Finding {
         match message {
             Message::Request { body: RequestBody::Fetch(request), .. } => {
-                self.step.fetched_from =
-                    request.topics.first().and_then(|topic| Some(topic.partitions.first()?.fetch_offset));
+                self.step.fetched_from = request
+                    .topics
+                    .first()
+                    .and_then(|topic| topic.partitions.first())
+                    .map(|own| (own.fetch_offset, own.last_fetched_epoch));
             }
             Message::Response { body: ResponseBody::Fetch(response), .. }
                 if let Some((offset, epoch)) = self.diverged.remove(&conn) =>
@@ -127,8 +131,10 @@ impl Quorum {
         if done.heard_above.is_some_and(|before| mark > before) {
             self.hearing.insert(state.node);
         }
-        if let Some(offset) =
-            done.fetched_from.filter(|offset| *offset == own.log_end && *offset > mark && voters.contains(&state.id))
+        // A Fetch that has waited for its connection may name records that a truncation has replaced since.
+        if let Some((offset, _)) = done
+            .fetched_from
+            .filter(|end| *end == (own.log_end, own.last_epoch) && end.0 > mark && voters.contains(&state.id))
         {
             let property = tribunal_model::Property::QuorumMajorityReachedHighWatermark;
             let is_durable =

@@ -70,8 +70,15 @@ impl Results {
 
     /// Reports a property once per partition. The steps of a cause would have the times of samples, so they are dropped.
     pub(crate) fn report(&mut self, violation: Violation) {
-        let excuses = |partition| self.events.truth().excuses(violation.property, Case::Polled(partition));
-        if excuses(violation.partition) || violation.property == Property::TransactionAtomicity && excuses(None) {
+        let excuses = |case| self.events.truth().excuses(violation.property, case);
+        let record = violation.subjects.first().and_then(|subject| subject.records);
+        let case = match record.filter(|(id, ..)| violation.partition == Some(*id)) {
+            Some((id, offset, _)) if violation.property != Property::TransactionEpochs => {
+                Case::PolledRecord(id, offset)
+            }
+            _ => Case::Polled(violation.partition),
+        };
+        if excuses(case) || violation.property == Property::TransactionAtomicity && excuses(Case::Polled(None)) {
             return;
         }
         self.report_unexcused(violation);

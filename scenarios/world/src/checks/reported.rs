@@ -253,15 +253,22 @@ impl Observer {
             events.push(RunEvent::ProgramWrites(id));
             events.extend((has_weak || clients.weak.contains(&id)).then_some(RunEvent::ProgramWritesWeakly(id)));
             events.extend((!is_kept || clients.compacted.contains(&id)).then_some(RunEvent::ProgramMayCompact(id)));
-            events.extend(self.is_of_deleted_name(id).then_some(RunEvent::DeletedTopic(id.topic)));
+            events.extend(self.deletion_of_name(id));
         }
         events
     }
 
-    /// Whether a topic of this partition's name was deleted. A request that names its topic may have reached the successor.
-    pub(crate) fn is_of_deleted_name(&self, id: TopicIdPartition) -> bool {
-        let name = |topic| self.checks.invariants.truth().names().of_topic(TopicIdPartition { topic, partition: 0 });
-        self.known.gone.iter().any(|gone| name(*gone) == name(id.topic))
+    /// The deletion of a topic with this partition's name. A request that names its topic may have reached either of the two.
+    fn deletion_of_name(&self, id: TopicIdPartition) -> Option<RunEvent> {
+        if self.known.gone.contains(&id.topic) {
+            return Some(RunEvent::DeletedTopic(id.topic));
+        }
+        let truth = self.checks.invariants.truth();
+        let deleted = self.known.gone.iter().map(|topic| TopicIdPartition { topic: *topic, ..id });
+        let deleted = deleted.filter(|other| truth.names().of_topic(*other) == truth.names().of_topic(id));
+        // A consumer's position can be the log end itself.
+        let end = |other| if self.checks.has_truth { truth.committed_end(other) + 1 } else { i64::MAX };
+        deleted.map(end).max().map(|end| RunEvent::ReplacedPartition(id, end))
     }
 }
 
@@ -344,8 +351,8 @@ impl RecordedChecks {
             return Default::default();
         }
         for one in &of_history {
-            if let Some(id) = one.partition.filter(|id| observer.is_of_deleted_name(*id)) {
-                observer.checks.invariants.note(one.at, RunEvent::DeletedTopic(id.topic));
+            if let Some(deletion) = one.partition.and_then(|id| observer.deletion_of_name(id)) {
+                observer.checks.invariants.note(one.at, deletion);
             }
         }
         if let Some(reported) = &observer.outside.reported {

@@ -131,7 +131,9 @@ impl Run<'_> {
         let of_history = results.events.truth().noted().filter(|(_, event)| {
             matches!(
                 event,
-                RunEvent::NoElection(_)
+                RunEvent::KeptBefore(..)
+                    | RunEvent::KeptFrom(..)
+                    | RunEvent::NoElection(_)
                     | RunEvent::PossibleLoss(_)
                     | RunEvent::ProgramBackdates(..)
                     | RunEvent::ProgramChanges(_)

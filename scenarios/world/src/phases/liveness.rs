@@ -5,7 +5,7 @@ use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::internal::{Group, SCHEMAS, Workload};
 use tribunal_model::recovery::{self, GroupReader, Lag, Recovery};
-use tribunal_model::{Case, Progress, Property, Violation};
+use tribunal_model::{Progress, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_sim::Fault;
@@ -246,11 +246,11 @@ impl<'p> Run<'p> {
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
         let observer = self.kernel.observer();
-        let excuses = |case: Case<'_>| observer.checks.invariants.truth().excuses(Property::HangingTransaction, case);
+        let truth = observer.checks.invariants.truth();
         // In any other topic it stops consumers, which is reported whatever has caused it.
         let is_excused = |id, name: Option<&Str>| {
             self.names.of_topic(id) == Some("__consumer_offsets")
-                && (excuses(Case::TransactionsIn(id)) || excuses(Case::DecisionOf(name)))
+                && observer.checks.transactions.is_hanging_excused(id, name, truth)
         };
         let counts =
             |id, name: Option<&Str>| among(id) && !observer.known.gone.contains(&id.topic) && !is_excused(id, name);

@@ -92,6 +92,10 @@ impl ExternalChecks {
     /// Takes an observation of the run, of which only the clients' matter. `of_run` knows who reads committed records.
     pub(crate) fn see_client(&mut self, at: Time, node: NodeId, obs: &Obs, of_run: &Transactions) {
         let (Obs::Client(client), clients) = (obs, &mut self.clients) else { return };
+        if let ClientObs::Acknowledged { partition, offset, .. } | ClientObs::Polled { partition, offset, .. } = *client
+        {
+            self.polls.see_end(partition, offset + 1);
+        }
         match *client {
             ClientObs::Polled { partition, offset, timestamp, .. } => {
                 if clients.reads.truth().names().of_topic(partition).is_none() {
@@ -167,6 +171,12 @@ impl ExternalChecks {
         {
             self.results.events.note(Time(0), RunEvent::KeptBefore(id, kept.header.next_offset()));
         }
+        let unclean = self.unclean_epochs.get(&id).and_then(|all| all.iter().next_back()).copied();
+        if let Some(epoch) = self.may_have_lost_anywhere().then_some(state.leader_epoch).or(unclean)
+            && let Some((_, end)) = self.polls.ends_when_in_sync.range((id, epoch)..=(id, i32::MAX)).next()
+        {
+            self.results.events.note(Time(0), RunEvent::KeptFrom(id, *end));
+        }
         if self.names.of_topic(id) == Some("__consumer_offsets") && is_whole(&logs[&leader]) {
             let commits = super::group_offsets::commits(&logs[&leader]);
             self.clients.commits.extend(commits.into_iter().flatten().map(|obs| (leader, obs)));
@@ -184,6 +194,11 @@ impl ExternalChecks {
             let last = Some(offsets).filter(|offsets| is_steady && offsets.high_watermark == end);
             self.see_transactions((id, leader), &logs[&leader], last, clock);
         }
+    }
+
+    /// Whether a clean election may have lost records too.
+    pub(super) fn may_have_lost_anywhere(&self) -> bool {
+        self.results.events.truth().noted().any(|(_, event)| event == RunEvent::PossibleLoss(None))
     }
 
     /// `last` are the leader's offsets, if they were polled after its last append.

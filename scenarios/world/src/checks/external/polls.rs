@@ -54,8 +54,18 @@ pub(super) struct Polls {
     pub(super) replicated: SortedMap<NodeId, i64>,
     /// The leader of each epoch of a partition, with its first and its last polled high watermark.
     epochs: SortedMap<TopicIdPartition, SortedMap<i32, (NodeId, i64, i64)>>,
+    /// The offset after the highest that a client has reported or a poll has shown.
+    pub(super) seen_ends: SortedMap<TopicIdPartition, i64>,
+    /// That offset when all replicas were first in sync in a leader epoch. No earlier leader serves a client afterwards.
+    pub(super) ends_when_in_sync: SortedMap<(TopicIdPartition, i32), i64>,
     /// The ids that each topic name has had.
     ids: SortedMap<Str, SortedSet<Uuid>>,
+}
+
+impl Polls {
+    pub(super) fn see_end(&mut self, id: TopicIdPartition, end: i64) -> i64 {
+        *self.seen_ends.entry(id).and_modify(|known| *known = end.max(*known)).or_insert(end)
+    }
 }
 
 impl ExternalChecks {
@@ -99,6 +109,10 @@ impl ExternalChecks {
                     self.results.note(&OFFSETS, verdict);
                     let epochs = self.polls.epochs.entry(id).or_default();
                     epochs.entry(epoch).or_insert((node, high_watermark, 0)).2 = high_watermark;
+                    let end = self.polls.see_end(id, high_watermark);
+                    if said.isr_nodes.len() == said.replica_nodes.len() {
+                        self.polls.ends_when_in_sync.entry((id, epoch)).or_insert(end);
+                    }
                 }
                 let version = |last: &Led| {
                     let is_same = last.state.isr == said.isr_nodes && last.state.replicas == said.replica_nodes;
@@ -197,8 +211,13 @@ impl ExternalChecks {
                     (node, Some(Obs::LeaderStarted { partition, epoch: new, end })),
                 ];
                 let mut steps = steps.into_iter().filter_map(|(node, obs)| Some((node, obs?)));
-                self.results
-                    .note(&ELECTIONS, steps.try_for_each(|(node, obs)| invariants.observe(self.now, node, &obs)));
+                let mut verdict = steps.try_for_each(|(node, obs)| invariants.observe(self.now, node, &obs)).err();
+                let unclean = self.unclean_epochs.get(&partition).filter(|_| !self.may_have_lost_anywhere());
+                let is_clean = unclean.is_some_and(|all| all.range(old + 1..=new).next().is_none());
+                if let Some(violation) = verdict.take_if(|one| is_clean && one.property == LeaderCompleteness) {
+                    self.results.report_unexcused(*violation);
+                }
+                self.results.note(&ELECTIONS, verdict.map_or(Ok(()), Err));
             }
         }
     }
