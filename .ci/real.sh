@@ -44,10 +44,19 @@ drills() {
         out=$work/drills/$(basename "$cluster" .toml)
         rm -rf "$out"
         "$release" drill "$cluster" --no-remedies --out "$out" || [[ $? -eq 100 ]]
-        rm -f "$out"/*-sound.toml
         "$release" compare "$out" --world kafka:4.1.1 --deterministic --tolerance 50 --out "$out/compare" || status=1
     done
     return "$status"
+}
+
+# The simulated disk, TCP and settings agree with the real ones, and databases keep what they have committed. It needs root.
+fidelity() {
+    tests/interop/install.sh python_clients apache_kafka postgresql && tests/interop/install.sh other_databases &&
+        tests/interop/install.sh linux_tools &&
+        cargo test --workspace --locked --test processes -- --ignored power_losses &&
+        python3 tests/fidelity/tcp.py "$release" "$work/tcp" &&
+        target/interop/python/bin/python tests/fidelity/settings.py "$release" "$work/settings" &&
+        python3 tests/fidelity/databases.py "$release" "$work/databases"
 }
 
 # Drills of twelve misconfigured and three sound clusters give the same answer on Apache Kafka.

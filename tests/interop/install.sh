@@ -162,6 +162,15 @@ slurm() {
         iproute2 munge slurm-client slurmctld slurmd >/dev/null
 }
 
+# For comparing the simulated disk and TCP with those of Linux.
+linux_tools() {
+    command -v ip nft mkfs.ext4 mkfs.xfs | wc -l | grep -qx 4 && return
+    need apt-get "install iproute2, nftables, e2fsprogs and xfsprogs by hand"
+    apt-get -qq -o DPkg::Lock::Timeout=120 update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends \
+        e2fsprogs iproute2 nftables xfsprogs >/dev/null
+}
+
 # MariaDB and Redis, which simulated runs start themselves.
 other_databases() {
     [[ -x /usr/sbin/mariadbd ]] && command -v redis-server >/dev/null && return

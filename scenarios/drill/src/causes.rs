@@ -42,13 +42,14 @@ pub(crate) enum Cause {
     Unknown,
     NotSimulated,
     IsolatedLeader,
+    StalledLeader,
     TwoBrokersAway,
 }
 
 impl Cause {
     /// Whether the sound cluster stops in the same way.
     pub(crate) fn is_by_design(self) -> bool {
-        matches!(self, Cause::IsolatedLeader | Cause::TwoBrokersAway)
+        matches!(self, Cause::IsolatedLeader | Cause::StalledLeader | Cause::TwoBrokersAway)
     }
 
     /// The words for a harm that no difference from the sound cluster explains.
@@ -57,6 +58,7 @@ impl Cause {
             Cause::LatestReset => "a group without a valid offset goes to the end (auto.offset.reset=latest)",
             Cause::Timeouts => "clients wait for longer than your objective allows",
             Cause::IsolatedLeader => Remedy::MetadataAge.cause(),
+            Cause::StalledLeader => "a broker with a stalled disk still sends heartbeats, so it stays the leader",
             Cause::TwoBrokersAway => "without two brokers, too few replicas or controllers are left",
             _ => "no setting explains it; the row's report has the events",
         }

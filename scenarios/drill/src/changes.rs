@@ -186,6 +186,11 @@ impl Change {
 }
 
 impl Edit {
+    pub(crate) fn is_of_clients(&self) -> bool {
+        matches!(self, Edit::CommitAfter(_))
+            || matches!(self, Edit::Setting(stated) if matches!(stated.places[0], Place::Workload(_)))
+    }
+
     /// Whether it needs more brokers than the cluster has.
     pub(crate) fn adds_brokers(&self, cluster: &Cluster) -> bool {
         cluster.brokers < 3

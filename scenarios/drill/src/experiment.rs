@@ -10,8 +10,8 @@ use tribunal_contract::StableSort;
 use tribunal_hunt::internal::reduce_fully;
 use tribunal_world::internal::RunError;
 
-use crate::changes::Set;
-use crate::failures::{Failure, Target};
+use crate::changes::{Edit, Set};
+use crate::failures::{self, Failure, Kind, Target};
 use crate::harm::Harm;
 use crate::risks::distinct;
 use crate::row::{Effect, Row};
@@ -142,7 +142,27 @@ impl<'e> Experiment<'e> {
         seeds: &[u64],
         test: impl Fn(Option<Arc<Run>>) -> Option<T>,
     ) -> Result<Option<T>, RunError> {
-        seeds.iter().find_map(|seed| self.runner.run(changes, self.failure, *seed).map(&test).transpose()).transpose()
+        let others = self.other_zones(changes);
+        let mut runs = seeds
+            .iter()
+            .flat_map(|seed| [self.failure].into_iter().chain(&others).map(move |failure| (failure, *seed)));
+        runs.find_map(|(failure, seed)| self.runner.run(changes, failure, seed).map(&test).transpose()).transpose()
+    }
+
+    /// Changes that move nodes between zones may only move the harm of losing one to another.
+    fn other_zones(&self, changes: &Set) -> Vec<Failure> {
+        let (own, drill) = (self.failure, self.runner.drill);
+        let mut edits = drill.changes.of_set(changes).flat_map(|change| &change.edits);
+        let moves = own.kind == Kind::ZoneLoss
+            && !self.harm.is_relative(own.kind)
+            && edits.any(|edit| matches!(edit, Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers));
+        let all = moves
+            .then(|| self.runner.variant(changes))
+            .flatten()
+            .into_iter()
+            .flat_map(|variant| failures::all(&variant.scenario));
+        let others = all.filter(|other| other.kind == own.kind && other.target != own.target);
+        others.map(|other| Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other }).collect()
     }
 
     fn shown(&self, changes: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {

@@ -25,7 +25,9 @@ pub enum Kind {
     TransactionCoordinatorCrash,
     BrokerRollingRestart,
     ConsumerRollingRestart,
-    DiskFull,
+    // The other kinds keep their released numbers.
+    ConsumerCrash = 17,
+    DiskFull = 10,
     DiskStall,
     SlowLink,
     ControllerMaintenance,
@@ -72,7 +74,7 @@ impl Kind {
 
     /// Whether a sound cluster may stop too.
     pub(crate) fn may_stop(self) -> bool {
-        self.hits_several() || matches!(self, Kind::BrokerIsolated | Kind::ControllerMaintenance)
+        self.hits_several() || matches!(self, Kind::BrokerIsolated | Kind::ControllerMaintenance | Kind::DiskStall)
     }
 
     /// Whether brokers are away without closing their connections.
@@ -91,6 +93,7 @@ impl Kind {
             Kind::ControllerLoss => "the active controller crashes".to_owned(),
             Kind::BrokerRollingRestart => "rolling restart of brokers".to_owned(),
             Kind::ConsumerRollingRestart => "rolling restart of consumers".to_owned(),
+            Kind::ConsumerCrash => "a consumer crashes".to_owned(),
             Kind::DiskFull => "a disk fills".to_owned(),
             Kind::DiskStall => "a disk stalls".to_owned(),
             Kind::SlowLink => format!("{who}'s links take 200 ms"),

@@ -176,7 +176,12 @@ impl Report<'_> {
             Some(remedy) => {
                 lines.push(("remedy", remedy.steps.join("; ")));
                 lines.extend(remedy.lines(&match &remedy.remains[..] {
-                    [] => "the risk is gone".to_owned(),
+                    [] if remedy.needs_others.is_empty() => "the risk is gone".to_owned(),
+                    [] => format!(
+                        "another risk still does this harm in {} ({})",
+                        count(remedy.needs_others.len() as u64, "failure"),
+                        first_of(remedy.needs_others.iter().map(String::as_str), failures, "; ")
+                    ),
                     rows => {
                         format!("the risk remains in {} ({})", count(rows.len() as u64, "failure"), rows.join("; "))
                     }
@@ -294,7 +299,8 @@ impl Report<'_> {
     fn remedy_json(&self, remedy: &Confirmed) -> Value {
         json!({
             "changes": remedy.steps, "failures_tried": remedy.tried, "worse": remedy.worse, "costs": remedy.costs,
-            "remains": remedy.remains, "scenario": self.runner.file(&remedy.name).to_string_lossy(),
+            "remains": remedy.remains, "needs_other_remedies": remedy.needs_others,
+            "scenario": self.runner.file(&remedy.name).to_string_lossy(),
         })
     }
 

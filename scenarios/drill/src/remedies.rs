@@ -29,6 +29,8 @@ pub(crate) struct Confirmed {
     pub(crate) helps: Vec<(usize, Runs)>,
     /// The failures in which a harm of the risk remains, although it had no other cause.
     pub(crate) remains: Vec<String>,
+    /// Those in which it remains until another risk is removed too.
+    pub(crate) needs_others: Vec<String>,
     /// The number of failures that were rerun.
     pub(crate) tried: usize,
     /// What the reruns show to be worse.
@@ -74,11 +76,10 @@ impl<'t> Trials<'t> {
             let Some((_, gravest)) = risk.effects.iter().find(|(own, _)| *own == at) else { continue };
             if !after.has(gravest.harm, row.failure.kind, &row.sound) {
                 remedy.helps.push((at, after));
-            } else if gravest.is_alone
-                && !self.has_other_cause(gravest.harm, &(&remedy.changes | &risk.differences))
-                && !gravest.harm.is_relative(row.failure.kind)
-            {
-                remedy.remains.push(row.failure.title.clone());
+            } else if !gravest.harm.is_relative(row.failure.kind) {
+                let is_own =
+                    gravest.is_alone && !self.has_other_cause(gravest.harm, &(&remedy.changes | &risk.differences));
+                if is_own { &mut remedy.remains } else { &mut remedy.needs_others }.push(row.failure.title.clone());
             }
         }
         Ok(Some(remedy))
@@ -108,7 +109,7 @@ impl<'t> Trials<'t> {
     pub(crate) fn of_waits(&self) -> Result<Option<Confirmed>, RunError> {
         let timeout = |row: &Row| match row.failure.kind {
             kind if kind.hits_several() || row.own.longest_wait() < TOLERABLE_WAIT => None,
-            Kind::BrokerRollingRestart | Kind::SlowLink => None,
+            Kind::BrokerRollingRestart | Kind::ConsumerCrash | Kind::DiskStall | Kind::SlowLink => None,
             Kind::BrokerIsolated => Some(Remedy::MetadataAge),
             Kind::ConsumerRollingRestart => Some(Remedy::GroupHeartbeat),
             kind if kind.is_silent() => Some(Remedy::RequestTimeout),
@@ -153,6 +154,7 @@ impl<'t> Trials<'t> {
             steps: distinct(runner.variant(&changes).iter().flat_map(|variant| variant.steps.clone())),
             helps: Vec::new(),
             remains: Vec::new(),
+            needs_others: Vec::new(),
             tried: reruns.iter().filter(|(_, _, after)| !after.0.is_empty()).count(),
             worse: worse
                 .into_iter()

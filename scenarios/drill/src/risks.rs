@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Aspect, Cluster, From, Topic};
+use tribunal_language::internal::{Aspect, Cluster, From, Protocol, Topic};
 use tribunal_language::settings::Scope;
 use tribunal_reports::words::{count, list};
 
@@ -50,6 +50,13 @@ impl Risk {
             Cause::Timeouts => aspects.extend([Aspect::BrokerSession, Aspect::Producers]),
             _ => {}
         }
+        aspects.extend(
+            changes
+                .iter()
+                .flat_map(|change| &change.edits)
+                .any(|edit| !edit.is_of_clients())
+                .then_some(Aspect::Version),
+        );
         let mut assumes = assumptions(&scenario.cluster, |aspect| aspects.contains(&aspect));
         let mut topics = topics(drill, &changes);
         if changes.iter().any(|change| change.cause == Cause::TransactionLog) {
@@ -152,6 +159,7 @@ fn cause_of(drill: &Drill, kind: Kind, effect: &Effect) -> Cause {
     match (drill.changes.of_set(&effect.differences).next(), effect.harm) {
         (Some(first), _) => first.cause,
         _ if effect.is_by_design && kind == Kind::BrokerIsolated => Cause::IsolatedLeader,
+        _ if effect.is_by_design && kind == Kind::DiskStall => Cause::StalledLeader,
         _ if effect.is_by_design => Cause::TwoBrokersAway,
         (_, Harm::Objective) => Cause::Timeouts,
         (_, Harm::Skipped) if groups(&drill.base.scenario).any(|(_, group)| group.from != From::Earliest) => {
@@ -222,6 +230,7 @@ pub(crate) fn assumptions(cluster: &Cluster, matters: impl Fn(Aspect) -> bool) -
         Aspect::Producers => "producers with Kafka's defaults",
         Aspect::Racks => "the brokers' zones",
         Aspect::Topics => "an example topic",
+        Aspect::Version => "the version of the chart or operator",
     }));
     let has_no_racks = cluster.dedicated() > 0 && cluster.controller_racks.is_none() && !cluster.racks.is_empty();
     if has_no_racks && !assumed.contains(&Aspect::Controllers) && matters(Aspect::Controllers) && matters(Aspect::Racks)
@@ -247,6 +256,13 @@ pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks:
         let topics =
             if drill.base.has_example_topic() { "your topics".to_owned() } else { list(topics(drill, &[change])) };
         all.push(format!("{}, which allows a loss from {topics}; {result}", change.why));
+    }
+    for (_, group) in groups(&drill.base.scenario).filter(|(_, own)| own.fixed && own.protocol == Protocol::Consumer) {
+        all.push(format!(
+        "a static member of {} that restarts after a crash gets the fatal UNRELEASED_INSTANCE_ID until its old session ends, \
+                 so it must be started again and again (group.protocol=consumer)",
+        group.group
+    ));
     }
     let is_replicated = drill.base.scenario.topics.iter().any(|topic| topic.replication > 1);
     for change in &changes.all {

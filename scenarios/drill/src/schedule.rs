@@ -71,7 +71,7 @@ impl Schedule {
     pub(crate) fn is_stop(&self, kind: Kind, outage: &Outage) -> bool {
         let (down, end) = (self.down as f64, self.end as f64);
         match kind {
-            Kind::ConsumerRollingRestart => false,
+            Kind::ConsumerCrash | Kind::ConsumerRollingRestart => false,
             // An outage begins with the first record that waits, which may be a second after the stop.
             Kind::BrokerRollingRestart => outage.length_s >= down - 1.0,
             _ => outage.start_s <= end - down / 3.0 && outage.start_s + outage.length_s >= end,
@@ -92,6 +92,7 @@ pub(crate) struct Pace {
     /// What a process needs to start.
     loading: u64,
     session: u64,
+    member_session: u64,
     replica_lag: u64,
 }
 
@@ -111,6 +112,9 @@ impl Pace {
             restart: RESTART.0,
             loading: if has_real_brokers { REAL_RESTART } else { both[0].cluster.start_time.map_or(0, whole) },
             session: longest(|one| one.cluster.session_timeout),
+            member_session: longest(|one| {
+                groups(one).map(|(_, group)| group.session_timeout).max().unwrap_or_default()
+            }),
             replica_lag,
         }
     }
@@ -154,6 +158,15 @@ impl Failure {
             "duration" => seconds(schedule.duration()),
         };
         let mut draft = Draft { head, faults: schedule.faults.clone(), ..cluster.clone() };
+        // Kafka's writes wait for a stalled disk. Those of Tribunal's brokers wait only for their syncs.
+        if self.kind == Kind::DiskStall {
+            for table in draft.topics.iter_mut().chain([&mut draft.cluster]) {
+                table.insert("flush", "every-write".into());
+                if let Some(settings) = table.get_mut("settings").and_then(|settings| settings.as_inline_table_mut()) {
+                    settings.retain(|name, _| !matches!(name, "flush.messages" | "log.flush.interval.messages"));
+                }
+            }
+        }
         if self.kind.hits_several() {
             draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
         }
@@ -202,6 +215,7 @@ impl Times<'_> {
             Kind::ControllerLoss => Schedule::of_broker(start, "crash", "controller", failover),
             Kind::BrokerRollingRestart => self.restart_brokers(),
             Kind::ConsumerRollingRestart => self.restart_members().ok_or("no consumer is in a group")?,
+            Kind::ConsumerCrash => self.crash_members().ok_or("no consumer is in a group")?,
             Kind::DiskFull => Schedule::once(start, "full_disk", table! { "broker" => broker, "free" => 0 }, failover),
             Kind::DiskStall => Schedule::of_broker(start, "stall_disk", broker, silence),
             Kind::SlowLink => {
@@ -279,6 +293,13 @@ impl Times<'_> {
             }
         }
         Schedule { faults, down, end: self.pace.start + every * u64::from(cluster.brokers - 1) + down, rest: 0 }
+    }
+
+    /// One member of each group is killed and starts again at once. Its old session must end within the run.
+    fn crash_members(&self) -> Option<Schedule> {
+        let members = groups(self.scenario).map(|(_, group)| format!("member 0 of {}", group.group));
+        let crashes = members.map(|member| Schedule::of_broker(self.pace.start, "crash", &member, 1));
+        Some(Schedule { rest: self.pace.member_session, ..crashes.reduce(Schedule::then)? })
     }
 
     fn restart_members(&self) -> Option<Schedule> {

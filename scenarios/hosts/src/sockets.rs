@@ -14,6 +14,7 @@ use crate::hosts::Node;
 const CLIENT_ID: usize = 12;
 
 /// An attempt to connect.
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct Attempt {
     /// The end at the target, which must be accepted or reset.
@@ -98,6 +99,7 @@ impl Hosts {
     pub fn abort(&mut self, socket: Socket, processes: &mut Resumable) {
         let Some(Carried { end, .. }) = self.sockets.remove(&socket) else { return };
         self.socket_of.remove(&end);
+        self.attempts.remove(&end.peer());
         self.streams.reset(end);
         processes.reset(socket);
     }
@@ -143,6 +145,7 @@ impl Hosts {
             processes.set_send_buffer_full(socket, is_blocked);
         }
         if matches!(self.streams.state(end), StreamState::Ended | StreamState::Open) {
+            self.attempts.remove(&end.peer());
             processes.connected(socket);
             if !is_blocked && self.streams.has_space(end) {
                 self.send(socket, processes.take_sent(socket));
@@ -184,7 +187,9 @@ impl Hosts {
                     has_served = true;
                 } else if let Some(waker) = self.wakers.get(&end) {
                     waker.wake_by_ref();
-                } else if let Some(attempt) = self.attempts.remove(&end) {
+                } else if let Some(attempt) =
+                    self.attempts.get(&end).filter(|_| self.streams.take_attempt(end)).cloned()
+                {
                     self.answer(attempt, processes);
                     has_served = true;
                 } else {

@@ -1,6 +1,7 @@
 //! The choice between versions of a tool that read the same files differently.
 
 use tribunal_contract::StableSort;
+use tribunal_language::internal::Aspect;
 use tribunal_language::settings::Scope;
 
 use crate::model::{Cluster, Racks, Role};
@@ -62,6 +63,7 @@ impl Tool {
                 let differs = older.settings.get(setting) != node.settings.get(setting);
                 if differs && Scope::Broker.uses(setting, &entry.value) == Ok(true) {
                     cluster.remarks.list(&heading, setting);
+                    cluster.remarks.assumed.insert(Aspect::Version);
                 }
             }
         }

@@ -83,6 +83,9 @@ impl Values {
                     "the keys fit chart versions {}, so their rules are used; if yours differs, give {}",
                     generation.name, CHART.flag
                 ));
+                if generation.version.major >= 24 && versions::has_old_key(values) {
+                    cluster.remarks.assumed.insert(tribunal_language::internal::Aspect::Version);
+                }
                 cluster
             }
         };

@@ -71,13 +71,13 @@ impl Quorum {
             (0, _) => {}
             (_, 0) if !cluster.is_partial || has("process.roles") => {
                 dedicated += absent;
-                remarks.say(missing + ", assumed to be dedicated");
+                remarks.assume(Aspect::Controllers, &(missing + ", assumed to be dedicated"));
             }
             _ if is_one_of_several => {
                 // Without roles and ids, the listed brokers may be among the voters.
                 unlisted = absent.saturating_sub(if combined == 0 { cluster.count(&[Role::Broker]) } else { 0 });
                 combined += absent;
-                remarks.say(missing + ", assumed to be on brokers");
+                remarks.assume(Aspect::Controllers, &(missing + ", assumed to be on brokers"));
             }
             _ => remarks.say(missing + ", which the scenario leaves out; if they run, add their files with --from"),
         }

@@ -251,6 +251,8 @@ pub struct Clock {
     pub offset: Offset,
     /// How fast the clock runs from then on, in parts per million; negative is slow.
     pub drift_ppm: i32,
+    /// The time after which the jump is undone and the drift ends; none is never.
+    pub lasts: Option<Span>,
 }
 
 /// `elect = { partition, kind, broker }`
@@ -350,7 +352,7 @@ defaults! {
         truncation: None,
     };
     SlowCpu SlowCpu { broker: Target::Any, event: Span::from_millis(1) };
-    Clock Clock { broker: Target::Any, offset: Offset(0), drift_ppm: 0 };
+    Clock Clock { broker: Target::Any, offset: Offset(0), drift_ppm: 0, lasts: None };
 }
 
 tables! {

@@ -41,12 +41,14 @@ pub enum Aspect {
     Racks,
     /// The topics and their settings.
     Topics,
+    /// The version of the chart or operator, which decides how the files are read.
+    Version,
 }
 
 word_value! {
     Aspect, "a part of a deployment, such as \"controllers\"", {
         "brokers" => Aspect::Brokers, "broker-session" => Aspect::BrokerSession, "controllers" => Aspect::Controllers,
-        "producers" => Aspect::Producers, "racks" => Aspect::Racks, "topics" => Aspect::Topics,
+        "producers" => Aspect::Producers, "racks" => Aspect::Racks, "topics" => Aspect::Topics, "version" => Aspect::Version,
     };
 }
 

@@ -84,6 +84,8 @@ pub struct DiskFault {
     pub error: DiskErrorKind,
     /// Whether only the next such operation fails, or all from now on.
     pub once: bool,
+    /// The time after which the disk works again; none is until the cluster is healed.
+    pub lasts: Option<tribunal_contract::Span>,
 }
 
 /// `full_disk = { broker, free }`
@@ -120,6 +122,7 @@ defaults! {
         fail: DiskOperation::Append,
         error: DiskErrorKind::Io,
         once: true,
+        lasts: None,
     };
     FullDisk FullDisk { broker: Target::Any, free: 4_096 };
     SlowDisk SlowDisk { broker: Target::Any, factor: 10 };
@@ -144,7 +147,7 @@ tables! {
             &mut this.fail,
         );
         v.key("error", "The error: \"io\" (EIO) or \"no-space\" (ENOSPC).", &mut this.error);
-        v.key("once", "Whether only the next such operation fails, or all from now on.", &mut this.once);
+        v.key("once", "Whether only the next such operation fails, or all until the fault ends. With `for`, the default is all.", &mut this.once);
     };
     FullDisk, "a table such as { broker = \"broker 2\", free = \"4KiB\" }", |this, v| {
         v.required("broker", "The broker whose disk it is.", &mut this.broker);

@@ -203,8 +203,8 @@ impl Keys for FaultKeys {
         v.key(
             "for",
             "With extra_instance, full_disk, pause, process, slow_cpu, slow_disk, slow_link and stall_disk: how long; 2s if left out. With request: how long \
-             requests are affected; `times` then defaults to all. With fail_log_dir and quota: until healing if left out. With alter_broker: \
-             for ever if left out. With place: the length of a pause or delay, the time that the app stays down, or the time in which \
+             requests are affected; `times` then defaults to all. With disk, fail_log_dir and quota: until healing if left out. With alter_broker and clock: \
+             for ever if left out. With crash, shutdown and partition: the same as `restart_after` or `heal_after`. With place: the length of a pause or delay, the time that the app stays down, or the time in which \
              every matching send is reset.",
             &mut self.lasts,
         );
@@ -340,9 +340,10 @@ impl FaultKeys {
     /// The keys that go with an action.
     fn companions(action: &str) -> &'static [&'static str] {
         match action {
-            "crash" | "shutdown" => &["restart_after"],
+            "crash" | "shutdown" => &["restart_after", "for"],
+            "clock" | "disk" => &["for"],
             "alter_broker" | "extra_instance" | "fail_log_dir" | "place" | "quota" | "replace_controller" => &["for"],
-            "partition" => &["heal_after"],
+            "partition" => &["heal_after", "for"],
             "full_disk" | "pause" | "process" | "request" | "slow_cpu" | "slow_disk" | "slow_link" | "stall_disk" => {
                 &["for"]
             }
@@ -361,17 +362,31 @@ impl FaultKeys {
                 cx.error(table.key_range(key), format!("`{key}` does not go with `{name}`"), label);
             }
         }
-        let (restart, heal) = (self.restart_after.unwrap_or_default(), self.heal_after.unwrap_or_default());
+        if let [own, "for"] = companions
+            && table.has(own)
+            && table.has("for")
+        {
+            cx.error(table.key_range("for"), format!("`for` and `{own}` both say when this ends"), "remove one");
+        }
+        let [restart, heal] =
+            [self.restart_after, self.heal_after].map(|own| own.or(self.lasts.map(After::Span)).unwrap_or_default());
         let lasts = self.lasts.unwrap_or(DEFAULT_FOR);
         Some(match name {
             "alter_topic" => Action::AlterTopic(alter_topic(cx, table, self.alter_topic.take()?)?),
-            "clock" => Action::Clock(self.clock.take()?),
+            "clock" => Action::Clock(Clock { lasts: self.lasts, ..self.clock.take()? }),
             "corrupt" => Action::Corrupt(self.corrupt.take()?),
             "crash" => Action::Crash { what: self.crash.take()?, restart },
             "decommission" => Action::Decommission(self.decommission.take()?),
             "delete_records" => Action::DeleteRecords(self.delete_records.take()?),
             "recreate_topic" => Action::RecreateTopic(self.recreate_topic.take()?),
-            "disk" => Action::Disk(self.disk.take()?),
+            "disk" => {
+                let (disk, has_once) = (self.disk.take()?, cx.has(&format!("{}.once", table.path_of(name))));
+                Action::Disk(DiskFault {
+                    lasts: self.lasts,
+                    once: disk.once && (has_once || self.lasts.is_none()),
+                    ..disk
+                })
+            }
             "elect" => Action::Elect(self.elect.take()?),
             "join" => Action::Join(self.join.take()?),
             "full_disk" => Action::FullDisk { what: self.full_disk.take()?, lasts },
@@ -461,13 +476,13 @@ impl FaultKeys {
         keys.line = Some(fault.line).filter(|line| *line > 0);
         match fault.action.clone() {
             Action::AlterTopic(what) => keys.alter_topic = Some(what),
-            Action::Clock(what) => keys.clock = Some(what),
+            Action::Clock(what) => (keys.lasts, keys.clock) = (what.lasts, Some(what)),
             Action::Corrupt(what) => keys.corrupt = Some(what),
             Action::Crash { what, restart } => (keys.crash, keys.restart_after) = (Some(what), Some(restart)),
             Action::Decommission(what) => keys.decommission = Some(what),
             Action::DeleteRecords(what) => keys.delete_records = Some(what),
             Action::RecreateTopic(what) => keys.recreate_topic = Some(what),
-            Action::Disk(what) => keys.disk = Some(what),
+            Action::Disk(what) => (keys.lasts, keys.disk) = (what.lasts, Some(what)),
             Action::Elect(what) => keys.elect = Some(what),
             Action::Join(what) => keys.join = Some(what),
             Action::Kafka { what, lasts } => {

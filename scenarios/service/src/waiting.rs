@@ -42,6 +42,8 @@ pub fn planned_time(plan: &Plan) -> Duration {
 /// The time after which a fault has ended. It is zero for one that is over at once, or never.
 pub(crate) fn length(action: &Action, plan: &Plan) -> Span {
     match action {
+        Action::Clock(clock) => clock.lasts.unwrap_or_default(),
+        Action::Disk(disk) => disk.lasts.unwrap_or_default(),
         Action::Crash { restart: After::Span(lasts), .. }
         | Action::FullDisk { lasts, .. }
         | Action::Kafka { lasts: Some(lasts), .. }

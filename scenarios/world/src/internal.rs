@@ -4,7 +4,8 @@
 //! crate has under that name. All other names are those of [`crate::run`].
 
 pub use crate::build::{
-    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic, producers,
+    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic,
+    note_on_changed_defaults, producers,
 };
 pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;

@@ -29,6 +29,8 @@ pub(crate) mod faults;
 mod file;
 mod names;
 mod overwrite;
+#[cfg(test)]
+mod tests;
 
 use bytes::Bytes;
 use tribunal_contract::{Disk, DiskError, FileId, SyncOp};

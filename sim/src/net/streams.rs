@@ -124,6 +124,12 @@ impl Streams {
         }
     }
 
+    /// Whether an attempt to connect has arrived at this end since the last call. It arrives again if its answer is lost.
+    #[doc(hidden)]
+    pub fn take_attempt(&mut self, end: StreamEnd) -> bool {
+        std::mem::take(&mut self.end_mut(end).has_attempt)
+    }
+
     /// Answers an attempt to connect.
     pub fn accept(&mut self, end: StreamEnd) {
         if self.end(end).state == StreamState::Opening {
@@ -284,6 +290,7 @@ impl Streams {
             for side in 0..2 {
                 if is_chosen([side, 1 - side].map(|side| connection.ends[side].address.node)) {
                     connection.ends[side].fail(StreamState::Reset);
+                    self.changed.insert(id);
                     self.news.insert(StreamEnd(id, side));
                 }
             }

@@ -279,12 +279,14 @@ impl Release {
         settings.retain(|(_, value)| !value.is_empty());
         let number = |name| settings::written(cluster, name)?.parse::<u64>().ok();
         let cleaner_bytes = number("log.cleaner.threads").unwrap_or(1).clamp(1, 64) << 22;
-        let tuning = [
-            ("initial.broker.registration.timeout.ms", "3600000".into()),
-            ("log.cleaner.dedupe.buffer.size", cleaner_bytes.to_string()),
-            ("log.initial.task.delay.ms", "1000".into()),
-            ("num.network.threads", "1".into()),
-        ];
+        let mut tuning =
+            vec![("log.cleaner.dedupe.buffer.size", cleaner_bytes.to_string()), ("num.network.threads", "1".into())];
+        if !settings::has_kafkas_defaults(cluster) {
+            tuning.extend([
+                ("initial.broker.registration.timeout.ms", "3600000".into()),
+                ("log.initial.task.delay.ms", "1000".into()),
+            ]);
+        }
         settings.extend(tuning.into_iter().filter(|(own, _)| settings::written(cluster, own).is_none()));
         let config = node.write_config(&settings::properties(cluster, node, settings))?;
         if !node.data_path().exists() {

@@ -3,6 +3,7 @@
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::After;
+use tribunal_language::internal::{Defaults, Workload};
 use tribunal_service::scenario::MIN_SEGMENT;
 
 use super::cluster::Cluster;
@@ -47,12 +48,19 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     // As in the simulator, a workload is never refused for its timeouts or timestamps. A user's program gets Kafka's defaults.
     if all.program.as_ref().is_none_or(|program| program.serving.probes) {
         let (session, heartbeat) = tribunal_world::internal::consumer_sessions(&all.plan);
+        let sessions = all
+            .plan
+            .workloads
+            .iter()
+            .filter_map(|one| if let Workload::Group(own) = one { Some(ms(own.session_timeout)) } else { None });
+        let least = |default: u64, needed: u64| if has_kafkas_defaults(all) && default <= needed { default } else { 1 };
+        let shortest = sessions.min().unwrap_or(u64::MAX);
         numbers.extend([
             ("group.consumer.heartbeat.interval.ms", heartbeat as u64),
-            ("group.consumer.min.heartbeat.interval.ms", 1),
-            ("group.consumer.min.session.timeout.ms", 1),
+            ("group.consumer.min.heartbeat.interval.ms", least(5_000, heartbeat as u64)),
+            ("group.consumer.min.session.timeout.ms", least(45_000, session as u64)),
             ("group.consumer.session.timeout.ms", session as u64),
-            ("group.min.session.timeout.ms", 1),
+            ("group.min.session.timeout.ms", least(6_000, shortest)),
             ("log.message.timestamp.after.max.ms", i64::MAX as u64),
             ("log.segment.bytes", cluster.segment_bytes.max(MIN_SEGMENT)),
         ]);
@@ -92,7 +100,20 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         .chain(own)
         .chain(altered.iter().map(|(name, value)| (name.as_str(), value.clone())))
         .collect();
+    let unasked = settings
+        .iter()
+        .filter(|(name, _)| written(all, name).is_none() && !altered.contains_key(**name) && **name != "broker.rack");
+    let note = tribunal_world::internal::note_on_changed_defaults(
+        &all.plan,
+        unasked.map(|(name, value)| (*name, value.clone())),
+    );
+    let notes = &mut all.facts.borrow_mut().notes;
+    notes.extend(note.filter(|note| node.id.0 == 1 && !notes.contains(note)));
     settings.into_iter().map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()
+}
+
+pub(super) fn has_kafkas_defaults(cluster: &Cluster) -> bool {
+    cluster.plan.cluster.defaults == Some(Defaults::Kafka)
 }
 
 /// The names and values of `--config`, `--config-file` and `[serve]`.

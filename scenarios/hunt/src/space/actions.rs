@@ -108,7 +108,9 @@ fn disk(shape: &Shape, kind: Kind, waits: bool) -> BoxedStrategy<Action> {
             let seldom = prop::sample::select(vec![Create, Open, Remove, Rename, Truncate]);
             let error = prop_oneof![3 => Just(DiskErrorKind::Io), 1 => Just(DiskErrorKind::NoSpace)];
             (one, prop_oneof![2 => often, 1 => seldom], error, any::<bool>())
-                .prop_map(|(broker, fail, error, once)| Action::Disk(DiskFault { broker, fail, error, once }))
+                .prop_map(|(broker, fail, error, once)| {
+                    Action::Disk(DiskFault { broker, fail, error, once, lasts: None })
+                })
                 .boxed()
         }
         Kind::FullDisk => (one, 0u64..32_768, length())
@@ -240,7 +242,7 @@ fn process(shape: &Shape, kind: Kind, waits: bool) -> BoxedStrategy<Action> {
             .prop_map(|(broker, millis, drift_ppm)| {
                 // A clock fault without jump and drift would be no fault.
                 let millis = if millis == 0 { 1 } else { millis };
-                Action::Clock(Clock { broker, offset: Offset(millis * 1_000_000), drift_ppm })
+                Action::Clock(Clock { broker, offset: Offset(millis * 1_000_000), drift_ppm, lasts: None })
             })
             .boxed(),
         Kind::Crash | Kind::PowerLoss => {

@@ -54,7 +54,12 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let mut actions = Vec::new();
     if draws.percent(SKEWED) && clients.iter().any(Target::is_producer) {
         let offset = Offset(draws.pick(&[-60, -2, 2, 60]) * 1_000_000_000);
-        actions.push(Action::Clock(Clock { broker: Target::Client(ClientKind::Producer, 0), offset, drift_ppm: 0 }));
+        actions.push(Action::Clock(Clock {
+            broker: Target::Client(ClientKind::Producer, 0),
+            offset,
+            drift_ppm: 0,
+            lasts: None,
+        }));
     }
     clients.retain(|_| draws.percent(RESTARTED));
     actions.extend(clients.into_iter().map(|of| {

@@ -218,7 +218,7 @@ fn vary_timestamps(scenario: &mut Scenario, draws: &mut Draws) {
         1 => {
             own.timestamp_lag = Some(SpanRange { min: Span::ZERO, max: Span::from_secs(3) });
             let (broker, offset) = (Target::Client(ClientKind::Producer, 0), Offset(Span::from_secs(60).0 as i64));
-            add(scenario, 0, Action::Clock(Clock { broker, offset, drift_ppm: 0 }));
+            add(scenario, 0, Action::Clock(Clock { broker, offset, drift_ppm: 0, lasts: None }));
         }
         _ => {}
     }

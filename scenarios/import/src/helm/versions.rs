@@ -44,9 +44,7 @@ pub(super) fn fitting(values: &Yaml) -> Vec<Generation> {
     } else {
         0
     };
-    let has_old_key = values.has_any("allowPlaintextListener auth replicaCount")
-        || values["kraft"].has_any("processRoles")
-        || values.pairs().any(|(key, _)| old_setting(key).is_some());
+    let has_old_key = has_old_key(values);
     // Sizing ZooKeeper without enabling it has an effect only where it is the default.
     let relies_on_zookeeper = has_old_key && zookeeper.has_any("replicaCount") && !zookeeper.has_any("enabled");
     let limits = [
@@ -58,6 +56,13 @@ pub(super) fn fitting(values: &Yaml) -> Vec<Generation> {
     ];
     let newest = limits.iter().find(|(limit, applies)| *applies && *limit >= oldest).map_or(u32::MAX, |found| found.0);
     GENERATIONS.into_iter().filter(|generation| (oldest..=newest).contains(&generation.version.major)).collect()
+}
+
+/// Whether the values have a key that no chart reads since version 24.
+pub(super) fn has_old_key(values: &Yaml) -> bool {
+    values.has_any("allowPlaintextListener auth replicaCount")
+        || values["kraft"].has_any("processRoles")
+        || values.pairs().any(|(key, _)| old_setting(key).is_some())
 }
 
 /// The version of Bitnami's chart that the `Chart.yaml` beside a file of values depends on. A range counts if it has one major version.

@@ -75,8 +75,8 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
             "`value_size` does not go with serializer \"integer\"",
             "an integer has 8 bytes",
         );
-    } else if producer.value_size.max > 1_000_000 {
-        cx.error_at(&at("value_size"), "a value larger than a workload generates", "Tribunal's own limit is 1 MB");
+    } else if producer.value_size.max > 100_000_000 {
+        cx.error_at(&at("value_size"), "a value larger than a workload generates", "Tribunal's own limit is 100 MB");
     }
     transactions(cx, &at, producer);
     partitioner(cx, setup, &at, producer);

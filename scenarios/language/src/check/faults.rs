@@ -206,7 +206,10 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
                 cx.error_at(&at("disk"), "the time of the process's death is not known in advance", label);
             }
         }
-        Action::Disk(disk) => check_disk_owner(cx, setup, &at("broker"), &disk.broker),
+        Action::Disk(disk) => {
+            check_disk_owner(cx, setup, &at("broker"), &disk.broker);
+            disk.lasts.into_iter().for_each(|lasts| positive(cx, &beside("for"), lasts));
+        }
         Action::Decommission(leaving) => {
             check_registered(cx, setup, &at("broker"), &leaving.broker);
             positive(cx, &at("look"), leaving.look);

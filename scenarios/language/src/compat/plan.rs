@@ -63,6 +63,7 @@ impl Released for Plan {
             expect: self.expect.to_working(),
             found: self.found.to_working(),
             branches: Vec::new(),
+            shared_lines: Vec::new(),
             live: internal::Live::default(),
         };
         Tables::of_plan(&mut plan).set(&self.annexed());

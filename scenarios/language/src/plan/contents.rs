@@ -32,6 +32,8 @@ pub struct Plan {
     pub workloads: Vec<Workload>,
     /// The faults.
     pub faults: Vec<Fault>,
+    /// The lines of the scenario on which several faults are written. Those of any other line were drawn from one table.
+    pub shared_lines: Vec<u32>,
     /// The expectations.
     pub expect: Expect,
     /// In a regression: the failure that was found.

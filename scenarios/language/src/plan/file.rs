@@ -65,6 +65,7 @@ struct PlanKeys {
     path: String,
     seed: Seed,
     branches: Vec<Branch>,
+    shared_lines: Option<Vec<u32>>,
     duration: Span,
     clock_offsets: Vec<Offset>,
     cluster: Cluster,
@@ -91,6 +92,7 @@ impl Keys for PlanKeys {
         v.key("signature", "In a regression: what was found.", &mut self.signature);
         v.key("bugs", "In a regression: bugs that were planted, without which it must hold.", &mut self.bugs);
         v.key("trace_hash", "In a regression: of the run that found it.", &mut self.trace_hash);
+        v.key("shared_lines", "The lines of the scenario on which several faults are written.", &mut self.shared_lines);
         v.tables("branch", "Another seed from a time on.", &mut self.branches);
         v.table("cluster", "As in a scenario.", &mut self.cluster);
         v.tables("topic", "As in a scenario.", &mut self.topics);
@@ -132,6 +134,7 @@ impl Plan {
             path: plan.path,
             seed: Seed(plan.seed),
             branches: plan.branches,
+            shared_lines: Some(plan.shared_lines).filter(|lines| !lines.is_empty()),
             duration: plan.duration,
             clock_offsets: plan.clock_offsets,
             cluster: Cluster { timing: plan.cluster.is_settled().then_some(Timing::Settled), ..plan.cluster },
@@ -232,6 +235,7 @@ impl PlanKeys {
             path: self.path,
             seed: self.seed.0,
             branches: self.branches,
+            shared_lines: self.shared_lines.unwrap_or_default(),
             duration: self.duration,
             cluster: self.cluster,
             clock_offsets: self.clock_offsets,

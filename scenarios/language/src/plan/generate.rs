@@ -46,6 +46,7 @@ impl Plan {
             path: scenario.path.clone(),
             seed,
             branches: Vec::new(),
+            shared_lines: shared_lines(scenario),
             duration: scenario.duration,
             cluster,
             clock_offsets,
@@ -142,7 +143,7 @@ impl<'s> Draw<'s> {
                 let drift_ppm = if stream.percent(25) { stream.below(100_001) as i32 - 50_000 } else { 0 };
                 let millis = 1 + stream.below(5_000) as i64;
                 let offset = Offset(if stream.percent(50) { millis } else { -millis } * 1_000_000);
-                Action::Clock(Clock { broker: self.broker(stream), offset, drift_ppm })
+                Action::Clock(Clock { broker: self.broker(stream), offset, drift_ppm, lasts: None })
             }
             FaultKind::Corrupt => {
                 let how = if stream.percent(75) { Corruption::Rot } else { Corruption::Misdirected };
@@ -248,7 +249,7 @@ impl<'s> Draw<'s> {
         ];
         let fail = *stream.pick(&OPERATIONS);
         let error = if stream.percent(70) { DiskErrorKind::Io } else { DiskErrorKind::NoSpace };
-        DiskFault { broker: self.broker(stream), fail, error, once: stream.percent(80) }
+        DiskFault { broker: self.broker(stream), fail, error, once: stream.percent(80), lasts: None }
     }
 
     /// Draws a broker, by id or by role. Leaders are drawn more often than followers, because faults of leaders matter
@@ -333,4 +334,15 @@ fn undone(begin: Span, after: After) -> Span {
         After::Span(span) => Span(begin.0.saturating_add(span.0)),
         After::Never => Span(u64::MAX),
     }
+}
+
+fn shared_lines(scenario: &Scenario) -> Vec<u32> {
+    let lines = Vec::from_iter(scenario.faults.iter().map(|fault| match fault {
+        ScenarioFault::Once(fault) => (fault.line, true),
+        ScenarioFault::Random(random) => (random.line, false),
+    }));
+    let shared = lines
+        .chunk_by(|a, b| a.0 == b.0)
+        .filter(|same| same.len() > 1 && same.iter().all(|(_, is_written)| *is_written));
+    shared.map(|same| same[0].0).filter(|line| *line > 0).collect()
 }

@@ -60,7 +60,30 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
         Some(_) => (loses_power && !can.has(Feature::Internals))
             .then_some("a power loss here also takes records that were synced for flush.ms; --world sim keeps them"),
     };
-    ignored.into_iter().chain(on_kafka).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
+    let own = broker_settings(plan);
+    let values =
+        settings::BROKER.iter().filter(|known| known.default.is_some()).filter_map(|known| match known.support {
+            Support::Field(get, _) => Some((known.name, get(&own)?)),
+            _ => None,
+        });
+    // Brokers in child processes report their own.
+    let is_ours = can.has(Feature::Internals) && plan.cluster.defaults == Some(Defaults::Kafka);
+    let changed = is_ours.then(|| note_on_changed_defaults(plan, values)).flatten();
+    ignored.into_iter().chain(on_kafka).chain(changed).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
+}
+
+/// With `defaults = "kafka"`: a note on those of a broker's settings that have neither Kafka's value nor one that the user wrote.
+#[doc(hidden)]
+pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n str, String)>) -> Option<String> {
+    let given = plan.cluster.broker_settings();
+    let has_key = |name: &str| Scope::Broker.keys().any(|(own, key)| own == name && key.is_some());
+    let changed = all.filter(|(name, value)| {
+        let is_default = settings::broker(name).and_then(|known| known.default).is_some_and(|default| default == value);
+        !is_default && !given.0.contains_key(*name) && !has_key(name) && !settings::is_of_deployment(name)
+    });
+    let changed = Vec::from_iter(changed.map(|(name, value)| format!("{name}={value}")));
+    (plan.cluster.defaults == Some(Defaults::Kafka) && !changed.is_empty())
+        .then(|| format!("these broker settings differ from Kafka's defaults: {}", changed.join(", ")))
 }
 
 /// A note for each altered broker setting that topics override.

@@ -94,7 +94,11 @@ impl Faults {
                     if clock.offset.0 != 0 {
                         self.move_clock(kernel, node, clock.offset.0);
                     }
-                    self.hold(Task::SetClock { node, nanos: clock.offset.0, drifts: clock.drift_ppm != 0 });
+                    let end = Task::SetClock { node, nanos: clock.offset.0, drifts: clock.drift_ppm != 0 };
+                    match clock.lasts {
+                        Some(lasts) => self.schedule(kernel, now + lasts, end),
+                        None => self.hold(end),
+                    }
                     if clock.drift_ppm != 0 {
                         self.drift_clock(kernel, node, clock.drift_ppm);
                     }

@@ -26,13 +26,16 @@ impl Faults {
     pub(crate) fn deviations(&self, plan: &Plan, armed: &[usize]) -> Deviations {
         let mut happened = vec![None; plan.faults.len()];
         self.log.happened.iter().for_each(|one| happened[one.fault] = Some(one));
-        let mut lines: SortedMap<u32, Vec<usize>> = SortedMap::new();
+        let mut lines: SortedMap<(u32, Option<usize>), Vec<usize>> = SortedMap::new();
         for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| !is_release(fault)) {
-            lines.entry(fault.line).or_default().push(index);
+            lines
+                .entry((fault.line, plan.shared_lines.contains(&fault.line).then_some(index)))
+                .or_default()
+                .push(index);
         }
         let mut all = Deviations::default();
-        for (line, faults) in lines {
-            let article = if faults.len() > 1 { "a" } else { "the" };
+        for ((line, among_others), faults) in lines {
+            let article = if faults.len() > 1 || among_others.is_some() { "a" } else { "the" };
             let which = if line == 0 { "a fault".to_owned() } else { format!("{article} fault at line {line}") };
             let own = Vec::from_iter(faults.iter().filter_map(|index| happened[*index]));
             let (changes, is_shorter) = self.changes(plan, &own);

@@ -48,12 +48,16 @@ impl Faults {
         let damage = if op == DiskOp::Sync { Damage::SyncFailure } else { Damage::Unclean };
         if self.may_damage(kernel, node, damage) {
             self.expect_halt(kernel, node);
-            kernel.apply(KernelFault::DiskFail { node, op, error, repeat });
+            self.impose_disk_error(kernel, KernelFault::DiskFail { node, op, error, repeat }, disk.lasts);
         } else if op == DiskOp::Sync && self.atlas.allows(kernel, node, Damage::Unclean) {
             // A failed append stops the broker too, and loses nothing that it has acknowledged.
             self.log.weaken(node, super::weakening::Weakening::FailedAppend);
             self.expect_halt(kernel, node);
-            kernel.apply(KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat });
+            self.impose_disk_error(
+                kernel,
+                KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat },
+                disk.lasts,
+            );
         }
     }
 
@@ -65,7 +69,7 @@ impl Faults {
         }
     }
 
-    pub(super) fn on_space_freed(&mut self, kernel: &mut SimKernel, node: NodeId) {
+    pub(super) fn on_disk_repaired(&mut self, kernel: &mut SimKernel, node: NodeId) {
         self.atlas.spare(kernel, node);
         self.failed_disks.get_mut(&node).into_iter().for_each(|state| *state = DiskState::Repaired);
         self.restart_repaired(kernel);

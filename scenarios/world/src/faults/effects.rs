@@ -2,8 +2,8 @@
 //!
 //! A setting follows from all faults that are active on it: the strongest holds. So the end of one leaves the others in effect.
 
-use tribunal_contract::{NodeId, Time};
-use tribunal_sim::Fault;
+use tribunal_contract::{NodeId, Span, Time};
+use tribunal_sim::{Fault, Repeat};
 
 use crate::faults::{Faults, SimKernel, Task};
 
@@ -47,9 +47,33 @@ impl Faults {
         self.schedule(kernel, until, Task::Lift(token));
     }
 
+    /// Errors of different operations add up. One without a length lasts until the cluster is healed.
+    pub(super) fn impose_disk_error(&mut self, kernel: &mut SimKernel, fault: Fault, lasts: Option<Span>) {
+        let token = lasts.map_or(usize::MAX, |_| self.tasks.len());
+        self.effects.push((token, fault));
+        kernel.apply(fault);
+        if let Some(until) = lasts.map(|lasts| kernel.now() + lasts) {
+            self.schedule(kernel, until, Task::Lift(token));
+        }
+    }
+
+    fn end_disk_error(&mut self, kernel: &mut SimKernel, node: NodeId) {
+        kernel.apply(Fault::DiskHeal { node });
+        let goes_on = |fault: &Fault| matches!(fault, Fault::DiskFail { node: own, repeat: Repeat::UntilHealed, .. } if *own == node);
+        let others = Vec::from_iter(self.effects.iter().map(|(_, fault)| *fault).filter(goes_on));
+        others.iter().for_each(|fault| _ = kernel.apply(*fault));
+        if others.is_empty() {
+            self.on_disk_repaired(kernel, node);
+        }
+    }
+
     /// Ends the faults of one call of [`Faults::impose`].
     pub(crate) fn lift(&mut self, kernel: &mut SimKernel, token: usize) {
         for (_, ended) in Vec::from_iter(self.effects.extract_if(.., |(of, _)| *of == token)) {
+            if let Fault::DiskFail { node, .. } = ended {
+                self.end_disk_error(kernel, node);
+                continue;
+            }
             let (restored, severity) = opposite(ended);
             match self.strongest(ended) {
                 Some(other) if opposite(other).1 < severity => _ = kernel.apply(other),
@@ -57,7 +81,7 @@ impl Faults {
                 None => {
                     kernel.apply(restored);
                     if let Fault::DiskCapacity { node, .. } = ended {
-                        self.on_space_freed(kernel, node);
+                        self.on_disk_repaired(kernel, node);
                     }
                 }
             }

@@ -195,9 +195,9 @@ impl FaultLog {
 /// Whether an action has no duration.
 fn is_momentary(action: &Action) -> bool {
     match action {
+        Action::Clock(clock) => clock.lasts.is_none(),
         Action::Disk(disk) => disk.once,
         Action::AlterTopic(_)
-        | Action::Clock(_)
         | Action::Corrupt(_)
         | Action::DeleteRecords(_)
         | Action::Elect(_)

@@ -11,7 +11,11 @@ impl Faults {
     pub(crate) fn heal(&mut self, plan: &Plan, kernel: &mut SimKernel) {
         self.log.heal(plan, kernel.now());
         self.end_operations(kernel);
-        self.tasks.iter_mut().for_each(|task| *task = None);
+        for (token, task) in Vec::from_iter(self.tasks.iter_mut().map(Option::take).enumerate()) {
+            if let Some((_, super::Task::SetClock { node, nanos, .. })) = task.filter(|_| !self.held.contains(&token)) {
+                self.move_clock(kernel, node, nanos.saturating_neg());
+            }
+        }
         self.restore(kernel);
         self.correct_clocks(plan, kernel);
     }

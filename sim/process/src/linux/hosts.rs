@@ -18,7 +18,7 @@ use super::disk::{Disk, content_hash, walk};
 use super::paths::below;
 use super::schedule::Timer;
 use super::{Draws, Id, Processes};
-use crate::{Event, Host, Tree};
+use crate::{Event, Host, IncidentKind, Tree};
 
 /// The interval at which Linux looks for old dirty pages, in nanoseconds.
 const WRITE_BACK: u64 = 5_000_000_000;
@@ -39,6 +39,8 @@ pub(super) struct HostState {
     pub(super) disk: Disk,
     device: DiskConfig,
     draws: Draws,
+    /// For what survives a power loss.
+    loss_draws: Draws,
     /// The operations that fail, each with its error number.
     failures: SortedMap<DiskOp, (i32, Repeat)>,
     /// The file whose next write lands in another file, that file, and the position there.
@@ -156,6 +158,7 @@ impl Processes {
             disk,
             device,
             draws: Draws(self.settings.seed.fork("disks").index(self.hosts.len() as u64), 0),
+            loss_draws: Draws(self.settings.seed.fork("power losses").index(self.hosts.len() as u64), 0),
             failures: SortedMap::new(),
             misdirection: None,
             stalled: None,
@@ -216,9 +219,9 @@ impl Processes {
         let state = &mut self.hosts[host.0];
         state.crash = None;
         if loses_power {
-            self.note_unsynced(host);
-            let state = &mut self.hosts[host.0];
-            let lost = state.disk.lose_power().into_iter().map(|(path, bytes)| (state.name_of(&path), bytes)).collect();
+            let losses = state.disk.lose_power(&mut state.loss_draws.fork(), state.device.torn_tail_percent);
+            let lost = losses.written.into_iter().map(|(path, bytes)| (state.name_of(&path), bytes)).collect();
+            self.note_losses(host, losses.of_files);
             self.events.push(Event::PowerLost(host, lost));
             if self.hosts[host.0].is_sealed() {
                 self.note_changed_disk(host);
@@ -226,10 +229,10 @@ impl Processes {
         }
     }
 
-    /// Notes what a power loss is about to change, under the name of the host's last command.
-    fn note_unsynced(&mut self, host: Host) {
+    /// Notes what a power loss has changed, under the name of the host's last command.
+    fn note_losses(&mut self, host: Host, losses: SortedMap<PathBuf, IncidentKind>) {
         let Some(tree) = self.trees.iter().rposition(|tree| tree.host == Some(host)) else { return };
-        for (path, kind) in self.hosts[host.0].disk.unsynced_files() {
+        for (path, kind) in losses {
             let visible = self.visible_path(Some(host), path.as_os_str().as_bytes());
             self.note_incident(Tree(tree), kind, String::from_utf8_lossy(&visible).into());
         }

@@ -40,7 +40,7 @@ use std::process::{Command, Stdio};
 use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_sim::{Seed, StableHasher};
 
-use self::calls::{Call, FileId, Files, Futexes, IntervalTimer, Segment, Signal, SignalActions};
+use self::calls::{Call, Files, Futexes, IntervalTimer, Segment, Signal, SignalActions};
 pub(crate) use self::checkpoint::Checkpoint;
 use self::hosts::HostState;
 use self::objects::{Descriptor, Endpoint, Family, Objects, Peer};
@@ -154,8 +154,6 @@ struct Process {
     group: Id,
     session: Id,
     descriptors: SortedMap<i32, Descriptor>,
-    /// The writable mappings of files on its host's disk by their first address, each with its end.
-    mappings: SortedMap<u64, (u64, FileId)>,
     /// The ids of its shared memory segments, by their addresses.
     segments: SortedMap<u64, u32>,
     actions: SignalActions,
@@ -362,7 +360,6 @@ impl Processes {
             group: id,
             session: id,
             descriptors: (0..).zip(ends.map(|object| Descriptor { object, closes_on_exec: false })).collect(),
-            mappings: SortedMap::new(),
             segments: SortedMap::new(),
             actions: SignalActions::default(),
             signals: Vec::new(),

@@ -81,10 +81,12 @@ fn each_operation_can_fail_once() {
 #[test]
 fn a_later_sync_does_not_save_the_data_of_a_failed_one() {
     let fault = Fault::DiskFail { node: NODE, op: DiskOp::Sync, error: DiskError::Io, repeat: Repeat::Once };
-    let mut run = with_fault(fault, "for n in 1 2 3; do printf $n >> a; sync a; sleep 1; done");
-    assert_eq!(contents(&run), "a=123");
-    run.apply(Fault::PowerLoss { node: NODE });
-    assert_eq!(contents(&run), "a=1_3");
+    // The third write makes the page of the second dirty again, unless it has a page of its own.
+    for (width, left) in [(1, "a=123"), (4_096, "a=13")] {
+        let mut run = with_fault(fault, &format!("for n in 1 2 3; do printf %{width}s $n >> a; sync a; sleep 1; done"));
+        run.apply(Fault::PowerLoss { node: NODE });
+        assert_eq!(contents(&run).replace([' ', '_'], ""), left);
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod disks;
 mod faults;
 mod images;
 mod limits;
+mod power_losses;
 mod programs;
 mod run;
 mod snapshots;

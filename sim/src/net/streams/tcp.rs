@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use tribunal_contract::{ConnId, NodeId, SortedMap, Span};
 
-use super::{Card, NodeAddress, StreamState, TcpTimeouts};
+use super::{Card, NodeAddress, StreamState, TcpTimeouts, WINDOW};
 use crate::net::link::{Links, OF_STREAMS, RETRANSMISSION, retransmission_timeout};
 use crate::{NetConfig, Seed};
 
@@ -15,6 +15,7 @@ const FIRST_SYN_TIMEOUT: u64 = Span::from_secs(1).0;
 const CONNECTS_WITHIN: u64 = Span::from_secs(127).0;
 /// The time of all retransmissions with `tcp_retries2` = 15.
 const RETRANSMITS_FOR: u64 = Span::from_millis(924_600).0;
+const LONGEST_BACKOFF: u64 = Span::from_secs(120).0;
 /// A program may connect again at once, so an attempt takes this long even on a link without latency.
 const SHORTEST_HANDSHAKE: u64 = 100_000;
 
@@ -50,6 +51,10 @@ pub(super) struct End {
     /// When it last heard of its peer, and the keep-alive probes that it has sent since.
     heard: u64,
     probes: u32,
+    /// Whether a SYN has arrived that nobody has taken yet.
+    pub(super) has_attempt: bool,
+    /// When it next repeats something that a peer without the connection has not answered.
+    repeats_at: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -110,11 +115,17 @@ impl End {
             unacknowledged_since: None,
             heard: 0,
             probes: 0,
+            has_attempt: false,
+            repeats_at: None,
         }
     }
 
     fn has_failed(&self) -> bool {
         matches!(self.state, StreamState::Reset | StreamState::TimedOut)
+    }
+
+    fn acknowledges(&self) -> bool {
+        !self.has_failed() && self.segments.back() != Some(&Segment::Reset)
     }
 
     pub(super) fn can_send(&self) -> bool {
@@ -169,12 +180,19 @@ impl Connection {
                 self.transmit(side, around);
                 self.check_timeouts(side, around);
             }
+            (0..2).for_each(|side| self.repeat_unanswered(side, around));
             if self.ends.iter().all(|end| end.arrivals.len() == end.segments.len()) {
                 break;
             }
         }
-        let times =
-            |end: &End| [end.arrivals.front().copied().filter(|_| !end.is_stalled), end.gives_up_at(), end.probes_at()];
+        let times = |end: &End| {
+            [
+                end.arrivals.front().copied().filter(|_| !end.is_stalled),
+                end.gives_up_at(),
+                end.probes_at(),
+                end.repeats_at,
+            ]
+        };
         self.due = self.ends.iter().flat_map(times).flatten().min().map(|at| at.max(around.now));
         std::mem::take(&mut self.has_news)
     }
@@ -199,7 +217,10 @@ impl Connection {
             let (is_lost, end) = (self.is_lost(side, around), &mut self.ends[side]);
             end.unacknowledged_since.get_or_insert(now);
             let is_handshake = matches!(end.segments[0], Segment::Syn | Segment::SynAck);
-            if !passes && !is_handshake {
+            if (!passes || is_lost) && end.segments[0] == Segment::Reset {
+                // Nothing acknowledges a reset, so it is sent only once.
+                end.fail(StreamState::Reset);
+            } else if !passes && !is_handshake {
                 end.is_stalled = true;
             } else if !passes || is_lost {
                 let first = if is_handshake { FIRST_SYN_TIMEOUT } else { RETRANSMISSION.0 };
@@ -207,16 +228,46 @@ impl Connection {
                 end.losses += 1;
             } else if let Some((segment, _)) = end.segments.pop_front().zip(end.arrivals.pop_front()) {
                 (end.losses, end.in_flight) = (0, end.in_flight - segment.len());
-                if returns && segment != Segment::Syn {
+                let is_syn = segment == Segment::Syn;
+                self.deliver(1 - side, segment, now);
+                if returns && !is_syn && self.ends[1 - side].acknowledges() {
+                    let end = &mut self.ends[side];
                     (end.heard, end.probes, end.unacknowledged_since) = (now, 0, None);
                 }
-                self.deliver(1 - side, segment, now);
             }
         }
-        let end = &mut self.ends[side];
-        if passes && returns && end.losses == 0 && end.state != StreamState::Opening {
+        let (is_acknowledged, end) = (self.ends[1 - side].acknowledges(), &mut self.ends[side]);
+        if passes && returns && is_acknowledged && end.losses == 0 && end.state != StreamState::Opening {
             end.unacknowledged_since = None;
         }
+    }
+
+    /// Linux repeats a SYN or bytes that are not acknowledged, and probes a closed window (RFC 9293, 3.8.1 and 3.8.6.1). Once they have
+    /// arrived, that matters only if the peer has lost the connection since.
+    fn repeat_unanswered(&mut self, side: usize, around: &mut Surroundings<'_>) {
+        let (now, [end, peer]) = (around.now, self.ends.get_disjoint_mut([side, 1 - side]).expect("two sides"));
+        let is_due = end.repeats_at.take().is_some_and(|at| at <= now);
+        if !peer.has_failed() || end.has_failed() || !end.has_owner || !end.segments.is_empty() {
+            return;
+        }
+        if peer.inbox.len() >= WINDOW {
+            end.unacknowledged_since.get_or_insert(end.heard.max(now.saturating_sub(LONGEST_BACKOFF)));
+        }
+        let Some(since) = end.unacknowledged_since else { return };
+        let is_opening = end.state == StreamState::Opening;
+        if is_due && around.reaches(end.address, peer.address) {
+            match is_opening {
+                true if peer.has_owner => {}
+                true => end.push(Segment::Syn),
+                false => peer.answer_with_reset(),
+            }
+        }
+        let first = if is_opening { FIRST_SYN_TIMEOUT } else { RETRANSMISSION.0 };
+        let mut times = (0..).scan(since, |at, losses| {
+            *at += retransmission_timeout(first, losses);
+            Some(*at)
+        });
+        end.repeats_at = times.find(|at| *at > now);
     }
 
     fn is_lost(&mut self, side: usize, around: &Surroundings<'_>) -> bool {
@@ -231,7 +282,7 @@ impl Connection {
         let end = &mut self.ends[side];
         (end.heard, end.probes, self.has_news[side]) = (now, 0, true);
         match segment {
-            Segment::Syn => *end = End { heard: now, ..End::new(end.address, true) },
+            Segment::Syn => *end = End { heard: now, has_attempt: true, ..End::new(end.address, true) },
             Segment::Reset => end.fail(StreamState::Reset),
             _ if end.has_failed() => end.answer_with_reset(),
             Segment::Fin => end.state = StreamState::Ended,

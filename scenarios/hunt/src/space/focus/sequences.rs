@@ -248,7 +248,7 @@ fn failed_recovery(_: &mut Scenario, draws: &mut Draws) -> Sequence {
     let fail = draws.pick(&[DiskOperation::Open, DiskOperation::Read, DiskOperation::Truncate]);
     vec![
         (at.clone(), 0, stop(broker.clone(), Span::from_millis(700), draws)),
-        (at, 600, Action::Disk(DiskFault { broker, fail, error: DiskErrorKind::Io, once: true })),
+        (at, 600, Action::Disk(DiskFault { broker, fail, error: DiskErrorKind::Io, once: true, lasts: None })),
     ]
 }
 

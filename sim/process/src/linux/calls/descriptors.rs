@@ -242,14 +242,6 @@ impl Processes {
         }
     }
 
-    /// The same for a call that copies, which must not bypass the disk of a host.
-    pub(in crate::linux) fn copy_between_files(&mut self, to: u64, from: u64) -> Reply {
-        match self.file_on_disk(to as i32).or(self.file_on_disk(from as i32)) {
-            Some(_) => self.free(Err(Fails(EINVAL))),
-            None => self.pass_for_files(&[to, from], EINVAL),
-        }
-    }
-
     /// Lets the current call wait for a change of an object, unless it must not wait.
     pub(super) fn wait_on(&mut self, id: u64, flags: i32, timeout: Timeout) -> Reply {
         if self.objects[id].is_nonblocking || flags & libc::MSG_DONTWAIT != 0 {

@@ -92,7 +92,7 @@ impl Processes {
         self.call().held.take().into_iter().for_each(|socket| self.release(socket));
         let space = match (self.simulated(from as i32), self.simulated(to as i32).map(|id| &self.objects[id].kind)) {
             (None, Some(Kind::Endpoint(endpoint))) => self.objects.space(endpoint),
-            _ => return self.copy_between_files(to, from),
+            _ => return self.copy_between_files((to, 0), (from, offset), count),
         };
         let position = match offset {
             0 => self.offset_and_flags(from as i32).ok_or(Fails(EBADF))?.0,

@@ -1,13 +1,14 @@
 //! What the calls on files do to the disk of a host, and how its faults make them fail or wait.
 
 use std::fs::{self, File};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use tribunal_sim::DiskOp;
 
 use super::Halt::{self, Fails};
-use super::{Arguments, Buffer, FileId, Reply, Timeout, total};
+use super::{Arguments, Buffer, FileId, Reply, Timeout, total, word};
 use crate::linux::Processes;
 use crate::linux::disk::Disk;
 use crate::linux::hosts::{HostKind, HostState};
@@ -16,6 +17,11 @@ use crate::linux::paths::path;
 
 /// The nanoseconds that a sync takes outside the disk of a sealed host.
 pub(in crate::linux) const SYNC: u64 = 500_000;
+
+/// The disk keeps an entry for each unsynced page.
+const LARGEST_ALLOCATION: u64 = 64 << 30;
+/// Linux writes no more in one call.
+const LONGEST_WRITE: u64 = 0x7fff_f000;
 
 impl Processes {
     fn own_host(&mut self) -> &mut HostState {
@@ -103,6 +109,7 @@ impl Processes {
                 }
                 if flags & libc::O_TRUNC != 0 {
                     host.disk.before_resize(FileId::of(file), 0)?;
+                    self.schedule_write_back();
                 }
             }
             _ => {}
@@ -118,16 +125,29 @@ impl Processes {
     pub(super) fn change_names_on_disk(&mut self, places: &[usize], paths: &[PathBuf], adds_name: bool) -> Reply {
         let Some(last) = paths.last() else { return self.pass_with_paths(places) };
         self.sharing_disks().for_each(|disk| paths.iter().for_each(|path| disk.release_name(path)));
+        let (number, flags) = (self.call().registers.number(), self.call().registers.arguments()[4] as u32);
+        let file_at = |path| fs::symlink_metadata(path).ok().map(|file| FileId::of(&file));
         match paths {
+            [from, to] if matches!(number, libc::SYS_link | libc::SYS_linkat) => {
+                self.begin_change(DiskOp::Create)?;
+                self.pass_with_paths(places)?;
+                return Ok(self.own_host().disk.linked(from, to).map(|()| 0)?);
+            }
             // Users' programs need these calls to work, so their files count as synced.
             _ if (adds_name || paths.len() < places.len()) && !self.is_sealed() => {
                 paths.iter().for_each(|path| self.own_host().disk.release_name(path));
                 return self.pass_with_paths(places);
             }
-            // A file with two names could not be followed by its path.
+            // A file behind a symbolic link could not be followed by its path.
             _ if adds_name => return Err(Fails(libc::EPERM)),
             _ if paths.len() < places.len() => return Err(Fails(libc::EXDEV)),
-            [from, to] if from == to => return self.pass_with_paths(places),
+            [from, to] if from == to || file_at(from).is_some() && file_at(from) == file_at(to) => {
+                return self.pass_with_paths(places);
+            }
+            [one, other] if number == libc::SYS_renameat2 && flags & libc::RENAME_EXCHANGE != 0 => {
+                self.begin_change(DiskOp::Rename)?;
+                return self.pass_with_paths(places).inspect(|_| self.own_host().disk.exchanged(one, other));
+            }
             _ => {}
         }
         let existed = fs::symlink_metadata(last).is_ok();
@@ -138,7 +158,7 @@ impl Processes {
             disk.removed(last, kept);
         }
         if let [from, to] = paths {
-            disk.moved(from, to);
+            disk.moved(from, to, existed);
         }
         Ok(result)
     }
@@ -150,24 +170,12 @@ impl Processes {
     /// Writes to a file at a position, or else at that of its descriptor.
     pub(in crate::linux) fn write_file(&mut self, fd: i32, buffers: &[Buffer], position: Option<u64>) -> Reply {
         let Some(file) = self.file_to_change(fd) else { return self.pass_write(fd, buffers) };
-        let (offset, flags) = self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
-        // The page cache takes the first write to a clean file. Later ones wait for its write-back.
-        let is_cached = !self.own_host().disk.is_dirty(file) && flags & libc::O_DSYNC == 0;
-        let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
-        let disk = &mut begin(self, DiskOp::Append)?.disk;
-        let end = if flags & libc::O_APPEND != 0 { disk.length_of(file) } else { None };
-        let start = end.or(position.filter(|given| *given != u64::MAX)).unwrap_or(offset);
-        if !disk.before_write(file, start..start.saturating_add(total(buffers) as u64))? {
-            return Err(Fails(libc::ENOSPC));
-        }
-        let length = self.pass_write(fd, buffers)?;
-        let HostState { disk, misdirection, .. } = self.own_host();
-        if flags & libc::O_DSYNC != 0 {
-            disk.synced(file, u64::MAX, false)?;
-        }
+        let written =
+            self.write_to_disk((fd, file), position, total(buffers) as u64, |all| all.pass_write(fd, buffers))?;
+        let (HostState { disk, misdirection, .. }, length) = (self.own_host(), written.end - written.start);
         if let Some((from, to, position)) = misdirection.take_if(|(from, ..)| disk.path_of(file) == Some(from)) {
             let bytes = self.gather(buffers, 0, length as usize)?;
-            File::options().write(true).open(from)?.write_all_at(&vec![0; bytes.len()], start)?;
+            File::options().write(true).open(from)?.write_all_at(&vec![0; bytes.len()], written.start)?;
             // The other file may be shorter by now, or gone.
             if let Ok(to) = File::options().write(true).open(to) {
                 let space = to.metadata()?.len().saturating_sub(position);
@@ -175,6 +183,55 @@ impl Processes {
             }
         }
         Ok(length)
+    }
+
+    /// Lets `write` change at most `length` bytes. Returns the range that it has written.
+    fn write_to_disk(
+        &mut self,
+        (fd, file): (i32, FileId),
+        position: Option<u64>,
+        length: u64,
+        write: impl FnOnce(&mut Processes) -> Reply,
+    ) -> Result<Range<u64>, Halt> {
+        let ((offset, flags), call) = (self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?, self.call().registers);
+        let of_call = if call.number() == libc::SYS_pwritev2 { call.arguments()[5] as i32 } else { 0 };
+        let syncs = flags & libc::O_DSYNC != 0 || of_call & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0;
+        // The page cache takes the first write to a clean file. Later ones wait for its write-back.
+        let is_cached = !self.own_host().disk.is_dirty(file) && !syncs;
+        let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
+        let disk = &mut begin(self, DiskOp::Append)?.disk;
+        let appends = flags & libc::O_APPEND != 0 || of_call & libc::RWF_APPEND != 0;
+        let end = if appends { disk.length_of(file) } else { None };
+        let start = end.or(position.filter(|given| *given != u64::MAX)).unwrap_or(offset);
+        if !disk.before_write(file, start..start.saturating_add(length.min(LONGEST_WRITE)))? {
+            return Err(Fails(libc::ENOSPC));
+        }
+        let written = start..start + write(self)?;
+        if syncs && !written.is_empty() {
+            self.complete_sync(file, written.clone())?;
+        }
+        Ok(written)
+    }
+
+    /// `sendfile` and `copy_file_range`. Each descriptor has the address of its position, or 0 for its own.
+    pub(in crate::linux) fn copy_between_files(&mut self, to: (u64, u64), from: (u64, u64), count: u64) -> Reply {
+        let (is_read, copy) = (self.file_on_disk(from.0 as i32).is_some(), |all: &mut Processes| {
+            all.pass_for_files(&[to.0, from.0], libc::EINVAL)
+        });
+        if [to.0, from.0].iter().any(|fd| self.simulated(*fd as i32).is_some()) {
+            return if is_read { self.free(Err(Fails(libc::EINVAL))) } else { copy(self) };
+        }
+        self.attempt_read(from.0 as i32)?;
+        let Some(file) = self.file_to_change(to.0 as i32) else { return copy(self) };
+        let [target, source] = [to, from].map(|(fd, address)| match address {
+            0 => Ok(self.offset_and_flags(fd as i32).ok_or(Fails(libc::EBADF))?.0),
+            _ => self.load(address, 8).map(|bytes| word(&bytes, 0)),
+        });
+        let left = fs::metadata(self.seen_from_here(from.0, &[]))?.len().saturating_sub(source?);
+        let (written, now) =
+            (self.write_to_disk((to.0 as i32, file), Some(target?), count.min(left), copy)?, self.wall_clock());
+        self.files.inodes.set_modified(file, now);
+        Ok(written.end - written.start)
     }
 
     pub(in crate::linux) fn offset_and_flags(&mut self, fd: i32) -> Option<(u64, i32)> {
@@ -194,35 +251,70 @@ impl Processes {
         Ok(0)
     }
 
+    pub(in crate::linux) fn truncate(&mut self, folder: u64, address: u64, length: u64) -> Reply {
+        let real = self.load_real_path(address, 0)?.1;
+        if let Some(path) = self.path_on_disk(folder, &real).filter(|_| length as i64 >= 0)
+            && let Some(file) = fs::metadata(&path).ok().filter(fs::Metadata::is_file)
+        {
+            self.sharing_disks().for_each(|disk| disk.release(FileId::of(&file)));
+            let disk = &mut self.begin_change(DiskOp::Truncate)?.disk;
+            disk.follow(&path, &file);
+            disk.before_resize(FileId::of(&file), length)?;
+        }
+        self.set_times(folder, (0, address))
+    }
+
     pub(super) fn fallocate(&mut self, fd: i32, mode: u64, (start, length): (u64, u64)) -> Reply {
-        if let Some(file) = self.file_to_change(fd).filter(|_| mode as i32 == 0) {
-            let (disk, end) = (&mut self.begin_change(DiskOp::Append)?.disk, start.saturating_add(length));
-            if !disk.before_write(file, disk.length_of(file).unwrap_or(end).min(end)..end)? {
-                return Err(Fails(libc::ENOSPC));
-            }
+        let Some(file) = self.file_to_change(fd).filter(|_| mode as i32 != libc::FALLOC_FL_KEEP_SIZE) else {
+            return self.pass();
+        };
+        let (disk, end) = (&mut self.begin_change(DiskOp::Append)?.disk, start.saturating_add(length));
+        let present = disk.length_of(file).unwrap_or(end).min(end);
+        let changed = match (mode as i32 & !libc::FALLOC_FL_KEEP_SIZE, mode as i32 & libc::FALLOC_FL_KEEP_SIZE) {
+            (0, _) => present..end,
+            (libc::FALLOC_FL_ZERO_RANGE, 0) => start..end,
+            (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE, _) => start.min(present)..present,
+            // The other modes move data, and many file systems lack them.
+            _ => return Err(Fails(libc::EOPNOTSUPP)),
+        };
+        if changed.end - changed.start > LARGEST_ALLOCATION || !disk.before_write(file, changed)? {
+            return Err(Fails(libc::ENOSPC));
         }
         self.pass()
     }
 
-    pub(in crate::linux) fn mmap(&mut self, [_, length, access, flags, fd, _]: Arguments) -> Reply {
+    pub(in crate::linux) fn mmap(&mut self, [_, _, access, flags, fd, _]: Arguments) -> Reply {
         let address = self.pass()?;
         if flags as i32 & libc::MAP_ANONYMOUS == 0 {
             self.note_mapped(fd);
         }
-        self.process().mappings.extract_if(address..address + length, |_, _| true).for_each(drop);
         let writes = access as i32 & libc::PROT_WRITE != 0 && flags as i32 & libc::MAP_SHARED != 0;
         if writes && let Some(file) = self.file_to_change(fd as i32) {
             self.schedule_write_back();
             self.own_host().disk.before_mapping(file)?;
-            self.process().mappings.insert(address, (address + length, file));
         }
         Ok(address)
     }
 
-    pub(in crate::linux) fn msync(&mut self, address: u64) -> Reply {
-        let mapping = self.process().mappings.range(..=address).next_back();
-        let file = mapping.filter(|(_, (end, _))| address < *end).map(|(_, (_, file))| *file);
-        self.sync(file)
+    pub(in crate::linux) fn msync(&mut self, address: u64, length: u64, flags: i32) -> Reply {
+        // `MS_ASYNC` does nothing on Linux.
+        let has_disk = flags & libc::MS_SYNC != 0 && self.host().is_some_and(|host| host.kind != HostKind::WithoutDisk);
+        let mapped = has_disk.then(|| self.mapped_file(address)).flatten();
+        self.sync_part(mapped.map(|(file, start)| (file, start..start.saturating_add(length))))
+    }
+
+    /// The file of the disk that is mapped at an address, and the position in it. Only Linux knows where `mremap` has put it.
+    fn mapped_file(&mut self, address: u64) -> Option<(FileId, u64)> {
+        let maps = fs::read_to_string(format!("/proc/{}/maps", self.thread().tracee.0)).ok()?;
+        let (name, position) = maps.lines().find_map(|line| {
+            let [range, access, offset, _, _, name] = Vec::from_iter(line.splitn(6, ' '))[..] else { return None };
+            let (start, end) = range.split_once('-')?;
+            let [start, end, offset] = [start, end, offset].map(|digits| u64::from_str_radix(digits, 16).unwrap_or(0));
+            ((start..end).contains(&address) && access.ends_with('s'))
+                .then(|| (name.trim_start(), offset + address - start))
+        })?;
+        let path = self.path_on_disk(libc::AT_FDCWD as u64, name.as_bytes())?;
+        Some((FileId::of(&fs::metadata(path).ok()?), position))
     }
 
     pub(in crate::linux) fn fsync(&mut self, fd: i32) -> Reply {
@@ -245,8 +337,12 @@ impl Processes {
 
     /// The sync of a file or folder on the disk, or with `None` of one elsewhere.
     pub(in crate::linux) fn sync(&mut self, file: Option<FileId>) -> Reply {
+        self.sync_part(file.map(|file| (file, 0..u64::MAX)))
+    }
+
+    fn sync_part(&mut self, part: Option<(FileId, Range<u64>)>) -> Reply {
         self.call().is_uninterruptible = true;
-        let Some(file) = file else { return self.wait_for(Timeout::Nanos(Some(SYNC))) };
+        let Some((file, range)) = part else { return self.wait_for(Timeout::Nanos(Some(SYNC))) };
         let (now, thread, mut takes) = (self.now, self.current, None);
         if !self.call().has_waited {
             self.count_effect()?;
@@ -261,8 +357,13 @@ impl Processes {
             stalled.push(thread);
             return self.wait_until(None);
         }
+        self.complete_sync(file, range.start..covered.min(range.end))
+    }
+
+    fn complete_sync(&mut self, file: FileId, range: Range<u64>) -> Reply {
+        let host = self.own_host();
         let result = host.attempt(DiskOp::Sync);
-        host.disk.synced(file, covered, result.is_err())?;
+        host.disk.synced(file, range, result.is_err())?;
         self.sharing_disks().for_each(|disk| disk.release(file));
         result.map(|()| 0)
     }

@@ -140,8 +140,10 @@ table! {
     });
     SYS_lseek => Emulated(|p, [fd, ..]| p.pass_for_files(&[fd], libc::ESPIPE));
     SYS_sendfile => Emulated(|p, [to, from, offset, count, ..]| p.sendfile(to, from, offset, count));
-    SYS_tee => Emulated(|p, [from, to, ..]| p.copy_between_files(to, from));
-    SYS_copy_file_range SYS_splice => Emulated(|p, [from, _, to, ..]| p.copy_between_files(to, from));
+    SYS_tee => Emulated(|p, [from, to, ..]| p.pass_for_files(&[to, from], libc::EINVAL));
+    SYS_copy_file_range SYS_splice => Emulated(|p, [from, source, to, target, count, _]| {
+        p.copy_between_files((to, target), (from, source), count)
+    });
     SYS_close => Emulated(|p, [fd, ..]| p.close(fd as i32));
     SYS_close_range => Emulated(|p, [first, last, flags, ..]| p.close_range(first as u32, last as u32, flags as u32));
     SYS_dup SYS_dup2 => Emulated(|p, [fd, ..]| p.duplicate(fd as i32, false));
@@ -229,13 +231,14 @@ table! {
     SYS_readlink => Emulated(|p, [path, to, length, ..]| p.readlink(CWD, path, (to, length)));
     SYS_readlinkat => Emulated(|p, [folder, path, to, length, ..]| p.readlink(folder, path, (to, length)));
     SYS_fsync SYS_fdatasync => Emulated(|p, [fd, ..]| p.fsync(fd as i32));
-    SYS_msync => Emulated(|p, [address, ..]| p.msync(address));
+    SYS_msync => Emulated(|p, [address, length, flags, ..]| p.msync(address, length, flags as i32));
     SYS_syncfs SYS_sync => Emulated(|p, _| p.sync_everything());
     SYS_sync_file_range => Emulated(|p, _| p.sync(None));
     SYS_ftruncate => Emulated(|p, [fd, length, ..]| p.ftruncate(fd as i32, length));
     SYS_fallocate => Emulated(|p, [fd, mode, start, length, ..]| p.fallocate(fd as i32, mode, (start, length)));
     SYS_mmap => Emulated(|p, arguments| p.mmap(arguments));
-    SYS_utime SYS_utimes SYS_truncate => Emulated(|p, [path, ..]| p.set_times(CWD, (0, path)));
+    SYS_truncate => Emulated(|p, [path, length, ..]| p.truncate(CWD, path, length));
+    SYS_utime SYS_utimes => Emulated(|p, [path, ..]| p.set_times(CWD, (0, path)));
     SYS_futimesat SYS_utimensat => Emulated(|p, [folder, path, ..]| p.set_times(folder, (1, path)));
     SYS_access SYS_chdir SYS_chmod SYS_chown SYS_lchown SYS_getxattr SYS_lgetxattr SYS_listxattr SYS_llistxattr
         SYS_setxattr SYS_lsetxattr SYS_removexattr SYS_lremovexattr => PassedWithPath(0);

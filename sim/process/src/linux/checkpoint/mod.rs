@@ -166,7 +166,6 @@ impl Processes {
         self.segments.iter_mut().for_each(|segment| relocation.change_bytes(&mut segment.file));
         for (id, process) in self.processes.iter_mut().filter(|(_, process)| process.status.is_none()) {
             process.leader = self.threads[*id].tracee;
-            process.mappings.values_mut().for_each(|(_, file)| relocation.change_file(file));
         }
         self.hosts.iter_mut().for_each(|host| host.relocate(&relocation));
         self.objects.relocate(&relocation);

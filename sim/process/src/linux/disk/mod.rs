@@ -4,9 +4,12 @@
 //!
 //! - The *data* of a file survives if a sync of that file has covered it. That includes data written through a mapping.
 //! - *Names* and *truncations* survive if any sync on the disk has completed after them, as the journals of ext4 and XFS have it.
-//! - The data that a *failed* sync covered counts as clean, as on Linux. It reads as zeros after a power loss.
-//! - What has been dirty for 30 s is written back without a sync.
+//! - The pages that a *failed* sync covered count as clean, as on Linux. No later sync saves them, unless they are written again.
+//! - What has been dirty for 30 s is written back without a sync. Names usually are after 5 s, as on ext4, and do not wait for data.
+//! - Of the rest, the seed may keep the earliest changes of names, or all of them with some pages and sectors.
 //! - Several disks can share a folder. When one changes or syncs a file, what the others have written to it counts as synced.
+
+mod file;
 
 use std::fs::{self, File};
 use std::hash::{Hash, Hasher};
@@ -18,6 +21,8 @@ use std::path::{Path, PathBuf};
 use tribunal_contract::{SortedMap, StableSort};
 use tribunal_sim::StableHasher;
 
+use self::file::Written;
+use super::Draws;
 use super::calls::FileId;
 use super::checkpoint::Relocation;
 use super::tracee::data_after;
@@ -37,41 +42,26 @@ pub(super) struct Disk {
     /// The changes since the last sync, in order.
     journal: Vec<Change>,
     journal_rounds: u32,
+    /// The number of those that are older than the last round of write-back.
+    older_changes: usize,
     /// The bytes that appends may still add. `None` without a limit.
     pub(super) free: Option<u64>,
-}
-
-/// A file, and its contents on the medium.
-#[derive(Clone, Default)]
-struct Written {
-    path: PathBuf,
-    /// Its length on the medium.
-    length: u64,
-    /// Up to this position the real file has the bytes of the medium, apart from those in `overwritten`.
-    unchanged: u64,
-    /// The bytes of the medium beyond that, by position. Zeros may be left out.
-    saved: Vec<(u64, Vec<u8>)>,
-    /// The bytes that writes before `unchanged` have replaced, in the order of the writes.
-    overwritten: Vec<(u64, Vec<u8>)>,
-    /// What the medium has where failed syncs have not written, with the oldest first.
-    unwritten: Vec<(u64, Vec<u8>)>,
-    /// The calls of [`Disk::write_back`] since it became dirty.
-    dirty_rounds: Option<u32>,
-    /// Whether it can change without a system call.
-    is_mapped: bool,
-    /// The bytes that appends have taken from the free space.
-    occupied: u64,
 }
 
 #[derive(Clone)]
 enum Change {
     Created(PathBuf),
-    /// A file that was removed has moved to [`Disk::removed`].
+    Exchanged(PathBuf, PathBuf),
     Moved {
         from: PathBuf,
         to: PathBuf,
+        has_replaced: bool,
     },
-    RemovedFolder(PathBuf),
+    /// `kept` is the file's name in [`Disk::removed`]. A folder has none.
+    Removed {
+        path: PathBuf,
+        kept: Option<PathBuf>,
+    },
     Resized {
         file: FileId,
         from: u64,
@@ -79,71 +69,12 @@ enum Change {
     },
 }
 
-impl Written {
-    /// Keeps the bytes of the medium from a position on, because the real file is about to change there.
-    fn save_from(&mut self, position: u64) -> io::Result<()> {
-        self.dirty_rounds.get_or_insert(0);
-        if position < self.unchanged {
-            let range = position..std::mem::replace(&mut self.unchanged, position);
-            for_each_page(&self.path, range, |at, bytes| self.saved.push((at, bytes.to_vec())))?;
-        }
-        Ok(())
-    }
-
-    fn shorten(&mut self, length: u64) {
-        self.length = self.length.min(length);
-        let all = self.saved.iter_mut().chain(&mut self.overwritten).chain(&mut self.unwritten);
-        all.for_each(|(at, bytes)| bytes.truncate(length.saturating_sub(*at) as usize));
-    }
-
-    /// Keeps the bytes of the medium in a range. A database overwrites a few pages of a long file.
-    fn save(&mut self, range: Range<u64>) -> io::Result<()> {
-        self.dirty_rounds.get_or_insert(0);
-        self.unwritten.retain(|(at, bytes)| *at < range.start || range.end < at + bytes.len() as u64);
-        let mut bytes = vec![0; range.end.min(self.unchanged).saturating_sub(range.start) as usize];
-        if !bytes.is_empty() {
-            // `truncate` by path may have shortened the file.
-            let length = File::open(&self.path)?.read_at(&mut bytes, range.start)?;
-            bytes.truncate(length);
-            self.overwritten.push((range.start, bytes));
-        }
-        Ok(())
-    }
-
-    fn overwritten_bytes(&self) -> u64 {
-        self.overwritten.iter().map(|(_, bytes)| bytes.len() as u64).sum()
-    }
-
-    /// The bytes in which a mapped file differs from the medium.
-    fn changed_in_mapping(&self) -> u64 {
-        let (saved, mut changed) = (SortedMap::from_iter(self.saved.iter().map(|(at, bytes)| (*at, bytes))), 0);
-        _ = for_each_page(&self.path, self.unchanged..u64::MAX, |at, bytes| {
-            let old = saved.get(&at).into_iter().flat_map(|page| page.iter()).chain(std::iter::repeat(&0));
-            changed += bytes.iter().zip(old).filter(|(new, old)| new != old).count() as u64;
-        });
-        changed
-    }
-
-    /// Returns the number of written bytes that are gone.
-    fn restore(&mut self) -> io::Result<u64> {
-        if self.dirty_rounds.take().is_none() && self.unwritten.is_empty() {
-            return Ok(0);
-        }
-        let file = File::options().write(true).open(&self.path)?;
-        let lost = if self.is_mapped {
-            0
-        } else {
-            file.metadata()?.len().saturating_sub(self.unchanged) + self.overwritten_bytes()
-        };
-        file.set_len(self.unchanged)?;
-        for (at, bytes) in self.saved.drain(..).chain(self.unwritten.drain(..).chain(self.overwritten.drain(..)).rev())
-        {
-            file.write_all_at(&bytes, at)?;
-        }
-        file.set_len(self.length)?;
-        (self.unchanged, self.is_mapped) = (self.length, false);
-        Ok(lost)
-    }
+/// What a power loss has changed.
+#[derive(Default)]
+pub(super) struct Losses {
+    pub(super) of_files: SortedMap<PathBuf, IncidentKind>,
+    /// The files without a mapping that have lost written bytes, each with their number.
+    pub(super) written: SortedMap<PathBuf, u64>,
 }
 
 /// Visits the pages of a range that are not all zeros. Kafka's indexes are 10 MiB each, and nearly all of that is a hole.
@@ -177,17 +108,28 @@ pub(super) fn walk(folder: &Path) -> Vec<PathBuf> {
 
 impl Disk {
     pub(super) fn new(folder: PathBuf, removed: PathBuf) -> Disk {
-        Disk { folder, removed, files: SortedMap::new(), journal: Vec::new(), journal_rounds: 0, free: None }
+        Disk {
+            folder,
+            removed,
+            files: SortedMap::new(),
+            journal: Vec::new(),
+            journal_rounds: 0,
+            older_changes: 0,
+            free: None,
+        }
     }
 
     pub(super) fn relocate(&mut self, to: &Relocation) {
         to.change_keys(&mut self.files);
-        let paths = self.files.values_mut().map(|written| &mut written.path);
+        let paths = self.files.values_mut().flat_map(|written| &mut written.names);
         paths.chain([&mut self.folder, &mut self.removed]).for_each(|path| to.change_path(path));
         for change in &mut self.journal {
             match change {
-                Change::Created(path) | Change::RemovedFolder(path) => to.change_path(path),
-                Change::Moved { from, to: new } => [from, new].into_iter().for_each(|path| to.change_path(path)),
+                Change::Created(path) => to.change_path(path),
+                Change::Removed { path, kept } => kept.iter_mut().chain([path]).for_each(|path| to.change_path(path)),
+                Change::Exchanged(from, new) | Change::Moved { from, to: new, .. } => {
+                    [from, new].into_iter().for_each(|path| to.change_path(path))
+                }
                 Change::Resized { file, .. } => to.change_file(file),
             }
         }
@@ -202,11 +144,14 @@ impl Disk {
 
     /// The same for a name, and for all below it.
     pub(super) fn release_name(&mut self, path: &Path) {
-        let was_moved = self
-            .journal
-            .iter()
-            .any(|change| matches!(change, Change::Moved { from, to } if from == path || to == path));
-        if self.files.extract_if(.., |_, written| written.path.starts_with(path)).count() > 0 || was_moved {
+        let was_moved = self.journal.iter().any(|change| match change {
+            Change::Exchanged(from, to) | Change::Moved { from, to, .. } => from == path || to == path,
+            Change::Removed { path: own, .. } => own == path,
+            Change::Created(_) | Change::Resized { .. } => false,
+        });
+        if self.files.extract_if(.., |_, written| written.names.iter().any(|name| name.starts_with(path))).count() > 0
+            || was_moved
+        {
             self.commit_journal();
         }
     }
@@ -216,7 +161,7 @@ impl Disk {
         self.files.values_mut().filter_map(|written| written.dirty_rounds.as_mut()).for_each(|rounds| *rounds += 1);
         let old = self.files.iter().filter(|(_, written)| written.dirty_rounds > Some(DIRTY_ROUNDS));
         for file in Vec::from_iter(old.map(|(file, _)| *file)) {
-            if self.length_of(file).is_none() || self.synced(file, u64::MAX, false).is_err() {
+            if self.length_of(file).is_none() || self.synced(file, 0..u64::MAX, false).is_err() {
                 self.release(file);
             }
         }
@@ -224,11 +169,12 @@ impl Disk {
         if self.journal_rounds > DIRTY_ROUNDS {
             self.commit_journal();
         }
+        self.older_changes = self.journal.len();
         !self.journal.is_empty() || self.files.values().any(|written| written.dirty_rounds.is_some())
     }
 
     pub(super) fn path_of(&self, file: FileId) -> Option<&Path> {
-        self.files.get(&file).map(|written| &*written.path)
+        self.files.get(&file).map(Written::path)
     }
 
     pub(super) fn is_dirty(&self, file: FileId) -> bool {
@@ -242,15 +188,21 @@ impl Disk {
 
     /// The bytes that a sync of a file has to write, apart from those in mappings.
     pub(super) fn unsynced(&self, file: FileId) -> u64 {
-        let known = self.files.get(&file).filter(|written| !written.is_mapped).zip(self.length_of(file));
-        known.map_or(0, |(written, length)| length.saturating_sub(written.unchanged) + written.overwritten_bytes())
+        self.files.get(&file).map_or(0, |written| written.unsynced)
     }
 
     /// A file that exists is about to be opened for writing.
     pub(super) fn follow(&mut self, path: &Path, metadata: &fs::Metadata) {
-        let length = metadata.len();
-        let whole = || Written { path: path.to_owned(), length, unchanged: length, ..Written::default() };
-        self.files.entry(FileId::of(metadata)).or_insert_with(whole);
+        self.files.entry(FileId::of(metadata)).or_insert_with(|| Written::synced_at(path, metadata.len()));
+    }
+
+    /// A file has got another name.
+    pub(super) fn linked(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let metadata = fs::metadata(to)?;
+        self.follow(from, &metadata);
+        self.files.entry(FileId::of(&metadata)).and_modify(|written| written.names.push(to.to_owned()));
+        self.journal.push(Change::Created(to.to_owned()));
+        Ok(())
     }
 
     /// A file or a folder has got this name.
@@ -274,7 +226,7 @@ impl Disk {
         }
         let Some(written) = self.files.get_mut(&file) else { return Ok(true) };
         written.occupied += growth;
-        written.save(range).map(|()| true)
+        written.before_write(range).map(|()| true)
     }
 
     pub(super) fn before_resize(&mut self, file: FileId, to: u64) -> io::Result<()> {
@@ -282,13 +234,12 @@ impl Disk {
         let freed = written.occupied.saturating_sub(to);
         (written.occupied, self.free) = (written.occupied - freed, self.free.map(|free| free.saturating_add(freed)));
         self.journal.push(Change::Resized { file, from, to });
-        written.save_from(to)
+        written.keep_from(to)
     }
 
     pub(super) fn before_mapping(&mut self, file: FileId) -> io::Result<()> {
         let Some(written) = self.files.get_mut(&file) else { return Ok(()) };
-        written.is_mapped = true;
-        written.save_from(0)
+        written.keep_from(0).map(|()| written.is_mapped = true)
     }
 
     /// Keeps the file with this name, which a call is about to remove or replace. Returns its second name.
@@ -302,60 +253,64 @@ impl Disk {
 
     /// A name is gone. `kept` is the result of [`Disk::keep`], which is `None` for a folder.
     pub(super) fn removed(&mut self, path: &Path, kept: Option<PathBuf>) {
-        let Some(kept) = kept else { return self.journal.push(Change::RemovedFolder(path.to_owned())) };
-        let written = fs::metadata(&kept).ok().and_then(|metadata| self.files.get_mut(&FileId::of(&metadata)));
-        let freed = written.map_or(0, |written| std::mem::take(&mut written.occupied));
-        self.free = self.free.map(|free| free.saturating_add(freed));
-        self.moved(path, &kept);
+        if let Some(kept) = &kept {
+            let written = fs::metadata(kept).ok().and_then(|metadata| self.files.get_mut(&FileId::of(&metadata)));
+            let freed = written.map_or(0, |written| std::mem::take(&mut written.occupied));
+            self.free = self.free.map(|free| free.saturating_add(freed));
+            self.rename_paths(&[(path, kept)]);
+        }
+        self.journal.push(Change::Removed { path: path.to_owned(), kept });
     }
 
-    pub(super) fn moved(&mut self, from: &Path, to: &Path) {
-        self.rename_paths(from, to);
-        self.journal.push(Change::Moved { from: from.to_owned(), to: to.to_owned() });
+    /// If it `has_replaced` a file, the removal of that is the change before, and survives only with this one.
+    pub(super) fn moved(&mut self, from: &Path, to: &Path, has_replaced: bool) {
+        self.rename_paths(&[(from, to)]);
+        self.journal.push(Change::Moved { from: from.to_owned(), to: to.to_owned(), has_replaced });
     }
 
-    fn rename_paths(&mut self, from: &Path, to: &Path) {
-        for written in self.files.values_mut() {
-            if let Ok(rest) = written.path.strip_prefix(from) {
-                written.path = to.join(rest).components().collect();
+    pub(super) fn exchanged(&mut self, one: &Path, other: &Path) {
+        self.rename_paths(&[(one, other), (other, one)]);
+        self.journal.push(Change::Exchanged(one.to_owned(), other.to_owned()));
+    }
+
+    fn rename_paths(&mut self, moves: &[(&Path, &Path)]) {
+        for name in self.files.values_mut().flat_map(|written| &mut written.names) {
+            if let Some(new) = moves.iter().find_map(|(from, to)| Some(to.join(name.strip_prefix(from).ok()?))) {
+                *name = new.components().collect();
             }
         }
     }
 
-    /// Completes a sync that began when the file had this length. That of a folder only commits the journal.
-    pub(super) fn synced(&mut self, file: FileId, length: u64, has_failed: bool) -> io::Result<()> {
+    fn delete(&mut self, path: &Path) {
+        self.keep_names(|_, name| name != path);
+        _ = fs::remove_file(path).or_else(|_| fs::remove_dir(path));
+    }
+
+    fn keep_names(&mut self, is_kept: impl Fn(FileId, &Path) -> bool) {
+        self.files.retain(|file, written| {
+            written.names.retain(|name| is_kept(*file, name));
+            !written.names.is_empty()
+        });
+    }
+
+    /// Completes the sync of a part of a file. That of a folder only commits the journal.
+    pub(super) fn synced(&mut self, file: FileId, range: Range<u64>, has_failed: bool) -> io::Result<()> {
         self.commit_journal();
-        let Some((present, written)) = self.length_of(file).zip(self.files.get_mut(&file)) else {
-            return Ok(());
-        };
-        let length = length.min(present).max(written.unchanged);
-        if has_failed && written.is_mapped {
-            return Ok(());
-        }
-        let overwritten = std::mem::take(&mut written.overwritten);
-        if has_failed {
-            written.unwritten.extend(overwritten);
-            written.unwritten.push((written.unchanged, vec![0; (length - written.unchanged) as usize]));
-        }
-        written.dirty_rounds = (length < present).then_some(0);
-        (written.length, written.unchanged, written.saved) = (length, length, Vec::new());
-        if written.is_mapped { written.save_from(0) } else { Ok(()) }
+        let known = self.length_of(file).zip(self.files.get_mut(&file));
+        known.map_or(Ok(()), |(present, written)| written.synced(range, present, has_failed))
     }
 
     fn commit_journal(&mut self) {
-        self.journal_rounds = 0;
-        for change in std::mem::take(&mut self.journal) {
+        self.commit_changes(self.journal.len());
+    }
+
+    fn commit_changes(&mut self, count: usize) {
+        (self.journal_rounds, self.older_changes) = (0, 0);
+        for change in Vec::from_iter(self.journal.drain(..count)) {
             match change {
-                Change::Moved { to, .. } if to.starts_with(&self.removed) => {
-                    self.files.retain(|_, written| written.path != to);
-                    _ = fs::remove_file(to);
-                }
+                Change::Removed { kept: Some(kept), .. } => self.delete(&kept),
                 Change::Resized { file, from, to } if let Some(written) = self.files.get_mut(&file) => {
-                    if to > from {
-                        written.length = to
-                    } else {
-                        written.shorten(to)
-                    }
+                    written.commit_length(from, to)
                 }
                 _ => {}
             }
@@ -365,53 +320,70 @@ impl Disk {
     /// Takes the names as they are for those on the medium, after somebody has changed them past this module.
     pub(super) fn adopt_names(&mut self) {
         self.commit_journal();
-        let has_its_path = |file: &FileId, path: &Path| fs::metadata(path).is_ok_and(|at| FileId::of(&at) == *file);
-        self.files.retain(|file, written| has_its_path(file, &written.path));
+        self.keep_names(|file, path| fs::metadata(path).is_ok_and(|at| FileId::of(&at) == file));
     }
 
     pub(super) fn sync_all(&mut self) -> io::Result<()> {
         self.commit_journal();
-        Vec::from_iter(self.files.keys().copied()).into_iter().try_for_each(|file| self.synced(file, u64::MAX, false))
+        Vec::from_iter(self.files.keys().copied())
+            .into_iter()
+            .try_for_each(|file| self.synced(file, 0..u64::MAX, false))
     }
 
-    /// The files that a power loss would change now.
-    pub(super) fn unsynced_files(&self) -> SortedMap<PathBuf, IncidentKind> {
+    /// Takes back what was not synced. With a chance of `torn_percent`, a part of it survives.
+    pub(super) fn lose_power(&mut self, draws: &mut Draws, torn_percent: u8) -> Losses {
+        let is_partial = draws.below(100) < torn_percent.into();
+        // The journal has the lengths of files in order with the names, so data survives only with all names.
+        let has_data = is_partial && draws.below(4) > 0;
+        let count = match () {
+            () if has_data => self.journal.len(),
+            () if is_partial => draws.below(self.journal.len() as u64 + 1) as usize,
+            // XFS commits its journal only every 30 s.
+            () if draws.below(4) == 0 => 0,
+            () => self.older_changes,
+        };
+        let splits_rename = matches!(self.journal.get(count), Some(Change::Moved { has_replaced: true, .. }));
+        self.commit_changes(count + usize::from(splits_rename));
+        let mut losses = Losses::default();
         let names = self.journal.iter().filter_map(|change| match change {
-            Change::Moved { from, to } if to.starts_with(&self.removed) => Some(from),
-            Change::Created(path) | Change::Moved { to: path, .. } => path.exists().then_some(path),
+            Change::Removed { path, kept: Some(_) } => Some(path),
+            Change::Created(path) | Change::Exchanged(_, path) | Change::Moved { to: path, .. } => {
+                path.exists().then_some(path)
+            }
             _ => None,
         });
-        let contents = self.files.iter().filter_map(|(file, written)| {
-            let dirty = written
-                .dirty_rounds
-                .map_or(0, |_| if written.is_mapped { written.changed_in_mapping() } else { self.unsynced(*file) });
-            let bytes = dirty + written.unwritten.iter().map(|(_, bytes)| bytes.len() as u64).sum::<u64>();
-            (bytes > 0 && written.path.starts_with(&self.folder))
-                .then(|| (written.path.clone(), IncidentKind::LostBytes(bytes)))
-        });
-        names.map(|path| (path.clone(), IncidentKind::LostName)).chain(contents).collect()
-    }
-
-    /// Takes back what was not synced. Returns the files that have lost written bytes, each with their number.
-    pub(super) fn lose_power(&mut self) -> Vec<(PathBuf, u64)> {
-        // A step fails only if the caller has taken its file away, and then nothing is left to take back.
-        let lost = self.files.values_mut().filter_map(|one| Some((one.path.clone(), one.restore().ok()?)));
-        let mut lost = Vec::from_iter(lost.filter(|(path, bytes)| *bytes > 0 && path.starts_with(&self.folder)));
-        lost.stable_sort();
-        while let Some(change) = self.journal.pop() {
-            match change {
-                Change::Created(path) => {
-                    self.files.retain(|_, written| written.path != path);
-                    _ = fs::remove_file(&path).or_else(|_| fs::remove_dir(&path));
-                }
-                Change::Moved { from, to } => {
-                    self.rename_paths(&to, &from);
-                    _ = fs::rename(to, from);
-                }
-                Change::RemovedFolder(path) => _ = fs::create_dir(path),
-                Change::Resized { .. } => {}
+        losses.of_files.extend(names.map(|path| (path.clone(), IncidentKind::LostName)));
+        // The numbers of inodes differ between runs, so they must not order the draws.
+        for (path, written) in SortedMap::from_iter(self.files.values_mut().map(|one| (one.path().to_owned(), one))) {
+            let is_mapped = written.is_mapped;
+            // This fails only if the caller has taken the file away, and then nothing is left to take back.
+            if let Ok(bytes @ 1..) = written.lose_power(has_data.then_some(&mut *draws))
+                && path.starts_with(&self.folder)
+            {
+                losses.written.extend((!is_mapped).then(|| (path.clone(), bytes)));
+                losses.of_files.insert(path, IncidentKind::LostBytes(bytes));
             }
         }
-        lost
+        while let Some(change) = self.journal.pop() {
+            self.undo(change);
+        }
+        losses
+    }
+
+    fn undo(&mut self, change: Change) {
+        let mut rename = |from: &Path, to: &Path| {
+            self.rename_paths(&[(from, to)]);
+            _ = fs::rename(from, to);
+        };
+        match change {
+            Change::Created(path) => self.delete(&path),
+            Change::Exchanged(one, other) => {
+                let spare = one.with_file_name(".tribunal-exchange");
+                [(&one, &spare), (&other, &one), (&spare, &other)].into_iter().for_each(|(from, to)| rename(from, to));
+            }
+            Change::Moved { from, to, .. } | Change::Removed { path: from, kept: Some(to) } => rename(&to, &from),
+            Change::Removed { path, kept: None } => _ = fs::create_dir(path),
+            Change::Resized { .. } => {}
+        }
     }
 }
