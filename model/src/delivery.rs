@@ -70,6 +70,10 @@ pub struct Compared {
     pub repeated: Vec<Anomaly>,
     /// The highest offset of each input partition that has arrived.
     pub last_arrived: SortedMap<i32, i64>,
+    /// The identities of single inputs that have arrived exactly once.
+    pub arrived_once: SortedSet<Vec<u8>>,
+    /// The identity of the first record that was overtaken, and that of the record that overtook it.
+    pub overtaken: Option<Overtaking>,
     /// What the comparison could not check.
     pub warning: Option<String>,
     /// The counts, in a line.
@@ -158,7 +162,9 @@ impl Comparison {
             FilteredOut => self.filter.is_some(),
             other => promised.contains(&other),
         });
-        let (reordered, disorder) = self.disorder();
+        let (reordered, overtaken, disorder) = self.disorder();
+        let once = self.inputs.iter().filter(|(_, same)| (same.sent, same.arrived) == (1, 1));
+        let arrived_once = once.map(|(id, _)| id.clone()).collect();
         checks.extend(promised.contains(&OrderPerKey).then(|| ProgramCheck::new(OrderPerKey, sent, disorder)));
         let mut last_arrived = SortedMap::new();
         for (partition, offset) in self.inputs.values().filter(|same| same.arrived >= same.sent).map(|same| same.place)
@@ -178,7 +184,20 @@ impl Comparison {
         let warning = (self.filter.is_some() && all > 0 && excluded == 0).then(|| {
             format!("every record of {from} has {filter}, so `filter` excludes none; check it and the workload")
         });
-        Compared { checks, missing, duplicates, reordered, unmatched, absent, repeated, last_arrived, warning, summary }
+        Compared {
+            checks,
+            missing,
+            duplicates,
+            reordered,
+            unmatched,
+            absent,
+            repeated,
+            last_arrived,
+            arrived_once,
+            overtaken,
+            warning,
+            summary,
+        }
     }
 
     /// Returns the identities that match no input.
@@ -210,9 +229,9 @@ impl Comparison {
 
     /// The number of overtaken records, and the first that arrives out of order. Only the first arrival counts, and Kafka orders only
     /// within a partition.
-    fn disorder(&self) -> (usize, Option<String>) {
+    fn disorder(&self) -> (usize, Option<Overtaking>, Option<String>) {
         let (to, mut seen, mut last) = (&self.to, SortedSet::new(), SortedMap::new());
-        let (mut overtaken, mut wrong) = (0, None);
+        let (mut overtaken, mut pair, mut wrong) = (0, None, None);
         for (partition, id) in &self.outputs {
             let Some(Identical { required: 1, key: Some(key), place: (source, offset), .. }) = self.inputs.get(id)
             else {
@@ -231,6 +250,7 @@ impl Comparison {
                 }
                 (_, later, first) if later > offset => {
                     overtaken += 1;
+                    pair.get_or_insert_with(|| (id.clone(), first.clone()));
                     wrong.get_or_insert_with(|| {
                         format!("{} overtook {} of key {} in {to}/{partition}", shown(first), shown(id), shown(key))
                     });
@@ -242,9 +262,11 @@ impl Comparison {
             Some(_) => "no input has both a key and a unique identity; give the workload `keys`",
             None => "no output has a key; leave out `order_per_key`",
         };
-        (overtaken, wrong.or_else(|| (seen.is_empty() && !self.outputs.is_empty()).then(|| unchecked.to_owned())))
+        (overtaken, pair, wrong.or_else(|| (seen.is_empty() && !self.outputs.is_empty()).then(|| unchecked.to_owned())))
     }
 }
+
+type Overtaking = (Vec<u8>, Vec<u8>);
 
 /// The identities with a positive `excess`.
 fn anomalies(inputs: &Inputs, excess: fn(&Identical) -> usize) -> Vec<Anomaly> {

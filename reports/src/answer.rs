@@ -111,6 +111,10 @@ pub struct Finding {
     /// A sentence on the listed bug of a library that has this symptom.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known_bug: Option<String>,
+    /// The calls of a service for the harmed record.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<crate::RecordPath>,
 }
 
 /// The frames of one thread.
@@ -180,6 +184,12 @@ impl Finding {
                 None => String::new(),
             };
             format!("  {:>9.3} s  {}{place}", step.time_s, step.text)
+        }));
+        lines.extend(self.path.iter().flat_map(|path| {
+            [String::new()]
+                .into_iter()
+                .chain(path.lines().into_iter().map(|line| format!("  {line}")))
+                .chain([String::new()])
         }));
         lines.extend(
             self.stacks.iter().flat_map(Stack::lines).chain(self.known_bug.clone()).map(|line| format!("  {line}")),

@@ -13,6 +13,7 @@
 //! | for | open |
 //! |---|---|
 //! | reading and writing the files | `folder.rs`, `run.rs`, `verdict.rs`, `data.rs` |
+//! | the path of a harmed record | `record_path.rs`, `page/sequence.rs` |
 //! | key figures and findings | `answer.rs`, `client_errors.rs`, `figures.rs`, `page/answer.rs`, `reruns.rs` |
 //! | availability, latency, lag, recovery over time | `series/availability.rs`, `series/latency.rs`, `series/lag.rs`, `series/recovery.rs` |
 //! | owners, rebalances and lag of consumer groups | `groups.rs`, `series/groups.rs`, `charts/groups.rs` |
@@ -51,6 +52,7 @@ mod output;
 pub mod page;
 pub mod program_hunt;
 mod properties;
+mod record_path;
 pub mod replicas;
 mod report;
 mod reruns;
@@ -87,6 +89,7 @@ pub use observations::ObservationRecord;
 pub use output::{LogLevel, OutputLine};
 pub use page::{hunt_file, thousands, write_hunt_page};
 pub use properties::{Outcome, PropertyRecord};
+pub use record_path::{PathRow, PathStep, RecordPath};
 pub use report::{Reading, ReportOptions, write_report};
 pub use reruns::Reruns;
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};

@@ -144,7 +144,7 @@ impl fmt::Display for Finding {
         const OUTPUT_LINES: usize = 12;
         writeln!(f, "FAIL {}, reproduced {} of {}", self.detail, self.reproduced.0, self.reproduced.1)?;
         self.faults.iter().try_for_each(|(request, fault)| writeln!(f, "  fault:  {fault} at {request}"))?;
-        self.next.iter().try_for_each(|step| writeln!(f, "  then:   {step}"))?;
+        self.next.iter().try_for_each(|step| writeln!(f, "{}", format!("  {step}").trim_end()))?;
         let skipped = self.output.lines().count().saturating_sub(OUTPUT_LINES);
         // A stack trace has its message at the top.
         let is_error = |line: &&str| ["Error", "Exception", "panic"].iter().any(|word| line.contains(word));

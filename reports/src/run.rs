@@ -109,7 +109,12 @@ impl FaultRecord {
 
     /// The kind and the targets of the fault, in a few words.
     pub fn title(&self) -> String {
-        format!("{} {}", self.kind, self.whom()).trim_end().to_owned()
+        // Further input has no target.
+        if self.kind == "input" {
+            "further input".to_owned()
+        } else {
+            format!("{} {}", self.kind, self.whom()).trim_end().to_owned()
+        }
     }
 
     /// The targets that it affected, and those that it spared.

@@ -21,6 +21,8 @@ SERVERS = {
     "redis": ["appendonly=yes", "appendfsync=always"],
     "sqlite": None,
 }
+# After these lines a server restarts, and trusts a log of which a part is only in the page cache. docs/accuracy.md has the details.
+EXITS = {"mariadb": "InnoDB: fdatasync() returned 5", "redis": "Can't persist AOF for fsync error"}
 
 
 def connect(server):
@@ -96,26 +98,32 @@ def scenario(server, seed):
     return text
 
 
+def run(tribunal, folder, text, seed):
+    """What is wrong, if anything."""
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    (folder / "s.toml").write_text(text)
+    command = [Path(tribunal).resolve(), "run", "s.toml", "--deterministic", "--seed", str(seed), "--no-report"]
+    variables = os.environ | {"JOURNAL": ("DELETE", "WAL")[seed % 2]}
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+    assert (folder / "result").exists(), done
+    result, count = (folder / "result").read_text(), len((folder / "committed").read_text().split())
+    return None if result == "0 lost" and count >= 20 else f"{folder}: {count} commits, {result}"
+
+
 def main(tribunal, work, *servers):
-    failed = 0
+    wrong = []
     for server in servers or SERVERS:
-        commits = 0
+        explained = 0
         for seed in SEEDS:
-            folder = Path(work, f"{server}-{seed}")
-            shutil.rmtree(folder, ignore_errors=True)
-            folder.mkdir(parents=True)
-            (folder / "s.toml").write_text(scenario(server, seed))
-            command = [Path(tribunal).resolve(), "run", "s.toml", "--deterministic", "--seed", str(seed), "--no-report"]
-            variables = os.environ | {"JOURNAL": ("DELETE", "WAL")[seed % 2]}
-            done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
-            assert (folder / "result").exists(), done
-            result, count = (folder / "result").read_text(), len((folder / "committed").read_text().split())
-            commits += count
-            if result != "0 lost" or count < 20:
-                failed += 1
-                print(f"{folder}: {count} commits, {result}", flush=True)
-        print(f"{server}: {commits} commits in {len(SEEDS)} runs", flush=True)
-    return bool(failed)
+            folder, text = Path(work, f"{server}-{seed}"), scenario(server, seed)
+            why = run(tribunal, folder, text, seed)
+            if why and server in EXITS and EXITS[server] in (folder / "target/tribunal/latest/output.jsonl").read_text():
+                explained += 1
+                why = run(tribunal, folder / "without-failed-sync", text.replace('"sync"', '"append"'), seed)
+            wrong += [why] if why else []
+        print(f"{server}: {explained} of {len(SEEDS)} runs fail after a restart from the pages of a failed sync", flush=True)
+    return "\n".join(wrong) or None
 
 
 sys.exit(write(sys.argv[1]) if len(sys.argv) == 2 else main(*sys.argv[1:]))

@@ -84,6 +84,10 @@ fn run(rule: Excuse) -> Run {
 
 /// Broker 1 commits four records, and then broker 2 is elected uncleanly with the first `kept` of them.
 fn elect(run: &mut Run, partition: TopicIdPartition, kept: i64) {
+    elect_after(run, partition, kept, None);
+}
+
+fn elect_after(run: &mut Run, partition: TopicIdPartition, kept: i64, of_old_leader: Option<Obs>) {
     let state = |offset, leader, epoch| {
         with(committed(offset, leader, epoch, &[leader]), |state| {
             (state.partition, state.unclean) = (partition, epoch > 0)
@@ -95,6 +99,7 @@ fn elect(run: &mut Run, partition: TopicIdPartition, kept: i64) {
         [state(2, 1, 0), leads(0, 0)].into_iter().chain((0..4).map(|offset| appended(partition, offset, 0, 0))),
     );
     run.tell(1, [Obs::HighWatermark { partition, value: 4, leader: true }]);
+    run.tell(1, of_old_leader);
     run.tell(2, (0..kept).map(|offset| appended(partition, offset, 0, 0)).chain([state(3, 2, 1), leads(1, kept)]));
 }
 
@@ -148,8 +153,7 @@ fn lost_transactions(inside: bool) {
         let lost = Obs::TransactionWritten { partition: BILLS, producer: (5, 0), offsets: (3, 3), leader_epoch: 0 };
         run.tell(1, (inside && log == BILLS).then_some(lost));
         // The state is stored before the loss, or only after it.
-        run.tell(1, (inside && log == PRODUCERS).then(|| moved(1)));
-        elect(&mut run, log, 2);
+        elect_after(&mut run, log, 2, (inside && log == PRODUCERS).then(|| moved(1)));
         run.1 = run.1 + Span::from_secs(1);
         run.tell(2, (2..4).filter(|_| log == BILLS).map(|offset| appended(BILLS, offset, 1, 0)));
         run.tell(2, anomaly);

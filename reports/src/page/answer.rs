@@ -38,6 +38,7 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> String {
         format!("<li>{time}<span>{}{line}</span></li>", escaped(&step.text))
     });
     let mut out = format!("<ol class=\"cause\">{}</ol>", String::from_iter(steps));
+    out.extend(finding.path.as_ref().map(super::sequence::diagram));
     out.extend(
         finding
             .stacks
@@ -71,6 +72,7 @@ pub(super) fn main_chart(data: &Data, answer: &Answer, panels: &[Panel]) -> Opti
     let is_of_groups = ["commit", "group", "member", "owner", "rebalance"].iter().any(|word| property.contains(word))
         && !property.contains("record");
     let id = match finding.and_then(|finding| finding.partition.as_ref()) {
+        _ if finding.is_some_and(|finding| finding.path.is_some()) => return None,
         _ if is_of_groups => "owners",
         _ if property == "lag-objective" || property.is_empty() && readers_waited => "lag",
         Some(partition) if !property.ends_with("-objective") && data.replicas.partitions.contains(partition) => {

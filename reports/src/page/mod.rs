@@ -9,6 +9,7 @@ mod html;
 mod hunt;
 mod output;
 mod run;
+mod sequence;
 mod spacetime;
 mod steps;
 mod timeline;

@@ -5,6 +5,7 @@ mod explanation;
 mod images;
 mod known_bugs;
 mod options;
+mod record_path;
 
 use std::cell::RefCell;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -51,6 +52,9 @@ use crate::processes::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, local_por
 
 /// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
 const STREAMS_STATE: &str = "kafka-streams";
+
+/// The only entry among the versions of a run that is no client library.
+const BROKERS_JAVA: &str = "Java of the brokers";
 
 const PASSES_TODAY: &str =
     "it passes at today's date, but the simulated clock starts at an earlier one: set date = \"now\" in [serve]";
@@ -99,6 +103,7 @@ struct Ran {
     /// Whether no server outside the run has had a part in it.
     repeats: bool,
     events: HostEvents,
+    followed: tribunal_process::Followed,
 }
 
 impl DeterministicWorld {
@@ -249,7 +254,8 @@ impl DeterministicWorld {
         let dated = at(plan.live.serve.date.or(of_input));
         let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
         let (mut ran, inspector) = loop {
-            let inspector = Rc::new(Inspector { wants_stall: self.explains(how), ..Inspector::default() });
+            let following = if self.explains(how) { record_path::following(plan) } else { Default::default() };
+            let inspector = Rc::new(Inspector { wants_stall: self.explains(how), following, ..Inspector::default() });
             let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspector, unfit.as_deref())?;
             if !ran.is_void {
                 break (ran, inspector);
@@ -308,7 +314,7 @@ impl DeterministicWorld {
         let temporary = fixture.folder().or(own.as_ref().map(|(folder, _)| folder.path())).map(Path::to_owned);
         let ran = block_on(fixture.set_up()).and_then(|()| {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
-            settings.is_unlisted = is_our_output;
+            (settings.is_unlisted, settings.following) = (is_our_output, inspector.following.clone());
             if let Some(unfit) = unfit_images {
                 (settings.images, settings.unfit_images) = (self.options.images.clone(), unfit.to_vec());
                 settings.has_early_starts = self.options.has_early_starts;
@@ -413,9 +419,9 @@ impl DeterministicWorld {
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
         explanation::print_log(&lines, &self.options.shown.logs, how.until);
         answer.versions = known_bugs::versions(&plan, programs);
-        answer.versions.extend(
-            self.brokers().and_then(Brokers::java_version).map(|version| ("Java of the brokers".to_owned(), version)),
-        );
+        answer
+            .versions
+            .extend(self.brokers().and_then(Brokers::java_version).map(|version| (BROKERS_JAVA.to_owned(), version)));
         outcome.error.map_or(Ok(()), Err)?;
         trial.limit = trial.limit.or(outcome.untested);
         // A hunt sees the requests of its trials itself.
@@ -433,6 +439,7 @@ impl DeterministicWorld {
             trial.limit =
                 Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
         }
+        trial.notes.extend(programs.hosts.borrow().refused_versions());
         trial.notes.extend(programs.direct().keep_compiled_files());
         if !is_trial && !self.options.is_probe {
             trial.notes.extend(programs.direct().keep_files_in_tmp());
@@ -477,6 +484,7 @@ impl DeterministicWorld {
             observed,
             has_looped: processes.has_looped(),
             repeats: !processes.has_used_outside(),
+            followed: processes.take_followed(),
             events,
         })
     }

@@ -45,6 +45,11 @@ pub fn headline(output: &str) -> Option<&str> {
     at.and_then(|at| lines.get(at)).or(lines.last()).map(|line| line.trim())
 }
 
+/// The same, unless no line is an error.
+pub fn error_line(output: &str) -> Option<&str> {
+    cause(&Vec::from_iter(output.lines())).and(headline(output))
+}
+
 /// The same for a service that has not failed itself. Its routine log explains no missing record.
 pub fn complaints_of(path: &Path) -> io::Result<String> {
     let output = end_of(path, SEARCHED)?;

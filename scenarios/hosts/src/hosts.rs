@@ -43,6 +43,9 @@ pub struct Hosts {
     pub(crate) held: SortedSet<StreamEnd>,
     /// The name and the version that each client library has sent with ApiVersions.
     pub software: SortedSet<(String, String)>,
+    /// The old versions of requests that brokers have refused, and whether they have served one, as Kafka 3 does.
+    pub(crate) refused: SortedSet<(tribunal_protocol::ApiKey, i16)>,
+    pub(crate) serves_dropped: bool,
 }
 
 pub(crate) struct Node {
@@ -64,6 +67,8 @@ impl Hosts {
         Hosts {
             streams: Streams::new(seed),
             software: SortedSet::new(),
+            refused: SortedSet::new(),
+            serves_dropped: false,
             client_nodes,
             nodes,
             addresses,

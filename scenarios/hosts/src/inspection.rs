@@ -41,6 +41,8 @@ pub struct Inspector {
     pub of_brokers: RefCell<Vec<(String, PathBuf)>>,
     /// Whether a run that is not inspected takes the stacks at a stall, from a copy of its processes.
     pub wants_stall: bool,
+    /// What is noted for the path of a record.
+    pub following: tribunal_process::Following,
     pub at_stall: RefCell<Option<Stacks>>,
     pub marks: RefCell<Vec<(Time, Mark)>>,
     pub result: OnceCell<Result<Stacks, String>>,

@@ -13,6 +13,10 @@ use tribunal_sim::stable_hash;
 const MOST_LINES: usize = 5;
 const MOST_INCIDENTS: usize = 3;
 const MOST_CHARACTERS: usize = 240;
+/// The most errors of apps that are looked at, the most lines of a stack trace, and the seconds in which one is printed.
+const MOST_ERRORS: usize = 2_000;
+const LONGEST_TRACE: usize = 200;
+const PRINTED_WITHIN: f64 = 0.05;
 /// The number of a message's first words that tell its statement from the others of its class.
 const WORDS: usize = 4;
 /// With these words a line below the level of warnings says that records or replicas go, or that something was not done.
@@ -66,9 +70,44 @@ fn statement(line: &OutputLine) -> u64 {
         .unwrap_or_else(|| stable_hash(&Vec::from_iter(words.take(5 * WORDS))))
 }
 
+/// Many programs print their errors without a level.
+fn is_complaint(line: &OutputLine) -> bool {
+    line.level().map_or_else(
+        || {
+            !is_of_broker(&line.process) && !line.text.starts_with([' ', '\t']) && {
+                let head = line.text[..line.text.floor_char_boundary(MOST_CHARACTERS)].to_lowercase();
+                ["cannot ", "error", "exception", "fail", "panic"].iter().any(|word| head.contains(word))
+            }
+        },
+        |level| level >= LogLevel::Warning,
+    )
+}
+
+/// An error that an app has printed.
+#[non_exhaustive]
+pub struct AppError {
+    pub time_s: f64,
+    pub process: String,
+    pub text: String,
+    /// The app's own frames in its stack trace.
+    pub code: Option<String>,
+}
+
 fn call_of(incident: &Incident) -> u64 {
     let (IncidentKind::FileCall(_, error) | IncidentKind::SocketCall(_, error)) = incident.kind else { return 0 };
     stable_hash(&(&incident.command, error, incident.subject.replace(char::is_numeric, "")))
+}
+
+/// A long line without its middle. Its end often has the cause.
+fn folded(text: &str) -> String {
+    match text.len().checked_sub(MOST_CHARACTERS / 2).filter(|_| text.len() > MOST_CHARACTERS) {
+        Some(end) => format!(
+            "{} … {}",
+            &text[..text.floor_char_boundary(MOST_CHARACTERS / 2)],
+            &text[text.floor_char_boundary(end)..]
+        ),
+        None => text.to_owned(),
+    }
 }
 
 /// A text without the folder in which a broker has its logs.
@@ -97,13 +136,40 @@ impl HostEvents {
 
     /// The kinds of warnings, errors and failed connections in a period.
     pub fn complaints(&self, period: &RangeInclusive<f64>) -> SortedSet<u64> {
-        let lines =
-            self.lines.iter().filter(|line| period.contains(&line.time_s) && line.level() >= Some(LogLevel::Warning));
+        let lines = self.lines.iter().filter(|line| period.contains(&line.time_s) && is_complaint(line));
         let calls = self
             .incidents
             .iter()
             .filter(|one| period.contains(&self.seconds(one.at)) && matches!(one.kind, IncidentKind::SocketCall(..)));
         lines.map(statement).chain(calls.map(call_of)).collect()
+    }
+
+    /// The errors and warnings of apps that are not among the `usual` ones, each in one line.
+    pub fn errors_of_apps(&self, usual: &SortedSet<u64>) -> impl Iterator<Item = AppError> {
+        let is_new = |line: &OutputLine| {
+            line.process.starts_with("app ") && is_complaint(line) && !usual.contains(&statement(line))
+        };
+        self.lines.iter().enumerate().filter(move |(_, line)| is_new(line)).take(MOST_ERRORS).map(|(index, line)| {
+            let together = self.lines[index + 1..]
+                .iter()
+                .take(LONGEST_TRACE)
+                .take_while(|next| next.time_s < line.time_s + PRINTED_WITHIN);
+            let together = Vec::from_iter(together.filter(|next| next.process == line.process));
+            let is_frame = |next: &OutputLine| next.text.starts_with([' ', '\t']);
+            let (mut text, mut trace) = (line.plain_text().to_string(), &together[..]);
+            // Python names the exception below its frames.
+            if let Some(end) =
+                together.iter().position(|next| !is_frame(next)).filter(|_| text.starts_with("Traceback"))
+            {
+                (text, trace) = (together[end].plain_text().to_string(), &together[..end]);
+            }
+            let frames = trace
+                .iter()
+                .filter(|next| is_frame(next))
+                .map(|next| next.text.trim().trim_start_matches("at ").to_owned());
+            let code = crate::stacks::place_of_exception(frames.collect());
+            AppError { time_s: line.time_s, process: line.process.clone(), text: folded(&text), code }
+        })
     }
 
     /// `usual` has the complaints of a healthy run, which are left out. So are the steps that another finding has `told`.
@@ -123,7 +189,22 @@ impl HostEvents {
         };
         let incidents = Vec::from_iter(self.incidents.iter().filter(|one| period.contains(&self.seconds(one.at))));
         let of_incidents = power_losses(&incidents, &is_about).into_iter().chain(failed_calls(&incidents, usual));
-        let all = of_incidents.map(|(at, text)| (self.seconds(at), text)).chain(self.logged(period, usual, &is_about));
+        let mut all = Vec::from_iter(
+            of_incidents.map(|(at, text)| (self.seconds(at), text)).chain(self.logged(period, usual, &is_about)),
+        );
+        // A path has the errors of the processes that concern its record.
+        if let Some(path) = &finding.path {
+            let involved = SortedSet::from_iter(
+                path.rows.iter().filter_map(|row| Some(format!("app {}", row.harmed.as_ref()?.process))),
+            );
+            let has_log = path
+                .rows
+                .iter()
+                .filter_map(|row| row.harmed.as_ref())
+                .any(|step| step.peer.is_none() && step.text.starts_with("logs"));
+            all.retain(|(_, text)| !has_log || !involved.iter().any(|name| text.contains(name)));
+        }
+        let all = all.into_iter();
         finding.steps.extend(
             all.filter(|(_, text)| told.insert(text.clone()))
                 .map(|(at, text)| Step::new(Step::cut_time(at), text, None)),

@@ -16,7 +16,7 @@ const LAST_PREPARED: [u8; 4] = [255; 4];
 
 /// What the earlier sends of a connection have shown.
 #[derive(Default)]
-pub(crate) struct RequestNames {
+pub struct RequestNames {
     is_postgres: bool,
     /// Once a request has had a name, a send without one is the rest of a request.
     has_names: bool,
@@ -33,7 +33,7 @@ pub(crate) struct RequestNames {
 impl RequestNames {
     /// The name of the request that these bytes begin, and whether it may change something for good. The name is empty for an
     /// unknown protocol. `None` if they begin no request.
-    pub(crate) fn name(&mut self, bytes: &[u8]) -> Option<(String, bool)> {
+    pub fn name(&mut self, bytes: &[u8]) -> Option<(String, bool)> {
         // The start-up message of protocol 3, or the question for encryption before it.
         self.is_postgres |=
             !self.has_names && matches!(bytes, [0, 0, _, _, 0, 3, 0, _, b'a'..=b'z', ..] | [0, 0, 0, 8, 4, 210, ..]);
@@ -58,6 +58,14 @@ impl RequestNames {
         };
         self.has_names |= name.is_some();
         name.or_else(|| (!self.has_names).then(|| (String::new(), true)))
+    }
+
+    pub fn is_postgres(&self) -> bool {
+        self.is_postgres
+    }
+
+    pub fn is_in_transaction(&self) -> bool {
+        self.transaction.is_some()
     }
 
     fn of_mysql(&mut self, number: [u8; 4]) -> Option<String> {
@@ -108,7 +116,8 @@ impl RequestNames {
     }
 }
 
-fn is_read(name: &str) -> bool {
+/// Whether a request with this name changes nothing.
+pub fn is_read(name: &str) -> bool {
     name.split(' ').next().is_some_and(|verb| READS.contains(&verb))
 }
 

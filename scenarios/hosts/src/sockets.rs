@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tribunal_contract::NodeId;
 use tribunal_process::{Disconnect, Resumable, Socket};
+use tribunal_protocol::ApiKey;
 use tribunal_sim::streams::{NodeAddress, StreamEnd, StreamState, Streams};
 
 use crate::Hosts;
@@ -36,6 +37,8 @@ pub(crate) struct Carried {
     is_blocked: bool,
     /// What it has sent to a broker, while that is too short to have the client id.
     beginning: Option<Vec<u8>>,
+    /// A request without a response, in a version that only older brokers serve.
+    dropped_version: Option<(ApiKey, i16)>,
 }
 
 impl Hosts {
@@ -47,7 +50,13 @@ impl Hosts {
         self.attempts.entry(end.peer()).and_modify(|attempt| attempt.is_to_localhost = to.ip().is_loopback());
         self.add_socket(
             socket,
-            Carried { end, called: Some(target.node()), is_blocked: false, beginning: may_move.then(Vec::new) },
+            Carried {
+                end,
+                called: Some(target.node()),
+                is_blocked: false,
+                dropped_version: None,
+                beginning: may_move.then(Vec::new),
+            },
             processes,
         );
     }
@@ -113,7 +122,23 @@ impl Hosts {
         if processes.has_aborted(socket) { self.streams.reset(end) } else { self.streams.close(end) }
     }
 
+    /// A sentence for each request in a version that Kafka 4 has dropped, at which a broker has closed the connection.
+    pub fn refused_versions(&self) -> impl Iterator<Item = String> {
+        self.refused.iter().map(|(api, version)| {
+        format!(
+            "the brokers close the connection at {} version {version}, which Kafka 4 has dropped: upgrade the client, or \
+                 raise its setting for Kafka's version",
+            api.name()
+        )
+    })
+    }
+
     fn send(&mut self, socket: Socket, mut bytes: Vec<u8>) {
+        if self.called(socket).is_some_and(|node| node.is_broker)
+            && let Some(dropped) = dropped_version(&bytes)
+        {
+            self.sockets.entry(socket).and_modify(|carried| carried.dropped_version = Some(dropped));
+        }
         let Some(Carried { end, beginning, .. }) = self.sockets.get_mut(&socket) else { return };
         if let Some(known) = beginning {
             known.append(&mut bytes);
@@ -162,6 +187,12 @@ impl Hosts {
             let host = self.nodes.get(&node).filter(|one| !one.is_broker).and_then(|one| one.host);
             host.into_iter().for_each(|host| processes.occupy(host));
             processes.receive(socket, &bytes);
+            self.sockets
+                .entry(socket)
+                .and_modify(|carried| self.serves_dropped |= carried.dropped_version.take().is_some());
+        }
+        if !self.serves_dropped && matches!(self.streams.state(end), StreamState::Ended | StreamState::Reset) {
+            self.refused.extend(self.sockets[&socket].dropped_version);
         }
         match self.streams.state(end) {
             StreamState::Ended => return processes.end_receiving(socket),
@@ -209,7 +240,11 @@ impl Hosts {
             return self.streams.reset(end);
         };
         self.streams.accept(end);
-        self.add_socket(socket, Carried { end, called: None, is_blocked: false, beginning: None }, processes);
+        self.add_socket(
+            socket,
+            Carried { end, called: None, is_blocked: false, dropped_version: None, beginning: None },
+            processes,
+        );
     }
 
     /// The attempts that have reached a broker since the last call, and the changed ends of those that no task has.
@@ -226,6 +261,13 @@ fn client_id(bytes: &[u8]) -> Option<String> {
     }
     let (length, rest) = bytes.get(CLIENT_ID..)?.split_first_chunk()?;
     Some(String::from_utf8_lossy(rest.get(..usize::try_from(i16::from_be_bytes(*length)).unwrap_or(0))?).into_owned())
+}
+
+/// The API and the version of the request that these bytes are, if Kafka 4 serves only later versions.
+fn dropped_version(bytes: &[u8]) -> Option<(ApiKey, i16)> {
+    let (length, rest @ &[0, key, 0, version, ..]) = bytes.split_first_chunk()? else { return None };
+    let api = ApiKey::try_from(i16::from(key)).ok().filter(|_| u32::from_be_bytes(*length) as usize <= rest.len())?;
+    (i16::from(version) < api.versions().min).then_some((api, version.into()))
 }
 
 /// The name and the version of a client library, if these bytes are an ApiVersions request that has them.

@@ -1,5 +1,8 @@
 //! Reads the stacks that runtimes print, and picks the frames that show where a program's own code stands.
 
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_process::{ProcessStacks, Runtime, WORKING};
 use tribunal_reports::Stack;
@@ -73,39 +76,81 @@ fn threads(process: &ProcessStacks) -> Vec<(String, Vec<String>)> {
     all
 }
 
+fn short(frame: &str) -> String {
+    let working = std::env::current_dir().ok().filter(|folder| folder.parent().is_some()).unwrap_or(WORKING.into());
+    let relative = frame
+        .replace("file://", "")
+        .replace(&format!("{}/", working.display()), "")
+        .replace(&format!("{WORKING}/"), "");
+    format!("{:.200}", mask(&LIBRARY_ROOT.replace(&relative, "(")))
+}
+
+/// A test for the frames of a program's own code, among the stacks that its runtime has printed.
+fn own_code(is_jvm: bool, printed: &str) -> impl Fn(&&String) -> bool + Copy {
+    let go_root = printed.lines().find_map(|line| Some(line.strip_prefix('\t')?.split_once("runtime/proc.go")?.0));
+    move |frame| match go_root {
+        _ if is_jvm => !LIBRARY_PACKAGES.iter().any(|name| frame.starts_with(name)) && !frame.contains("$$"),
+        // With -trimpath, only the path of a module has a dot before its first slash, and only that of a dependency has a version.
+        Some("") => {
+            let folder = frame.rsplit_once('(').and_then(|(_, file)| file.split_once('/'));
+            frame.starts_with("main.") || !frame.contains("@v") && folder.is_some_and(|(first, _)| first.contains('.'))
+        }
+        root => !LIBRARY_FOLDERS.iter().chain(&root).any(|folder| frame.contains(folder)),
+    }
+}
+
+/// The part of a frame's path before the name of its library.
+static LIBRARY_ROOT: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\([^ ()]*(-packages|node_modules|/pkg/mod)/").expect("it is valid"));
+static FILE_AND_LINE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r#"([\w-]+\.[a-z]+)(?::|", line )(\d+)"#).expect("it is valid"));
+
+/// The files and lines of the innermost frames.
+fn places<'f>(frames: impl Iterator<Item = &'f String>) -> Option<String> {
+    let mut places = Vec::from_iter(
+        frames.filter_map(|frame| FILE_AND_LINE.captures(frame)).map(|found| format!("{}:{}", &found[1], &found[2])),
+    );
+    places.dedup();
+    places.truncate(2);
+    (!places.is_empty()).then(|| places.join(", called from "))
+}
+
+/// Where the program's own code makes the call that this thread is in. If a library's thread makes it, where that code stands meanwhile.
+pub fn place_of_call(process: &ProcessStacks, thread: i32) -> Option<String> {
+    let (all, is_own) = (threads(process), own_code(process.runtime == Some(Runtime::Jvm), &process.printed));
+    let of_jvm = process
+        .printed
+        .lines()
+        .find(|line| [format!(" nid={thread:#x} "), format!(" nid={thread} ")].iter().any(|id| line.contains(id)));
+    let caller = all.iter().find(|(name, frames)| match process.runtime {
+        Some(Runtime::Go) => {
+            (name.contains("[syscall") || name.contains("[running"))
+                && frames.iter().any(|frame| frame.starts_with("syscall."))
+        }
+        Some(Runtime::Jvm) => of_jvm.and_then(|line| line.split('"').nth(1)) == name.strip_prefix("thread "),
+        _ => true,
+    });
+    let own = caller.and_then(|(_, frames)| places(frames.iter().filter(is_own)));
+    own.map(|place| format!("at {place}")).or_else(|| {
+        let (_, frames) = all.iter().rev().max_by_key(|(_, frames)| frames.iter().filter(is_own).count())?;
+        Some(format!("while the app is at {}", places(frames.iter().filter(is_own))?))
+    })
+}
+
+/// The program's own frames in a stack trace that it has logged. Only Python has the innermost last.
+pub(crate) fn place_of_exception(mut trace: Vec<String>) -> Option<String> {
+    if trace.iter().any(|line| line.starts_with("File \"")) {
+        trace.reverse();
+    }
+    let is_own = own_code(trace.iter().any(|line| line.contains(".java:")), "");
+    Some(format!("at {}", places(trace.iter().filter(|line| is_own(line) && !line.contains("/go/src/")))?))
+}
+
 /// The threads that are in a program's own code, with the most of it first. Each has its innermost frame, and the call from its own code.
 pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
-    let working = std::env::current_dir().ok().filter(|folder| folder.parent().is_some()).unwrap_or(WORKING.into());
-    let short = |frame: &String| {
-        format!(
-            "{:.200}",
-            mask(
-                &frame
-                    .replace("file://", "")
-                    .replace(&format!("{}/", working.display()), "")
-                    .replace(&format!("{WORKING}/"), "")
-            )
-        )
-    };
     let (mut found, mut seen) = (Vec::new(), SortedSet::new());
     for (role, process) in stacks {
-        let go_root =
-            process.printed.lines().find_map(|line| Some(line.strip_prefix('\t')?.split_once("runtime/proc.go")?.0));
-        let is_own = |frame: &&String| match (process.runtime, go_root) {
-            (Some(Runtime::Jvm), _) => {
-                !LIBRARY_PACKAGES.iter().any(|name| frame.starts_with(name)) && !frame.contains("$$")
-            }
-            // With -trimpath, only the path of a module has a dot before its first slash, and only that of a dependency has a version.
-            (_, Some("")) => {
-                frame.starts_with("main.")
-                    || !frame.contains("@v")
-                        && frame
-                            .rsplit_once('(')
-                            .and_then(|(_, file)| file.split_once('/'))
-                            .is_some_and(|(first, _)| first.contains('.'))
-            }
-            (_, root) => !LIBRARY_FOLDERS.iter().chain(&root).any(|folder| frame.contains(folder)),
-        };
+        let is_own = own_code(process.runtime == Some(Runtime::Jvm), &process.printed);
         let mut threads = threads(process);
         // A shell that has only started the program says nothing.
         if threads.is_empty() && !process.calls.iter().all(|call| call.contains("`wait")) {
@@ -118,8 +163,12 @@ pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
             });
             let mut stack = Stack::default();
             stack.title = format!("{role} {when}, {name}");
-            stack.frames =
-                inner.into_iter().map(|at| &frames[at]).chain(own.clone().take(OWN_FRAMES)).map(short).collect();
+            stack.frames = inner
+                .into_iter()
+                .map(|at| &frames[at])
+                .chain(own.clone().take(OWN_FRAMES))
+                .map(|frame| short(frame))
+                .collect();
             found.extend(seen.insert(stack.frames.clone()).then(|| ((own.count(), frames.len()), stack)));
         }
     }

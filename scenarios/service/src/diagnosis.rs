@@ -29,6 +29,9 @@ pub struct Diagnosis {
     pub late_by: u64,
     /// When the first missing or repeated input was sent, in seconds since the run's zero.
     pub harmed_at: Option<f64>,
+    /// Only the run itself has the calls to follow them through.
+    #[serde(skip)]
+    pub to_follow: Option<crate::path::RecordsToFollow>,
 }
 
 /// Why output was missing, from the least harm to the most.

@@ -14,6 +14,7 @@
 //! | programs that hang or never connect | `waiting.rs`, `unconnected.rs` |
 //! | the verdict and the folder | `verdict.rs`, `conclusion.rs` |
 //! | saved findings, and their variations | `regression.rs` |
+//! | the path of a harmed record | `path/mod.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
 #![doc(hidden)]
@@ -29,6 +30,7 @@ pub mod copies;
 pub mod diagnosis;
 pub mod ending;
 pub mod fixture;
+pub mod path;
 pub mod program;
 pub mod real_time;
 pub mod regression;

@@ -24,8 +24,10 @@
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/slowdown.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
 //! | failed calls, and the stacks of threads | `evidence.rs`, `linux/incidents.rs`, `linux/stacks.rs` |
+//! | the data of calls, for the path of a record | `activity.rs`, `linux/calls/following.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
+mod activity;
 mod effect;
 mod evidence;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -43,6 +45,7 @@ use std::time::Duration;
 use tribunal_contract::{Span, Time};
 use tribunal_sim::Seed;
 
+pub use self::activity::{Act, Activity, FileCall, Followed, Following, Link, Transfer};
 pub use self::effect::{Effect, EffectWatcher, PauseAt};
 pub use self::evidence::{Incident, IncidentKind, ProcessStacks, Runtime};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -136,6 +139,8 @@ pub struct Settings {
     /// Whether apps that start slowly restart like a process that began earlier and was suspended.
     #[doc(hidden)]
     pub has_early_starts: bool,
+    #[doc(hidden)]
+    pub following: Following,
 }
 
 impl Settings {
@@ -159,6 +164,7 @@ impl Settings {
             unfit_images: Vec::new(),
             brokers: Vec::new(),
             has_early_starts: false,
+            following: Following::default(),
         }
     }
 }

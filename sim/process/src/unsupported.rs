@@ -104,6 +104,7 @@ impl Processes {
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
         stall_writes(&mut Self, Host) -> ();
         take_events(&mut Self) -> Vec<Event>;
+        take_followed(&mut Self) -> crate::Followed;
         take_incidents(&mut Self) -> Vec<crate::Incident>;
         take_log(&mut Self) -> CallLog;
         take_sent(&mut Self, Socket) -> Vec<u8>;

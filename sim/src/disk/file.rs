@@ -3,6 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use tribunal_contract::SortedMap;
 
+use super::later_writes::LaterWrites;
 use super::overwrite::{Overwrites, patched};
 use crate::Seed;
 
@@ -32,6 +33,8 @@ pub(super) struct File {
     /// The durable bytes that an unsynced truncation removed. A power loss may undo the truncation.
     before: Option<Box<Before>>,
     overwrites: Overwrites,
+    /// `None` until a sync fails.
+    later: Option<Box<LaterWrites>>,
     /// The rotten bytes: for each position, the bits that every read returns flipped.
     rot: SortedMap<u64, u8>,
     /// Whether it has a name, so that processes see it.
@@ -65,6 +68,7 @@ impl File {
             cuts: 0,
             before: None,
             overwrites: Overwrites::new(),
+            later: None,
             rot: SortedMap::new(),
             named: true,
         }
@@ -83,6 +87,9 @@ impl File {
     pub(super) fn append(&mut self, data: Bytes) -> u64 {
         let start = self.len;
         if !data.is_empty() {
+            if let Some(later) = &mut self.later {
+                later.add(self.overwrites.count(), start, data.clone());
+            }
             self.len += data.len() as u64;
             self.chunks.push(Chunk { start, data });
         }
@@ -94,6 +101,9 @@ impl File {
         let old = self.pristine(position, data.len());
         self.put(position, data);
         self.overwrites.add(position, old);
+        self.later
+            .iter_mut()
+            .for_each(|later| later.add(self.overwrites.count(), position, Bytes::copy_from_slice(data)));
         let rotten: Vec<u64> = self.rot.range(position..position + data.len() as u64).map(|(at, _)| *at).collect();
         for at in rotten {
             self.rot.remove(&at);
@@ -203,6 +213,7 @@ impl File {
             self.before = Some(Box::new(Before { chunks: self.chunks_up_to(self.synced), len: self.synced }));
         }
         self.overwrites.truncate(len);
+        self.later.iter_mut().for_each(|later| later.truncate(len));
         self.rot.split_off(&len);
         self.chunks.truncate(self.chunks.partition_point(|chunk| chunk.start < len));
         if let Some(last) = self.chunks.last_mut() {
@@ -237,6 +248,7 @@ impl File {
         let reach = self.forgotten.unwrap_or(u64::MAX).min(covers.len).min(self.len);
         self.synced = self.synced.max(reach);
         self.overwrites.synced(covers.overwrites);
+        self.later.iter_mut().for_each(|later| later.end_sync((covers.overwrites, covers.len), true));
         if covers.cuts == self.cuts {
             self.before = None;
         }
@@ -244,6 +256,7 @@ impl File {
 
     pub(super) fn sync_failed(&mut self, covers: Covered) {
         self.overwrites.sync_failed(covers.overwrites);
+        self.later.get_or_insert_default().end_sync((covers.overwrites, covers.len), false);
         if covers.len > self.synced && self.forgotten.is_none() {
             self.forgotten = Some(self.synced);
         }
@@ -252,13 +265,23 @@ impl File {
     /// Makes all written bytes durable.
     pub(super) fn settle(&mut self) {
         (self.synced, self.forgotten, self.before) = (self.len, None, None);
-        self.overwrites = Overwrites::new();
+        (self.overwrites, self.later) = (Overwrites::new(), None);
     }
 
     /// Applies the `nth` power loss. Synced bytes stay, and an unsynced truncation may be undone. With a chance of
     /// `percent` in 100 some unsynced bytes survive as well: a prefix that ends at any byte, or scattered sectors with
     /// other contents in place of the missing ones.
     pub(super) fn power_lost(&mut self, nth: u64, percent: u8) {
+        let later = self.later.take();
+        self.lose_unsynced(nth, percent);
+        for (position, data) in later.into_iter().flat_map(|later| later.into_saved()) {
+            self.append(vec![0; (position + data.len() as u64).saturating_sub(self.len) as usize].into());
+            self.put(position, &data);
+        }
+        self.settle();
+    }
+
+    fn lose_unsynced(&mut self, nth: u64, percent: u8) {
         let draws = self.seed.fork("power loss").index(nth);
         self.last_sync = 0;
         for (position, old) in self.overwrites.power_lost(draws.fork("overwrites"), percent) {

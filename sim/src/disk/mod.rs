@@ -27,6 +27,7 @@
 mod device;
 pub(crate) mod faults;
 mod file;
+mod later_writes;
 mod names;
 mod overwrite;
 #[cfg(test)]

@@ -23,7 +23,7 @@ const AFTERMATH: f64 = 1.0;
 /// The seconds after which a call of a client library counts as hanging.
 const HANGS_AFTER: f64 = 15.0;
 
-fn span(seconds: f64) -> Span {
+pub(super) fn span(seconds: f64) -> Span {
     Span(((seconds * 1e9) as u64).max(1))
 }
 
@@ -132,6 +132,7 @@ impl DeterministicWorld {
             let usual =
                 self.usual_complaints(plan, how.bugs, ran, folder.filter(|_| ran.answer.outage.is_none()).map(|_| end));
             let mut told = SortedSet::new();
+            self.add_path(plan, how.bugs, ran, &usual);
             for (finding, period) in ran.answer.findings.iter_mut().chain(&mut ran.answer.outage).zip(&periods) {
                 ran.events.add_steps(finding, period, &usual, &mut told);
             }

@@ -12,6 +12,7 @@ use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_reports::{RunFolder, Stack};
+use tribunal_service::ending::Ending;
 use tribunal_service::regression::HEADING;
 use tribunal_sim::stable_hash;
 
@@ -73,10 +74,16 @@ impl Blame {
                 .first()
                 .map_or("more input".to_owned(), |one| format!("{} {}", one.selector.api, one.fault.family())),
             faults: described(schedule),
-            steps: consequences(&trial.observed),
+            steps: consequences(&trial.observed, schedule),
             remedies: remedies(&trial.observed, schedule, trial.failure().unwrap_or_default().0),
         }
     }
+}
+
+/// What `run` prints of a finding, without the harm and the remedies, which a hunt's record has apart.
+fn lines_of_run(found: &tribunal_reports::Finding) -> Vec<String> {
+    let lines = found.lines("").into_iter().skip(1).map(|line| line.replacen("  ", "", 1));
+    lines.filter(|line| !line.trim_start().starts_with("remedy: ")).collect()
 }
 
 impl Hunter<'_> {
@@ -242,18 +249,33 @@ impl Hunter<'_> {
             .filter(|_| again == Some(true))
             .and_then(|simulated| RunFolder::open(&simulated.out.join("latest")).ok());
         let explained = folder.and_then(|folder| folder.read_answer().ok()).unwrap_or_default().findings;
-        let stacks = explained
-            .iter()
-            .flat_map(|finding| finding.stacks.iter().flat_map(Stack::lines).chain(finding.known_bug.clone()));
+        let is_service = !options.template.scenario.live().apps.is_empty() && trial.observed.ending == Ending::Passed;
+        let (next, output, remedies) =
+            match explained.iter().find(|one| is_service && one.properties.iter().any(|own| own == kind)) {
+                Some(found) => {
+                    let (diagnosis, remedy) =
+                        (&trial.observed.diagnosis, found.remedy.as_ref().and_then(|all| all.strip_prefix("remedy: ")));
+                    let others =
+                        blame.remedies.into_iter().filter(|one| remedy.is_none() || !diagnosis.remedies.contains(one));
+                    let remedies = remedy.map(str::to_owned).into_iter().chain(others).collect();
+                    (lines_of_run(found), diagnosis.output.clone().unwrap_or_default(), remedies)
+                }
+                None => {
+                    let stacks = explained
+                        .iter()
+                        .flat_map(|one| one.stacks.iter().flat_map(Stack::lines).chain(one.known_bug.clone()));
+                    (blame.steps.into_iter().chain(stacks).collect(), trial.output.clone(), blame.remedies)
+                }
+            };
         Ok(Finding {
             signature: blame.signature,
             property: (!trial.observed.violations.is_empty()).then(|| kind.to_owned()),
             detail,
             faults: blame.faults,
             reproduced,
-            next: blame.steps.into_iter().chain(stacks.map(|line| secrets.hide(&line))).collect(),
-            output: secrets.hide(&trial.output),
-            remedies: blame.remedies,
+            next: next.iter().map(|line| secrets.hide(line)).collect(),
+            output: secrets.hide(&output),
+            remedies,
             scenario: path.display().to_string(),
             replay,
         })

@@ -17,8 +17,8 @@ use crate::{Options, Problem};
 const STEPS: usize = 4;
 
 /// What the client did after the fault, and what became of the records of a violation.
-pub(crate) fn consequences(run: &Observed) -> Vec<String> {
-    [next_requests(run), run.diagnosis.facts.clone()].concat()
+pub(crate) fn consequences(run: &Observed, faults: &[Injection]) -> Vec<String> {
+    [next_requests(run, faults), run.diagnosis.facts.clone()].concat()
 }
 
 /// The problem of a service whose check fails without faults, if this trial shows one.
@@ -42,8 +42,11 @@ pub(crate) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> 
 }
 
 /// The requests of the affected client from the first fault on, without routine ones that succeeded.
-fn next_requests(run: &Observed) -> Vec<String> {
-    let mut after = run.requests.iter().skip_while(|request| !request.injected).peekable();
+fn next_requests(run: &Observed, faults: &[Injection]) -> Vec<String> {
+    // The trial may have had other faults in earlier episodes.
+    let is_listed =
+        |request: &Request| request.injected && faults.iter().any(|fault| fault.selector.api == request.api);
+    let mut after = run.requests.iter().skip_while(|request| !is_listed(request)).peekable();
     let Some(&hit) = after.peek() else { return Vec::new() };
     let is_routine = |request: &Request| {
         let routine = ["ApiVersions", "Metadata", "Heartbeat", "Fetch", "FindCoordinator", "ListOffsets", "SyncGroup"];
@@ -55,7 +58,7 @@ fn next_requests(run: &Observed) -> Vec<String> {
         let group = request.groups.first().filter(|_| request.api != "Produce");
         let subject = group.or(request.topics.first()).map(|name| format!(" {}", name.escape_debug()));
         let (abort, fault) =
-            (if request.aborts { " (abort)" } else { "" }, if request.injected { " (the fault)" } else { "" });
+            (if request.aborts { " (abort)" } else { "" }, if is_listed(request) { " (the fault)" } else { "" });
         let response = request.response.as_deref().unwrap_or("no response");
         (request.at - hit.at, format!("{}{}{abort}: {response}{fault}", request.api, subject.unwrap_or_default()))
     };
@@ -82,6 +85,8 @@ pub(crate) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
         }
         Some(AtLeastOnce | AtMostOnce) => return run.diagnosis.remedies.clone(),
         Some(DeliveryChecked | FilteredOut) => return Vec::new(),
+        // A verifier does not say whether records are lost or repeated.
+        Some(Verify) => return Vec::new(),
         _ => {}
     }
     let any = |test: &dyn Fn(&Request) -> bool| run.requests.iter().any(test);
@@ -129,7 +134,7 @@ pub(crate) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
         (aborted && uncommitted.into_iter().any(is_transactional), Remedy::ReadCommitted),
         (produced(&is_never_aborted), Remedy::AbortFailed),
         (produced(&|one| one.idempotent) && is_slow, Remedy::AwaitResult),
-        (["failure", "hang", Verify.name()].contains(&kind) && any(&is_rejected), Remedy::CatchCommitError),
+        (["failure", "hang"].contains(&kind) && any(&is_rejected), Remedy::CatchCommitError),
         (has(&Fault::is_refusal), Remedy::CheckSends),
         (has(&|fault| fault == Fault::RegistryOutage), Remedy::RetryRegistry),
     ];

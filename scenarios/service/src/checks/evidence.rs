@@ -29,6 +29,8 @@ pub(super) struct Evidence<'e> {
     pub(super) ended: Vec<String>,
     /// Whether a process has replaced an earlier one.
     pub(super) has_restarted: bool,
+    /// Whether the app that commits is the one that sends.
+    pub(super) has_one_app: bool,
     pub(super) requests: &'e [Logged],
     pub(super) groups: &'e [GroupView],
     pub(super) cluster: &'e dyn ServedCluster,
@@ -110,6 +112,10 @@ impl Evidence<'_> {
             compared.warning =
                 Some(compared.warning.iter().fold(allowed, |allowed, other| format!("{other}; {allowed}")));
         }
+        let is_shown = |remedy: &Remedy| {
+            self.has_one_app
+                || matches!(remedy, Remedy::AcksAllForLeader | Remedy::AcksAllForNone | Remedy::EarliestReset)
+        };
         let lost_before = diagnosis.lost;
         for input in &compared.absent {
             let trail = trail(input);
@@ -130,13 +136,19 @@ impl Evidence<'_> {
             let is_lost = is_gone && !may_be_unmatched;
             let is_forgotten = fate == Fate::Unknown && self.has_restarted && !may_be_unmatched;
             diagnosis.proves_loss |= is_lost && self.is_read;
-            remedies.extend(trail.remedy_for_loss().filter(|_| (is_lost || is_forgotten) && !trail.is_shared));
+            remedies.extend(
+                trail.remedy_for_loss().filter(|_| (is_lost || is_forgotten) && !trail.is_shared).filter(is_shown),
+            );
             let label = if input.is_unique { "missing" } else { "missing, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
-        for input in compared.repeated.iter().filter(|_| repeats) {
+        for input in compared.repeated.iter().filter(|_| repeats || lacks) {
             let trail = trail(input);
-            remedies.extend(trail.remedy_for_repeat());
+            // Outputs that no second fetch explains may be those of the missing records, under a wrong identity.
+            if !repeats && trail.fetches > Some(1) {
+                continue;
+            }
+            remedies.extend(trail.remedy_for_repeat().filter(|remedy| repeats && is_shown(remedy)));
             let label = if input.is_unique { "repeated" } else { "repeated, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
@@ -336,28 +348,20 @@ impl Trail {
 
     fn remedy_for_loss(&self) -> Option<Remedy> {
         if !self.is_from_command && self.fetches? == 0 {
-            return Some(Remedy::EarliestReset);
+            return self.is_skipped.then_some(Remedy::EarliestReset);
         }
-        let has_result =
-            self.attempts.iter().flatten().last().is_some_and(|last| last.acks == 0 || last.response.is_some());
-        if self.is_committed.is_none() && !has_result {
-            return Some(Remedy::StoreUntilAcknowledged);
-        }
-        let Some(attempts) = &self.attempts else {
-            // A record that was delivered again was not committed too early. The service has passed over it.
-            return (self.fetches <= Some(1) || !self.has_resumed).then_some(Remedy::CommitAfterStoring);
-        };
-        let Some(last) = attempts.last() else {
-            return Some(Remedy::CommitAfterOutput);
-        };
+        let (last, earlier) = self.attempts.as_ref()?.split_last()?;
+        // A library that does not retry even once may have reported success.
+        let is_given_up = last.is_final() || !earlier.is_empty();
         Some(match (last.transaction, last.is_acknowledged()) {
             (Transaction::Committed, false) => Remedy::CheckSendsBeforeCommit,
             (Transaction::Aborted | Transaction::Unconfirmed, _) if self.commits.1 => Remedy::OffsetsInTransaction,
             (Transaction::Aborted, _) => Remedy::SeekAfterAbort,
             (Transaction::Outside, _) if last.acks == 0 => Remedy::AcksAllForNone,
             (Transaction::Outside, true) if last.acks == 1 => Remedy::AcksAllForLeader,
-            (Transaction::Outside, false) if self.is_committed.is_none() => Remedy::CheckSends,
-            (Transaction::Outside, false) => Remedy::AwaitSends,
+            (Transaction::Outside, false) if self.is_committed.is_none() && last.response.is_none() => return None,
+            (Transaction::Outside, false) if self.is_committed.is_none() && is_given_up => Remedy::CheckSends,
+            (Transaction::Outside, false) if is_given_up || last.response.is_none() => Remedy::AwaitSends,
             _ => return None,
         })
     }
@@ -368,9 +372,7 @@ impl Trail {
             return None;
         }
         let is_refetched = !self.is_from_command && self.fetches? > 1 && self.has_resumed;
-        let Some(attempts) = &self.attempts else {
-            return is_refetched.then_some(Remedy::IdempotentWrite);
-        };
+        let attempts = self.attempts.as_ref()?;
         let kept = Vec::from_iter(attempts.iter().filter(|attempt| attempt.transaction != Transaction::Aborted));
         let [first, .., last] = kept[..] else { return None };
         let is_outside = kept.iter().any(|attempt| attempt.transaction == Transaction::Outside);
@@ -439,7 +441,8 @@ mod tests {
     #[test]
     fn a_remedy_needs_its_facts() {
         let cases = [
-            (trail(1, -1, &[], false).remedy_for_loss(), "no output was sent"),
+            (trail(1, -1, &[], false).remedy_for_loss(), "(none)"),
+            (trail(1, -1, &[(Outside, Some(ErrorCode::NotLeaderOrFollower))], false).remedy_for_loss(), "(none)"),
             (trail(1, 1, &[(Outside, OK)], false).remedy_for_loss(), "acks=1"),
             (trail(1, 1, &[(Outside, None)], false).remedy_for_loss(), "not acknowledged"),
             (trail(1, -1, &[(Outside, OK)], false).remedy_for_loss(), "(none)"),

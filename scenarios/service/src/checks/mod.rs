@@ -2,6 +2,7 @@
 
 mod delivery;
 mod evidence;
+mod followed;
 mod outputs;
 mod overtime;
 mod reader;

@@ -84,7 +84,9 @@ impl Service {
         });
         let log = log.await;
         let mut outputs = Outputs::new(&self.deliveries, &self.environment);
-        outputs.query().await?;
+        if let Err(why) = outputs.query().await {
+            return Err(self.cluster.with(|context, _| context.blame_start(why)).await);
+        }
         let mut compared = outputs.compare(&settled.reader, &settled.given);
         let mut inputs = self.inputs.clone();
         if inputs.is_empty() && settled.given.all().next().is_none() {
@@ -112,6 +114,7 @@ impl Service {
                     ended,
                     has_restarted,
                     requests,
+                    has_one_app: context.scenario.live().apps.iter().filter(|app| app.server.is_none()).count() <= 1,
                     groups,
                     cluster: &*context.cluster,
                     reader,
@@ -132,6 +135,13 @@ impl Service {
                 settled.first_harmed(&context.scenario.live().deliveries[index].from, &compared[index])
             });
             diagnosis.harmed_at = harmed_at.map(|at| run.elapsed().as_secs_f64() - clock::since(at).as_secs_f64());
+            let now = run.elapsed().as_secs_f64();
+            diagnosis.to_follow = match diagnosis.delivery {
+                Some(at) => {
+                    settled.of_delivery(&context.scenario.live().deliveries[at], &compared[at], &diagnosis, now)
+                }
+                None => diagnosis.output.as_ref().map(|printed| settled.of_verifier(&inputs, printed, now)),
+            };
             let remedies = diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}"));
             let (explanation, results) =
                 (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());

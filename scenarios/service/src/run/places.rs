@@ -33,8 +33,6 @@ pub struct Survey {
     pub clients: BTreeSet<String>,
     /// The places around the last fault at one, each in a line.
     pub steps: Vec<String>,
-    /// Whether the app has reached another place after that fault.
-    pub has_continued: bool,
     /// For each app, the milliseconds of the timeouts and sleeps that its threads have waited with, each with its count.
     pub timeouts: BTreeMap<String, BTreeMap<u64, u32>>,
     /// The time and the app of each process that has ended. Times are seconds since the run's zero.
@@ -151,11 +149,9 @@ impl Places {
             *steps = recent.iter().map(|(at, place)| line('-', *at, place)).collect();
             steps.push(line('+', clock::now(), &place) + ", with the fault");
             self.followed = Some((app.to_owned(), clock::now(), STEPS.1));
-            self.survey.has_continued = false;
         } else if let Some((_, at, left @ 1..)) = self.followed.as_mut().filter(|(followed, ..)| followed == app) {
             steps.push(line('+', *at, &place));
             *left -= 1;
-            self.survey.has_continued = true;
         }
         recent.push_back((clock::now(), place));
         recent.drain(..recent.len().saturating_sub(STEPS.0));

@@ -1,6 +1,8 @@
 //! Decides when the processes of a service have started. Input waits for that, and so does a verdict on missing records.
 
 use tribunal_contract::SortedSet;
+use tribunal_hosts::excerpt::error_line;
+use tribunal_hosts::{Programs, Role};
 use tribunal_language::internal::{Live, Workload};
 use tribunal_protocol::ApiKey;
 
@@ -25,11 +27,18 @@ impl Context {
         let apps = self.apps.borrow();
         let late = apps.running().filter(|one| one.app.ready.is_none() && !one.is_young()).filter_map(|one| {
             let (name, request, limit) = (&one.name, self.awaited_request(one)?, one.allowance());
-            Some(format!(
-                "app {name} has sent no {request} within {limit:?}; raise its `starts_within`, or give it `ready`"
-            ))
+            let printed = Programs::current().map(|all| all.last_output(|role| *role == Role::App(name.clone())));
+            let refusal = Programs::current().and_then(|all| all.hosts.borrow().refused_versions().next());
+            let error = printed.and_then(|printed| Some(format!("it logs: {:.240}", error_line(&printed)?)));
+            let why = refusal.or(error).unwrap_or_else(|| "raise its `starts_within`, or give it `ready`".to_owned());
+            Some(format!("app {name} has sent no {request} within {limit:?}; {why}"))
         });
         late.collect()
+    }
+
+    /// The error of a query, after the apps that have not started. Its table may then be missing.
+    pub(crate) fn blame_start(&self, of_query: String) -> String {
+        self.late_starts().into_iter().fold(of_query, |later, start| format!("{start}\nthat may be why {later}"))
     }
 
     /// The request that would show that a process without `ready` has started, unless it has come.

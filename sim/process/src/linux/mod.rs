@@ -78,6 +78,7 @@ pub struct Processes {
     segments: Vec<Segment>,
     routes: routes::Routes,
     watchers: calls::Watchers,
+    follower: calls::Follower,
     watched: calls::WatchedThreads,
     incidents: incidents::Incidents,
     images: images::Images,
@@ -263,6 +264,7 @@ impl Processes {
                 segments: Vec::new(),
                 routes: routes::Routes::default(),
                 watchers: calls::Watchers::default(),
+                follower: calls::Follower::default(),
                 watched: calls::WatchedThreads::default(),
                 has_reached_broker: false,
                 incidents: incidents::Incidents::default(),
@@ -516,6 +518,7 @@ impl Processes {
 
     /// Sends SIGTERM to the process group of a tree's command.
     pub fn terminate(&mut self, tree: Tree) {
+        self.note_act(tree, crate::Act::Terminated);
         self.signal_command(tree, libc::SIGTERM);
     }
 
@@ -534,7 +537,9 @@ impl Processes {
 
     /// Stops every thread of a tree, or lets them go on.
     pub fn set_paused(&mut self, tree: Tree, is_paused: bool) {
-        self.trees[tree.0].is_paused = is_paused;
+        if std::mem::replace(&mut self.trees[tree.0].is_paused, is_paused) != is_paused {
+            self.note_act(tree, crate::Act::Paused(is_paused));
+        }
     }
 
     /// Sets the wall clock of a tree to the time of the run plus so many nanoseconds.

@@ -141,6 +141,13 @@ impl Processes {
     pub fn run(&mut self, now: Time) -> Result<Option<Time>, Unsupported> {
         self.now = self.now.max(now.0.next_multiple_of(CALL));
         self.date_power_losses();
+        self.date_acts();
+        let next = self.run_threads(now);
+        self.end_dated_acts();
+        next
+    }
+
+    fn run_threads(&mut self, now: Time) -> Result<Option<Time>, Unsupported> {
         let end = now.0.saturating_add(SLICE);
         loop {
             self.review_early_starts();

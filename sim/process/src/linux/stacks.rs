@@ -88,6 +88,15 @@ impl Processes {
         self.members(tree).into_iter().filter_map(|process| self.stacks_of(process)).collect()
     }
 
+    /// The same for the process of a thread that has just entered a call.
+    pub(super) fn stacks_at_call(&mut self, thread: Id) -> Option<ProcessStacks> {
+        self.hosts.iter_mut().for_each(|host| host.busy_until = 0);
+        self.watched.paused = [thread].into();
+        // Its turn had taken it out of the queue.
+        self.scheduler.ready.push(thread);
+        self.stacks_of(self.threads[thread].process)
+    }
+
     fn stacks_of(&mut self, process: Id) -> Option<ProcessStacks> {
         let threads = self.threads_of(process);
         let program = self.threads[*threads.first()?].name.clone();

@@ -125,5 +125,8 @@ fn discarded_bytes_arrive_as_a_reset() {
     pair.wait(10).discard_held(node(1));
     assert_eq!(pair.wait(1_000).state(own), Open);
     pair.apply(heal(1, 0, false));
+    // The cut has dropped the reset, so only the next segment finds that the connection is gone.
+    assert_eq!(pair.wait(1_000).state(own), Open);
+    pair.streams.write(own, vec![2]);
     assert_eq!(pair.wait(1_000).state(own), Reset);
 }

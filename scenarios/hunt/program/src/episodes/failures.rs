@@ -6,10 +6,8 @@ use tribunal_contract::{SortedSet, StableSort};
 use tribunal_host::lock;
 use tribunal_language::internal::{Circumstance, Workload};
 use tribunal_model::ProgramProperty;
-use tribunal_model::ProgramProperty::{AtLeastOnce, AtMostOnce, Verify};
+use tribunal_model::ProgramProperty::AtMostOnce;
 use tribunal_reports::program_hunt::Outcome;
-use tribunal_service::diagnosis::Absence;
-use tribunal_world::internal::Remedy;
 
 use super::profile::BUSY;
 use super::results::Hit;
@@ -291,6 +289,7 @@ impl Hunter<'_> {
             let table = app.as_ref().map_or("an [[app]]".to_owned(), |app| format!("the [[app]] {app}"));
             format!("if this cannot happen to your service, add `never = [{}]` to {table}", what.quoted())
         });
+        let requests = Vec::from_iter(faults.iter().filter_map(|one| one.request.clone()));
         let has_place = faults
             .iter()
             .any(|one| one.request.is_none() && matches!(one.generator, Generator::Combinations | Generator::Places));
@@ -299,36 +298,11 @@ impl Hunter<'_> {
             cause: (symptom, faults.iter().map(|one| one.suspects[0].clone()).collect()),
             name: last.kind.to_owned(),
             faults: faults.iter().flat_map(ServiceFault::described).collect(),
-            steps: run.survey.steps.iter().filter(|_| has_place).cloned().chain(consequences(run)).collect(),
-            remedies: remedies_of(last, trial).into_iter().chain(keys).collect(),
+            steps: run.survey.steps.iter().filter(|_| has_place).cloned().chain(consequences(run, &requests)).collect(),
+            remedies: remedies(run, last.request.as_slice(), trial.failure().unwrap_or_default().0)
+                .into_iter()
+                .chain(keys)
+                .collect(),
         }
-    }
-}
-
-/// The remedies that fit both the fault and what has followed it.
-fn remedies_of(planned: &ServiceFault, trial: &Trial) -> Vec<String> {
-    let (run, kind) = (&trial.observed, trial.failure().unwrap_or_default().0);
-    let (property, absence) =
-        (ProgramProperty::from_name(kind), run.diagnosis.of_deliveries.or(run.diagnosis.of_verifiers));
-    let fits = |remedy: &Remedy| match remedy {
-        Remedy::SendWithKey => property == Some(AtMostOnce) && run.diagnosis.remedies.is_empty() && !run.has_app_failed,
-        // Nothing has followed the request.
-        Remedy::SetTimeout => absence == Some(Absence::Stalled) && !run.survey.has_continued,
-        Remedy::SkipOddRecord => run.has_app_failed && absence != Some(Absence::Lost),
-        _ => matches!(property, Some(AtLeastOnce | Verify)) && absence == Some(Absence::Lost),
-    };
-    match planned.remedy.filter(fits) {
-        Some(remedy) => vec![remedy.to_string()],
-        // The requests show what has become of a record only if one app both reads and writes it, and the disk keeps its writes.
-        None if run.survey.clients.len() > 1 || planned.has(Circumstance::PowerLoss) => Vec::new(),
-        // The process may have destroyed a result that it had stored before its commit.
-        None if property == Some(AtLeastOnce)
-            && planned.generator == Generator::Places
-            && planned.request.is_none()
-            && planned.has(Circumstance::Restart) =>
-        {
-            Vec::new()
-        }
-        None => remedies(run, planned.request.as_slice(), kind),
     }
 }

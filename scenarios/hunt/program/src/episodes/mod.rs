@@ -23,7 +23,6 @@ mod results;
 use toml_edit::{DocumentMut, Table, Value, value};
 use tribunal_language::internal::Circumstance;
 use tribunal_reports::program_hunt::{Attempt, FaultCoverage, Outcome};
-use tribunal_world::internal::Remedy;
 
 use self::places::AtPlace;
 pub(crate) use self::queue::EpisodeQueue;
@@ -139,8 +138,6 @@ pub(crate) struct ServiceFault {
     parts: Vec<ServiceFault>,
     /// Its fault, if that is at a Kafka request.
     request: Option<Injection>,
-    /// A remedy that fits if the failure is the one that this fault is known for.
-    remedy: Option<Remedy>,
     /// The time for which it delays a request or a reply.
     delay_ms: u64,
     /// Low ranks are tried first.
@@ -183,7 +180,6 @@ impl ServiceFault {
             steps: other.steps.iter().cloned().chain(moved).collect(),
             input: other.input.clone(),
             parts: vec![other.clone(), self.clone()],
-            remedy: None,
             class: Class::Alone,
             cost_ms: other.cost_ms.max(later_ms + self.cost_ms),
             position: other.position,

@@ -3,7 +3,6 @@
 use toml_edit::Value;
 use tribunal_language::internal::{Circumstance, InputKind, Producer};
 use tribunal_language::live::{App, Server};
-use tribunal_world::internal::Remedy;
 
 use super::profile::{BUSY, Profile};
 use super::{
@@ -275,7 +274,6 @@ impl Profile<'_> {
         planned
             .suspects
             .extend([RESTART, "outage", FAILED_REQUEST, UNKNOWN_OUTCOME].map(|family| self.suspect(family, app)));
-        planned.remedy = (app.server.is_none() && !self.syncs(app)).then_some(Remedy::SyncBeforeCommit);
         planned.assuming(Circumstance::Restart, Some(&app.name))
     }
 
@@ -422,10 +420,8 @@ impl Profile<'_> {
                 Circumstance::MalformedRecord,
             ),
         ];
-        for (kind, word, named, what, assumed) in kinds.into_iter().filter(|(kind, ..)| self.can_have(*kind)) {
-            let mut planned = self.only(named, what, vec![unusual(0, 40, 20, word)]).assuming(assumed, None);
-            planned.remedy = (kind != InputKind::HotKey).then_some(Remedy::SkipOddRecord);
-            all.push(planned);
+        for (_, word, named, what, assumed) in kinds.into_iter().filter(|(kind, ..)| self.can_have(*kind)) {
+            all.push(self.only(named, what, vec![unusual(0, 40, 20, word)]).assuming(assumed, None));
         }
         all
     }

@@ -6,7 +6,6 @@ use tribunal_language::internal::PlaceEvent::{Delay, Hold, Kill, NoReply, Pause,
 use tribunal_language::internal::{Circumstance, PlaceCall, PlaceEvent, PlaceFault, Target};
 use tribunal_language::live::App;
 use tribunal_service::run::places::SeenPlace;
-use tribunal_world::internal::Remedy;
 
 use super::profile::{BUSY, Profile, STEADY};
 use super::{Class, FAILED_REQUEST, Generator, Position, RESTART, ServiceFault, UNKNOWN_OUTCOME, target};
@@ -199,13 +198,9 @@ impl Profile<'_> {
         match event {
             Delay | Hold | Reset => {
                 planned.suspects.extend([of_peer(FAILED_REQUEST), of_peer(UNKNOWN_OUTCOME)]);
-                ServiceFault {
-                    remedy: (place.is_lasting && (applied || event == Delay)).then_some(Remedy::SendWithKey),
-                    ..planned
-                }
+                ServiceFault { ..planned }
             }
-            NoReply => ServiceFault { remedy: Some(Remedy::SetTimeout), ..planned }
-                .assuming(Circumstance::Unavailable, Some(&place.to)),
+            NoReply => planned.assuming(Circumstance::Unavailable, Some(&place.to)),
             Pause
                 if seconds >= self.past_session()
                     && app.instances == 1

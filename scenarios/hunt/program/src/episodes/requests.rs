@@ -63,8 +63,8 @@ impl Profile<'_> {
                     let own =
                         at(if fault == (Fault::Kill { applied: false }) { class.occurrences[0] } else { middle }, rank);
                     all.push(ServiceFault {
-                        kind: "fault at the own input",
-                        place: format!("{} of the own input", own.place),
+                        kind: "fault during the workload",
+                        place: format!("{} during the workload", own.place),
                         input: Vec::new(),
                         position: Position::First,
                         class: Class::Alone,

@@ -134,12 +134,11 @@ remedies! {
         => "retry the registry call, and keep the record";
     SeekAfterAbort: "the input of an aborted transaction was skipped"
         => "after an abort, seek to the committed offsets";
-    SendWithKey: "a request was sent again although it had arrived" => "give it a key by which the receiver ignores a repeat";
+    SendWithKey: "the repeated request had another idempotency key" => "derive the key from the record, so that every attempt has the same";
     SetTimeout: "the app waited for a reply that never came" => "give the request a timeout, and retry it";
-    SkipOddRecord: "the app fails at the same record after each restart" => "skip a record that cannot be parsed, or send it to a dead-letter topic";
-    SyncBeforeCommit: "the app never syncs the files that it writes" => "call fsync before the input is committed or acknowledged";
-    StoreUntilAcknowledged: "the service gave up an input before its output was acknowledged"
-        => "keep each input, or your position in it, on disk until its output is acknowledged";
+    RetryBeforeCommit: "the offset was committed after the record's last attempt had failed"
+        => "retry until it succeeds, or stop without a commit";
+    SyncBeforeCommit: "the offset was committed before the record's file was synced" => "call fsync before the commit";
 }
 
 impl Remedy {

@@ -64,6 +64,7 @@ impl Processes {
 
     /// Whether the current thread's turn ends at the call that it has just entered.
     pub(in crate::linux) fn pauses_at_effect(&mut self) -> Result<bool, Halt> {
+        self.follow_entry();
         let tree = self.thread().tree;
         if !self.watchers.of_trees.contains_key(&tree) {
             return Ok(false);
@@ -79,6 +80,7 @@ impl Processes {
         if pause == Some(PauseAt::After) {
             self.serve()?;
         }
+        pause.iter().for_each(|_| self.note_act(tree, crate::Act::Paused(true)));
         Ok(pause.is_some())
     }
 
@@ -127,9 +129,11 @@ impl Processes {
         match &self.objects[id].kind {
             Kind::File { path, .. } => Some(Effect::Write(path.clone())),
             Kind::Endpoint(endpoint) => match (&endpoint.peer, &endpoint.remote) {
-                (Peer::Remote(_), _) => Some(Effect::Send(Socket(id), self.first_bytes(number, arguments).ok()?)),
+                (Peer::Remote(_), _) => {
+                    Some(Effect::Send(Socket(id), self.first_bytes(number, arguments, SHOWN).ok()?))
+                }
                 (Peer::Outside(_), Some(Address::Inet(to))) => {
-                    Some(Effect::SendOutside(Socket(id), *to, self.first_bytes(number, arguments).ok()?))
+                    Some(Effect::SendOutside(Socket(id), *to, self.first_bytes(number, arguments, SHOWN).ok()?))
                 }
                 _ => None,
             },
@@ -137,21 +141,26 @@ impl Processes {
         }
     }
 
-    fn first_bytes(&self, number: i64, [_, address, length, ..]: Arguments) -> Result<Vec<u8>, Halt> {
+    pub(super) fn first_bytes(
+        &self,
+        number: i64,
+        [_, address, length, ..]: Arguments,
+        most: u64,
+    ) -> Result<Vec<u8>, Halt> {
         let buffers = match number {
-            libc::SYS_sendmsg => {
+            libc::SYS_recvmsg | libc::SYS_sendmsg => {
                 let header = self.load(address, size_of::<libc::msghdr>() as u64)?;
                 self.buffers(
                     word(&header, offset_of!(libc::msghdr, msg_iov)),
                     word(&header, offset_of!(libc::msghdr, msg_iovlen)),
                 )?
             }
-            libc::SYS_writev => self.buffers(address, length)?,
+            libc::SYS_pwritev | libc::SYS_readv | libc::SYS_writev => self.buffers(address, length)?,
             _ => vec![(address, length)],
         };
         let mut bytes = Vec::new();
         for (address, length) in buffers {
-            if let wanted @ 1.. = length.min(SHOWN - bytes.len() as u64) {
+            if let wanted @ 1.. = length.min(most - bytes.len() as u64) {
                 bytes.extend(self.load(address, wanted)?);
             }
         }

@@ -7,6 +7,7 @@ mod effects;
 mod exits;
 mod fifos;
 mod files;
+mod following;
 mod futex;
 mod inotify;
 mod machine;
@@ -30,6 +31,7 @@ use tribunal_sim::StableHasher;
 
 pub(super) use self::effects::{WatchedThreads, Watchers};
 pub(super) use self::files::Files;
+pub(super) use self::following::Follower;
 pub(super) use self::futex::Futexes;
 pub(super) use self::inotify::Inotify;
 pub(super) use self::metadata::FileId;
@@ -183,6 +185,7 @@ impl Processes {
             Treatment::Absent(error) => self.free(Err(Fails(error))),
             Treatment::Refused => Err(self.unsupported(&format!("makes the system call `{name}`"))),
         };
+        self.follow_result(number, arguments, &reply);
         if let Err(Fails(error)) = reply {
             self.note_failed_call(name, arguments, error);
         }

@@ -266,6 +266,7 @@ impl Processes {
         self.wake_process(parent);
         self.signal_process(parent, Signal::of_child(id, status));
         if self.trees[tree.0].root == id {
+            self.note_act(tree, crate::Act::Exited(ExitStatus::from_raw(status)));
             self.announce(Event::Exited(tree, ExitStatus::from_raw(status)));
         }
         for (process, signal) in signals {

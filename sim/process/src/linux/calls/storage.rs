@@ -200,6 +200,7 @@ impl Processes {
         let is_cached = !self.own_host().disk.is_dirty(file) && !syncs;
         let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
         let disk = &mut begin(self, DiskOp::Append)?.disk;
+        disk.set_direct(file, flags & libc::O_DIRECT != 0);
         let appends = flags & libc::O_APPEND != 0 || of_call & libc::RWF_APPEND != 0;
         let end = if appends { disk.length_of(file) } else { None };
         let start = end.or(position.filter(|given| *given != u64::MAX)).unwrap_or(offset);

@@ -70,6 +70,13 @@ impl Processes {
             let (locks, (offset, flags)) = (locks.collect::<Option<Vec<_>>>()?, leader.offset_and_flags(fd)?);
             let same = Vec::from_iter(descriptors.iter().filter(|(_, other)| other.object == descriptor.object));
             let is_own = object.references as usize == same.len() || flags & libc::O_APPEND != 0 && locks.is_empty();
+            // A copy without folders only prints its stacks, and must change no file.
+            if folders.is_empty() && (!locks.is_empty() || file.is_file() && flags & libc::O_ACCMODE != libc::O_RDONLY)
+            {
+                let source = Source::Saved("/dev/null".into());
+                files.push(OpenFile { fd: fd as u64, offset: 0, flags: libc::O_RDWR, source, locks: Vec::new() });
+                continue;
+            }
             let source = match saved_path(folders, &file) {
                 Some(_) if *same[0].0 != fd => Source::Duplicate(*same[0].0 as u64),
                 Some(path) if is_own && (file.is_file() || offset == 0) => Source::Saved(path.to_owned()),

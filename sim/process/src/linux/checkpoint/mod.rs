@@ -40,7 +40,7 @@ macro_rules! state {
         impl State {
             fn of(run: &Processes) -> State {
                 // The pattern has no `..`, so that a new field cannot be forgotten.
-                let Processes { $($field,)* page: _, watchdog: _, _pinning, watchers: _, images: _, has_used_outside: _ } = run;
+                let Processes { $($field,)* page: _, watchdog: _, _pinning, watchers: _, follower: _, images: _, has_used_outside: _ } = run;
                 State { $($field: Clone::clone($field),)* }
             }
 
@@ -90,6 +90,9 @@ pub(crate) struct Checkpoint {
     folders: Vec<SavedFolder>,
     processes: Vec<SavedProcess>,
 }
+
+/// Linux gives no thread this id.
+const NO_THREAD: Tracee = Tracee(i32::MAX);
 
 impl Processes {
     /// A count that grows by one or two with each system call.
@@ -177,7 +180,23 @@ impl Processes {
     #[doc(hidden)]
     pub fn copy_in(&mut self, temporary: PathBuf) -> Option<Processes> {
         let saved = self.hosts.iter().all(|host| !host.is_sealed()).then(|| self.checkpoint())??;
-        let mut copy = Processes::new(Settings { temporary, ..self.settings.clone() }).ok()?;
+        let mut copy =
+            Processes::new(Settings { temporary, following: Default::default(), ..self.settings.clone() }).ok()?;
+        copy.continue_from(&saved).ok().map(|()| copy)
+    }
+
+    /// A copy in which only this process exists. The others may be brokers, or servers that cannot be copied.
+    pub(in crate::linux) fn copy_of_process(&mut self, id: super::Id, temporary: PathBuf) -> Option<Processes> {
+        let folders = Vec::new();
+        let processes = vec![self.save_process(id, &folders, &mut SortedSet::new())?];
+        let mut saved =
+            Checkpoint { state: State::of(self), roots: vec![self.roots().ok()?.pop()?], folders, processes };
+        // The copy must neither kill the other processes nor write back the disks of this run.
+        saved.state.threads.values_mut().for_each(|thread| thread.tracee = NO_THREAD);
+        saved.state.processes.values_mut().for_each(|process| process.leader = NO_THREAD);
+        saved.state.hosts.iter_mut().for_each(|host| host.stalled = Some(Vec::new()));
+        let mut copy =
+            Processes::new(Settings { temporary, following: Default::default(), ..self.settings.clone() }).ok()?;
         copy.continue_from(&saved).ok().map(|()| copy)
     }
 

@@ -29,6 +29,8 @@ pub(super) struct Written {
     pub(super) dirty_rounds: Option<u32>,
     /// Whether it can change without a system call. A page that is not kept then has only zeros on the medium.
     pub(super) is_mapped: bool,
+    /// Whether its last write had `O_DIRECT`. No cache then hides from a later sync what a failed one has not saved.
+    pub(super) is_direct: bool,
     /// The bytes that appends have taken from the free space.
     pub(super) occupied: u64,
 }
@@ -99,7 +101,7 @@ impl Written {
         let end = if range.end < present { range.end.next_multiple_of(PAGE).max(start) } else { u64::MAX };
         if has_failed {
             // Nothing shows a later write through a mapping, so its pages stay dirty.
-            self.pages.range_mut(start..end).for_each(|(_, page)| page.has_failed = !self.is_mapped);
+            self.pages.range_mut(start..end).for_each(|(_, page)| page.has_failed = !self.is_mapped && !self.is_direct);
         } else {
             self.pages.extract_if(start..end, |_, page| !page.has_failed || self.is_mapped).for_each(drop);
             if self.is_mapped {

@@ -229,6 +229,10 @@ impl Disk {
         written.before_write(range).map(|()| true)
     }
 
+    pub(super) fn set_direct(&mut self, file: FileId, is_direct: bool) {
+        self.files.entry(file).and_modify(|written| written.is_direct = is_direct);
+    }
+
     pub(super) fn before_resize(&mut self, file: FileId, to: u64) -> io::Result<()> {
         let Some((from, written)) = self.length_of(file).zip(self.files.get_mut(&file)) else { return Ok(()) };
         let freed = written.occupied.saturating_sub(to);

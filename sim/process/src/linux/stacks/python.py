@@ -16,7 +16,8 @@ def _tribunal_stacks() -> None:
     # An import would let other threads move on.
     stacks: dict[str, list[tuple[str, str, int]]] = {}
     names = {one.ident: one.name for one in getattr(sys.modules.get("threading"), "_active", {}).values()}
-    for number, frame in sys._current_frames().items():
+    # The thread that runs this is first.
+    for number, frame in sorted(sys._current_frames().items(), key=lambda one: one[0] != sys.modules["_thread"].get_ident()):
         stacks[f"thread {names.get(number, len(stacks))}"] = callers(frame)
 
     import gc

@@ -1,0 +1,63 @@
+//! Gives the finding of a service the path of its harmed record. A replay adds the lines of the user's code.
+
+use std::rc::Rc;
+
+use tribunal_common::Bug;
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_hosts::process::scratch;
+use tribunal_hosts::{Inspector, Role};
+use tribunal_language::internal::Plan;
+use tribunal_model::ProgramProperty;
+use tribunal_process::{Following, ProcessStacks};
+use tribunal_service::path::Explanation;
+
+use super::explanation::span;
+use super::{DeterministicWorld, Ran};
+
+/// The user's own programs, if the plan checks their records.
+pub(super) fn following(plan: &Plan) -> Following {
+    let (live, mut following) = (&plan.live, Following::default());
+    if !live.deliveries.is_empty() || live.apps.iter().any(|app| app.verify.is_some()) {
+        let apps = live.apps.iter().filter(|app| app.server.is_none()).map(|app| Role::App(format!("{}/", app.name)));
+        following.commands.extend(apps.chain([Role::Command]).map(|role| role.to_string()));
+    }
+    following
+}
+
+impl DeterministicWorld {
+    /// `usual` has the complaints of a healthy run.
+    pub(super) fn add_path(&self, plan: &Plan, bugs: &[Bug], ran: &mut Ran, usual: &SortedSet<u64>) -> Option<()> {
+        let (records, followed) =
+            (ran.observed.as_mut()?.diagnosis.to_follow.take()?, std::mem::take(&mut ran.followed));
+        if followed.is_cut {
+            ran.trial.notes.push(
+                "the finding shows no path of a record, because the apps have moved more than 256 MiB".to_owned(),
+            );
+            return None;
+        }
+        let libraries = ran.answer.versions.iter().filter(|(name, _)| name != super::BROKERS_JAVA);
+        let libraries = Vec::from_iter(
+            libraries.map(|(name, version)| format!("{} {version}", name.replace("kafkajs", "KafkaJS"))),
+        );
+        let usual = if ran.trial.struck.is_empty() { &SortedSet::new() } else { usual };
+        let mut explanation = records.explain(followed.activities, &ran.events, usual, &libraries)?;
+        let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, bugs, &explanation)).flatten();
+        let is_of_program = |name: &String| ProgramProperty::from_name(name).is_some();
+        let finding = ran.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;
+        if let Some(remedy) = explanation.remedy {
+            finding.details.retain(|detail| !detail.starts_with("remedy: "));
+            finding.remedy = Some(format!("remedy: {remedy}"));
+        }
+        finding.details.extend(explanation.note.take());
+        finding.path = Some(explanation.with_code(&stacks.unwrap_or_default()));
+        Some(())
+    }
+
+    fn stacks_at_calls(&self, plan: &Plan, bugs: &[Bug], path: &Explanation) -> Option<SortedMap<u64, ProcessStacks>> {
+        let ((folder, _removal), mut following) = (scratch().ok()?, following(plan));
+        (following.stacks_at, following.copies) = (path.calls(), folder.path().to_owned());
+        (!following.stacks_at.is_empty()).then_some(())?;
+        let inspector = Rc::new(Inspector { following, ..Inspector::default() });
+        Some(self.again(plan, bugs, Some(span(path.last_call_at + 0.1)), &inspector).ok()?.followed.stacks)
+    }
+}

@@ -1,0 +1,237 @@
+//! Picks the calls that concern one record.
+//!
+//! Most have its identity in their bytes. The others are linked by what came before them: the end of its transaction, the commit of its
+//! offset, the sync of its file, and what happens to a process that has it.
+
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_process::Tree;
+
+use super::FollowedRecord;
+use super::calls::{Call, Kind, Outcome, Partition, Request, mentions};
+
+/// The most calls of other tasks that a path shows.
+const MOST_OF_OTHERS: usize = 4;
+/// A call that has had no reply for so many seconds is waited for, and not only under way.
+pub(super) const HANGS_AFTER: f64 = 5.0;
+
+/// How a call concerns the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Role {
+    /// It has the record's identity.
+    Carries,
+    /// It completes or undoes such a call.
+    Follows,
+    /// It happens to a process that has the record, or that should get it.
+    Befalls,
+    /// Another task uses the same row or key in between.
+    Interferes,
+}
+
+/// The indexes of the calls.
+pub(super) type Path = SortedMap<usize, Role>;
+
+/// What the calls so far have left open.
+#[derive(Default)]
+struct Links<'c> {
+    /// The offsets that a commit must pass.
+    fetched: SortedMap<(Tree, &'c Partition), i64>,
+    transactions: SortedSet<(Option<u64>, u32)>,
+    kafka_transactions: SortedSet<Tree>,
+    /// The tables from which a process has last read it. It may then name the row by another column.
+    tables: SortedSet<(Tree, &'c str)>,
+    /// Its files, and whether it is synced in each.
+    files: SortedMap<&'c str, bool>,
+    /// A process that reads a whole file or rewrites a page has it in many calls, of which the first counts.
+    seen_in: SortedSet<(Tree, &'c str, bool)>,
+    is_passed: bool,
+}
+
+impl<'c> Links<'c> {
+    fn role_of(&mut self, call: &'c Call, record: &FollowedRecord) -> Option<Role> {
+        let (tree, peer) = (call.tree, call.peer.as_str());
+        let has_it = || mentions(&call.sent, &record.identity) || mentions(&call.received, &record.identity);
+        let own_offset = |partition: &Partition| {
+            record.place.as_ref().filter(|(own, _)| own == partition).map(|(_, offset)| *offset)
+        };
+        let follows = match &call.kind {
+            Kind::Fetch { partition, offsets, .. } => {
+                let is_input = record.place.as_ref().is_some_and(|((topic, _), _)| *topic == partition.0);
+                let offset = if is_input {
+                    own_offset(partition).filter(|own| offsets.contains(own))
+                } else {
+                    has_it().then_some(offsets.end - 1)
+                }?;
+                self.fetched.insert((tree, partition), offset);
+                self.is_passed = true;
+                return Some(Role::Carries);
+            }
+            Kind::Commit { partition, offset, in_transaction } => {
+                let own =
+                    self.fetched.get(&(tree, partition)).copied().or(own_offset(partition).filter(|_| !self.is_passed));
+                own.filter(|own| own < offset)?;
+                if call.is_done() {
+                    self.fetched.remove(&(tree, partition));
+                    self.is_passed = true;
+                }
+                self.kafka_transactions.extend(in_transaction.then_some(tree));
+                true
+            }
+            Kind::StartAtEnd { partition, offset } => !self.is_passed && own_offset(partition)? < *offset,
+            Kind::EndTransaction { .. } if call.is_done() => self.kafka_transactions.remove(&tree),
+            Kind::EndTransaction { .. } => self.kafka_transactions.contains(&tree),
+            Kind::Produce { in_transaction, .. } if has_it() => {
+                self.kafka_transactions.extend(in_transaction.then_some(tree));
+                return Some(Role::Carries);
+            }
+            Kind::Request(request) => return self.role_of_request(call, request, record),
+            // The data of a COPY follows the reply to its statement.
+            Kind::Connect if has_it() => return Some(Role::Carries),
+            Kind::Read | Kind::Write { .. } => {
+                let (is_read, is_append) = (call.kind == Kind::Read, call.kind == Kind::Write { in_place: false });
+                ((is_append || !self.seen_in.contains(&(tree, peer, is_read))) && has_it()).then_some(())?;
+                self.seen_in.extend([(tree, peer, is_read), (tree, peer, true)]);
+                self.files.extend((!is_read).then_some((peer, false)));
+                return Some(Role::Carries);
+            }
+            Kind::Sync => !std::mem::replace(self.files.get_mut(peer)?, true),
+            Kind::LostWrites => !*self.files.get(peer)?,
+            Kind::Remove | Kind::Truncate => self.files.remove(peer).is_some(),
+            Kind::Rename(to) => {
+                let (moved, replaced) = (self.files.remove(peer), self.files.remove(to.as_str()));
+                self.files.extend(moved.map(|is_synced| (to.as_str(), is_synced)));
+                moved.or(replaced).is_some()
+            }
+            _ => false,
+        };
+        follows.then_some(Role::Follows)
+    }
+
+    fn role_of_request(&mut self, call: &Call, request: &'c Request, record: &FollowedRecord) -> Option<Role> {
+        let [is_sent, is_returned] = [&call.sent, &call.received].map(|bytes| mentions(bytes, &record.identity));
+        let transaction = request.transaction.map(|number| (call.connection, number));
+        let table = request.subject().map(|table| (call.tree, table));
+        let was_read = table.is_some_and(|table| self.tables.remove(&table));
+        self.tables.extend(table.filter(|_| is_returned && request.name.starts_with("SELECT")));
+        let role = match () {
+            () if is_sent || is_returned => Role::Carries,
+            () if was_read && ["DELETE", "UPDATE"].iter().any(|verb| request.name.starts_with(verb)) => Role::Follows,
+            () if self.transactions.contains(&transaction?) && (request.ends_transaction() || !call.is_done()) => {
+                Role::Follows
+            }
+            () => return None,
+        };
+        self.transactions.extend(transaction);
+        Some(role)
+    }
+}
+
+/// The calls that carry the record, and those that follow from them.
+pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord) -> Path {
+    let mut links = Links::default();
+    let mut path =
+        Path::from_iter(calls.iter().enumerate().filter_map(|(at, call)| Some((at, links.role_of(call, record)?))));
+    // Clients also ask for the log end to measure their lag.
+    if path.keys().any(|at| matches!(calls[*at].kind, Kind::Fetch { .. })) {
+        path.retain(|at, _| !matches!(calls[*at].kind, Kind::StartAtEnd { .. }));
+    }
+    path
+}
+
+/// Adds the failures of the processes that have had the record. A process for which `is_unfinished` holds counts until its end.
+pub(super) fn add_failures(path: &mut Path, calls: &[Call], since: f64, is_unfinished: impl Fn(&Call) -> bool) {
+    let mut periods = SortedMap::<Tree, (f64, f64)>::new();
+    for call in path.keys().map(|at| &calls[*at]) {
+        let end = if is_unfinished(call) || call.outcome == Outcome::Open { f64::MAX } else { call.ended };
+        periods.entry(call.tree).and_modify(|(_, last)| *last = last.max(end)).or_insert((call.at, end));
+    }
+    let (end, mut have_logged) = (calls.last().map_or(0.0, |last| last.at), SortedSet::new());
+    let involved = SortedSet::from_iter(path.keys().map(|at| calls[*at].app()));
+    for (at, call) in calls.iter().enumerate() {
+        // An app that should have got the record and has not may have been held up by an earlier one.
+        let of_absent = (!involved.contains(call.app()) && is_unfinished(call)).then_some((since, f64::MAX));
+        let Some((first, last)) = periods.get(&call.tree).copied().or(of_absent) else { continue };
+        let is_within = (first..=last).contains(&call.ended);
+        let counts = match call.kind {
+            Kind::End(_) | Kind::Pause | Kind::LeaveGroup | Kind::Terminated => is_within,
+            Kind::Log { .. } => (is_within || last == f64::MAX && call.at > since) && have_logged.insert(call.app()),
+            Kind::Request(_) if call.outcome == Outcome::Open => {
+                last == f64::MAX && (is_within || call.at + HANGS_AFTER < end || at + 1 == calls.len())
+            }
+            // An answer such as 404 to the request for another record is no failure of the process.
+            Kind::Request(_) if call.received.starts_with(b"HTTP/") => false,
+            Kind::Commit { .. } | Kind::StartAtEnd { .. } => false,
+            _ => is_within && call.has_failed(),
+        };
+        if counts {
+            path.entry(at).or_insert(Role::Befalls);
+        }
+    }
+}
+
+/// The previous request of the same thread to the same server.
+fn previous(calls: &[Call], at: usize) -> Option<usize> {
+    let own = &calls[at];
+    calls[..at].iter().rposition(|one| {
+        (one.tree, one.origin.1, &one.peer) == (own.tree, own.origin.1, &own.peer)
+            && one.request().is_some_and(|request| request.name != "BEGIN")
+    })
+}
+
+/// Whether two requests name one row or key: the record's key, or the same first argument of Redis.
+fn is_same_row(one: &Call, other: &Call, key: &[u8]) -> bool {
+    let of_redis = |call: &'_ Call| {
+        call.sent.starts_with(b"*").then(|| call.sent.split(|byte| *byte == b'\n').nth(4).map(<[u8]>::to_vec))?
+    };
+    one.peer == other.peer
+        && one.request().zip(other.request()).is_some_and(|(own, theirs)| match of_redis(one) {
+            name @ Some(_) => name == of_redis(other),
+            None => {
+                own.subject().is_some()
+                    && own.subject() == theirs.subject()
+                    && (mentions(&other.sent, key) || !mentions(&one.sent, key))
+            }
+        })
+}
+
+/// Adds the reads on which its writes rest.
+pub(super) fn add_reads(path: &mut Path, calls: &[Call], record: &FollowedRecord) {
+    let writes = Vec::from_iter(path.keys().copied().filter(|at| calls[*at].request().is_some()));
+    for (write, read) in writes.into_iter().filter_map(|at| Some((at, previous(calls, at)?))) {
+        if is_read(&calls[read]) && !is_read(&calls[write]) && is_same_row(&calls[write], &calls[read], &record.key) {
+            path.entry(read).or_insert(Role::Follows);
+        }
+    }
+}
+
+fn is_read(call: &Call) -> bool {
+    call.request().is_some_and(|request| tribunal_hosts::is_read(&request.name))
+}
+
+/// Adds the calls of other tasks on the same row or key, where one task's calls fall between two of the other's.
+pub(super) fn add_races(path: &mut Path, calls: &[Call], record: &FollowedRecord) {
+    let own = Vec::from_iter(
+        path.iter().filter(|(at, role)| **role <= Role::Follows && calls[**at].request().is_some()).map(|(at, _)| *at),
+    );
+    let mut others = Vec::new();
+    for (nth, &first) in own.iter().enumerate() {
+        let one = &calls[first];
+        let is_rival = |at: &usize| {
+            let other = &calls[*at];
+            !path.contains_key(at)
+                && other.connection != one.connection
+                && is_same_row(one, other, &record.key)
+                && !(is_read(one) && is_read(other))
+        };
+        let is_open = is_read(one) || one.request().is_some_and(|request| request.transaction.is_some());
+        let next = own[nth + 1..].iter().find(|at| calls[**at].connection == one.connection).filter(|_| is_open);
+        others.extend(next.into_iter().flat_map(|next| (first..*next).filter(is_rival).take(2)));
+        // The other task has read before this write, and overwrites it.
+        if let Some(write) = (first..calls.len()).find(is_rival).filter(|at| !is_read(one) && !is_read(&calls[*at]))
+            && let Some(read) =
+                previous(calls, write).filter(|read| *read < first && is_read(&calls[*read]) && is_rival(read))
+        {
+            others.extend([read, write]);
+        }
+    }
+    path.extend(others.into_iter().take(MOST_OF_OTHERS).map(|at| (at, Role::Interferes)));
+}

@@ -1,0 +1,207 @@
+//! The path of a harmed record through a simulated service, beside that of a record that has arrived.
+//!
+//! | for | open |
+//! |---|---|
+//! | from bytes to calls and their results | `calls.rs`, `kafka.rs`, `servers.rs` |
+//! | which calls concern a record | `follow.rs` |
+//! | their words, and the comparison | `steps.rs` |
+//! | the causes that a path shows | `remedies.rs` |
+
+mod calls;
+mod follow;
+mod kafka;
+mod remedies;
+mod servers;
+mod steps;
+
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_hosts::{HostEvents, stacks};
+use tribunal_process::{Activity, IncidentKind, ProcessStacks};
+use tribunal_reports::{PathRow, RecordPath};
+use tribunal_world::internal::Remedy;
+
+pub(crate) use self::calls::mentions;
+use self::calls::{Call, Kind, Partition};
+use self::follow::Role;
+use self::steps::Step;
+
+/// The most calls whose line is looked up. Each needs a copy of the run's processes.
+const MOST_LINES: usize = 12;
+
+/// An input of the service.
+#[derive(Clone, Debug)]
+pub(crate) struct FollowedRecord {
+    pub(crate) identity: Vec<u8>,
+    /// It is empty if there is none.
+    pub(crate) key: Vec<u8>,
+    /// Its partition and offset. `None` for the input of a command.
+    pub(crate) place: Option<(Partition, i64)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Harm {
+    Lost,
+    /// It may still arrive.
+    Missing,
+    Overtaken,
+    Repeated,
+    /// A verifier has rejected the result.
+    Unknown,
+}
+
+/// The records whose paths explain a violation.
+#[derive(Clone, Debug)]
+pub struct RecordsToFollow {
+    pub(crate) harm: Harm,
+    /// The first whose path has a failure is shown.
+    pub(crate) harmed: Vec<FollowedRecord>,
+    /// The first with the most usual path is shown beside it.
+    pub(crate) others: Vec<FollowedRecord>,
+    /// The seconds since the workload's zero at which the service was judged.
+    pub(crate) judged_at: f64,
+}
+
+/// A path that still lacks the lines of the user's code.
+pub struct Explanation {
+    path: RecordPath,
+    /// By row: the system call and its thread.
+    origins: SortedMap<usize, (u64, i32)>,
+    /// The seconds since the workload's zero at which the last of them is made.
+    pub last_call_at: f64,
+    pub remedy: Option<Remedy>,
+    pub note: Option<String>,
+}
+
+/// Adds the errors that apps have logged, and the writes that they have lost.
+fn add_host_events(calls: &mut Vec<Call>, events: &HostEvents, usual: &SortedSet<u64>, until: f64) {
+    let errors = events
+        .errors_of_apps(usual)
+        .map(|error| (error.time_s, error.process, Kind::Log { text: error.text, code: error.code }, String::new()));
+    let losses =
+        events.incidents.iter().filter(|one| matches!(one.kind, IncidentKind::LostBytes(_) | IncidentKind::LostName));
+    let losses = losses
+        .map(|one| (events.seconds(one.at), one.command.clone(), Kind::LostWrites, calls::file_name(&one.subject)));
+    let mut added =
+        Vec::from_iter(errors.chain(losses).filter(|(at, ..)| *at < until).filter_map(|(at, command, kind, peer)| {
+            let (earlier, later) = calls.split_at(calls.partition_point(|call| call.at <= at));
+            let own =
+                earlier.iter().rev().chain(later).find(|call| *call.process == *command.trim_start_matches("app "))?;
+            Some(Call { peer, ..own.event(at, kind) })
+        }));
+    added.append(calls);
+    added.stable_sort_by(|a, b| a.at.total_cmp(&b.at));
+    *calls = added;
+}
+
+impl RecordsToFollow {
+    /// `usual` has the complaints of a healthy run. `None` if no call concerns the records.
+    pub fn explain(
+        &self,
+        activities: Vec<Activity>,
+        events: &HostEvents,
+        usual: &SortedSet<u64>,
+        libraries: &[String],
+    ) -> Option<Explanation> {
+        let mut calls = calls::decode(activities, events, self.judged_at);
+        add_host_events(&mut calls, events, usual, self.judged_at);
+        let (other, compared) = self.most_usual(&calls).unzip();
+        let compared = compared.unwrap_or_default();
+        let paths = self.harmed.iter().map(|record| (record, self.steps_of_harmed(record, &calls, &compared)));
+        let (record, harmed) = paths.min_by_key(|(_, steps)| {
+            steps.iter().all(|step| step.role == Role::Befalls || step.call.is_done() && step.role != Role::Interferes)
+        })?;
+        let rows = steps::side_by_side(&harmed, &compared);
+        let name = |record: &FollowedRecord| format!("{:.40}", String::from_utf8_lossy(&record.identity));
+        let (own_words, other_words) = match self.harm {
+            Harm::Lost => ("is lost", "arrived"),
+            Harm::Missing => ("has not arrived", "arrived"),
+            Harm::Overtaken => ("was overtaken", "overtook it"),
+            Harm::Repeated => ("arrived more than once", "arrived once"),
+            Harm::Unknown => ("may be what the verifier rejects", "took the usual path"),
+        };
+        let mut path = RecordPath::default();
+        path.harmed = format!("{}, which {own_words}", name(record));
+        path.compared = other.map(|other| format!("{}, which {other_words}", name(other)));
+        path.first_difference = rows.iter().filter(|_| other.is_some()).position(|row| match row {
+            [Some(own), Some(other)] => self.harm == Harm::Overtaken && other.call.at < own.call.at,
+            _ => true,
+        });
+        path.rows.extend(rows.iter().map(|pair| {
+            let mut row = PathRow::default();
+            [row.harmed, row.compared] = pair.map(|step| step.map(Step::shown));
+            row
+        }));
+        (!rows.is_empty() && (self.harm != Harm::Unknown || path.first_difference.is_some())).then_some(())?;
+        let (mut seen, steps) = (SortedSet::new(), rows.iter().filter_map(|[own, other]| own.or(*other)));
+        let with_code = steps.enumerate().filter(|(_, step)| {
+            let is_of_library =
+                matches!(step.call.kind, Kind::Fetch { .. } | Kind::OfBroker(_) | Kind::StartAtEnd { .. });
+            step.call.origin.0 > 0 && !is_of_library && seen.insert((step.call.app(), &step.action))
+        });
+        let with_code = Vec::from_iter(with_code.take(MOST_LINES));
+        Some(Explanation {
+            path,
+            origins: with_code.iter().map(|(row, step)| (*row, step.call.origin)).collect(),
+            last_call_at: with_code.iter().map(|(_, step)| step.call.at).fold(0.0, f64::max),
+            remedy: remedies::of(self.harm, &harmed, &compared, self.judged_at),
+            note: remedies::of_library(&harmed, libraries).filter(|_| self.harm == Harm::Lost),
+        })
+    }
+
+    fn most_usual<'c>(&self, calls: &'c [Call]) -> Option<(&FollowedRecord, Vec<Step<'c>>)> {
+        let mut all = Vec::from_iter(self.others.iter().map(|record| {
+            let mut path = follow::own_calls(calls, record);
+            follow::add_reads(&mut path, calls, record);
+            (record, steps::steps(&path, calls, &record.identity))
+        }));
+        let shapes = Vec::from_iter(
+            all.iter().map(|(_, steps)| (steps.len(), SortedSet::from_iter(steps.iter().map(Step::likeness)))),
+        );
+        let best = (0..all.len()).min_by_key(|at| {
+            let is_repeated = shapes[*at].0 > shapes[*at].1.len();
+            (is_repeated, shapes.iter().filter(|shape| **shape != shapes[*at]).count())
+        })?;
+        drop(shapes);
+        Some(all.swap_remove(best))
+    }
+
+    fn steps_of_harmed<'c>(&self, record: &FollowedRecord, calls: &'c [Call], compared: &[Step<'_>]) -> Vec<Step<'c>> {
+        let mut path = follow::own_calls(calls, record);
+        follow::add_reads(&mut path, calls, record);
+        let own = steps::steps(&path, calls, &record.identity);
+        let lacks = |usual: &Step<'_>, tree| {
+            own.iter().all(|own| own.likeness() != usual.likeness() || Some(own.call.tree) != tree && tree.is_some())
+        };
+        let first_lacking = compared.iter().find(|usual| lacks(usual, None)).map(|usual| usual.call.app());
+        let trees = SortedSet::from_iter(own.iter().map(|step| (step.call.tree, step.call.app())));
+        let unfinished = SortedMap::from_iter(trees.into_iter().map(|(tree, app)| {
+            (tree, compared.iter().any(|usual| usual.call.app() == app && lacks(usual, Some(tree))))
+        }));
+        let since = compared
+            .first()
+            .map_or(f64::MIN, |usual| usual.call.at)
+            .min(own.first().map_or(f64::MAX, |first| first.call.at));
+        follow::add_races(&mut path, calls, record);
+        follow::add_failures(&mut path, calls, since, |call| {
+            compared.is_empty() || unfinished.get(&call.tree).copied().unwrap_or(first_lacking == Some(call.app()))
+        });
+        steps::steps(&path, calls, &record.identity)
+    }
+}
+
+impl Explanation {
+    /// The calls at which a replay should take stacks.
+    pub fn calls(&self) -> SortedSet<u64> {
+        self.origins.values().map(|(call, _)| *call).collect()
+    }
+
+    pub fn with_code(mut self, taken: &SortedMap<u64, ProcessStacks>) -> RecordPath {
+        for (row, (call, thread)) in self.origins {
+            let row = &mut self.path.rows[row];
+            if let Some((step, stacks)) = row.harmed.as_mut().or(row.compared.as_mut()).zip(taken.get(&call)) {
+                step.code = stacks::place_of_call(stacks, thread);
+            }
+        }
+        self.path
+    }
+}
