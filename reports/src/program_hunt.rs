@@ -188,7 +188,7 @@ impl ProgramHunt {
     ///
     /// # Errors
     /// If the other is of another program, or of another build of Tribunal.
-    pub fn merge(&mut self, other: ProgramHunt) -> Result<(), String> {
+    pub fn merge(&mut self, mut other: ProgramHunt) -> Result<(), String> {
         if self.subject != other.subject {
             return Err(format!(
                 "one hunted `{}`, another `{}`; merge the parts of one hunt",
@@ -217,16 +217,9 @@ impl ProgramHunt {
         let warning =
             of_system.first().map(|file| format!("the parts' machines have different system files, such as {file}"));
         self.warnings.extend(warning.filter(|warning| !self.warnings.contains(warning)));
-        self.program_files.extend(other.program_files);
+        self.program_files.append(&mut other.program_files);
         if !other.parts.is_subset(&self.parts) {
-            self.attempts.extend(other.attempts);
-            self.trials = self.trials.saturating_add(other.trials);
-            self.dense_trials = self.dense_trials.saturating_add(other.dense_trials);
-            self.dense_faults = self.dense_faults.saturating_add(other.dense_faults);
-            self.coverage.merge(other.coverage);
-            self.seen.extend(other.seen);
-            self.warnings.retain(|warning| !other.warnings.contains(warning));
-            self.warnings.extend(other.warnings);
+            self.take_trials(&mut other);
         }
         self.parts.extend(other.parts);
         (self.healthy_s, self.wall_s) = (self.healthy_s.max(other.healthy_s), self.wall_s.max(other.wall_s));
@@ -235,6 +228,44 @@ impl ProgramHunt {
         self.findings.stable_sort_by_key(|found| (found.signature.clone(), found.faults.len(), found.faults.clone()));
         self.findings.dedup_by(|a, b| a.signature == b.signature);
         Ok(())
+    }
+
+    /// The record of a suite, with that of one more of its tests.
+    #[doc(hidden)]
+    pub fn with_test(mut self, name: &str, mut of_test: ProgramHunt) -> ProgramHunt {
+        let requests = of_test.attempts.iter_mut().flat_map(|one| one.faults.iter_mut().map(|(request, _)| request));
+        requests
+            .chain(of_test.traffic.iter_mut().map(|(request, _)| request))
+            .for_each(|request| *request += &format!(" in {name}"));
+        of_test
+            .findings
+            .iter_mut()
+            .map(|found| &mut found.detail)
+            .chain(&mut of_test.seen)
+            .for_each(|text| *text = format!("{name}: {text}"));
+        self.healthy_s = self.healthy_s.max(of_test.healthy_s);
+        self.traffic.append(&mut of_test.traffic);
+        self.findings.append(&mut of_test.findings);
+        self.program_files.append(&mut of_test.program_files);
+        self.take_trials(&mut of_test);
+        self
+    }
+
+    fn take_trials(&mut self, other: &mut ProgramHunt) {
+        self.attempts.append(&mut other.attempts);
+        self.trials = self.trials.saturating_add(other.trials);
+        self.dense_trials = self.dense_trials.saturating_add(other.dense_trials);
+        self.dense_faults = self.dense_faults.saturating_add(other.dense_faults);
+        self.coverage.merge(std::mem::take(&mut other.coverage));
+        self.seen.append(&mut other.seen);
+        other.warnings.retain(|warning| !self.warnings.contains(warning));
+        self.warnings.append(&mut other.warnings);
+    }
+
+    /// Whether any fault has a result.
+    #[doc(hidden)]
+    pub fn has_injected(&self) -> bool {
+        self.count(Outcome::Passed) + self.count(Outcome::Failed) > 0 || self.dense_faults > 0
     }
 
     /// The first part that it lacks.

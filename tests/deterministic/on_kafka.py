@@ -163,7 +163,7 @@ def power(args: argparse.Namespace) -> Iterator[str]:
     unsynced.write_text((HERE / "power-loss.toml").read_text().replace('flush = "every-write", ', ""))
     for release in args.releases:
         ran = tribunal(args, "power", "run", HERE / "power-loss.toml", *world(release), "--seeds", "0..20")
-        if ran.code or "20 held" not in ran.text:
+        if ran.code or "20 passed" not in ran.text:
             yield f"{release} does not recover from each power loss"
         ran = tribunal(args, "unsynced", "run", unsynced, *world(release))
         if "lost-write" not in ran.text or "no-progress" in ran.text:

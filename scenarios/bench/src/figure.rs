@@ -49,25 +49,12 @@ impl Figure {
     }
 }
 
-/// A line of the table: name, median, unit, spread, goal.
+/// A line of the table: name, median, unit and spread.
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (first, last) = (self.rounds[0], self.rounds[self.rounds.len() - 1]);
         let spread = if first == last { String::new() } else { format!("{} … {}", short(first), short(last)) };
-        let goal = match self.goal {
-            Some(Goal::AtLeast(bound)) => format!("≥ {}", short(bound)),
-            Some(Goal::AtMost(bound)) => format!("≤ {}", short(bound)),
-            None => String::new(),
-        };
-        let missed = if self.is_reached() == Some(false) { "  missed" } else { "" };
-        let line = format!(
-            "{:<36} {:>8} {:<28} {:<19} {:<9}{missed}",
-            self.name,
-            short(self.median()),
-            self.unit,
-            spread,
-            goal
-        );
+        let line = format!("{:<36} {:>8} {:<28} {spread}", self.name, short(self.median()), self.unit);
         f.write_str(line.trim_end())
     }
 }
@@ -123,9 +110,8 @@ mod tests {
     }
 
     #[test]
-    fn a_line_says_when_a_goal_is_missed() {
-        let line = |value| Figure::new("echo", "messages/s", vec![value], Some(Goal::AtLeast(2e6))).to_string();
-        assert!(line(1e6).ends_with("≥ 2 M      missed"), "{}", line(1e6));
-        assert!(line(3e6).ends_with("≥ 2 M"), "{}", line(3e6));
+    fn a_line_has_no_goal() {
+        let line = Figure::new("echo", "messages/s", vec![1e6], Some(Goal::AtLeast(2e6))).to_string();
+        assert!(line.ends_with("1 M messages/s"), "{line}");
     }
 }

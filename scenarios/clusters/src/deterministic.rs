@@ -95,6 +95,8 @@ struct Ran {
     /// Whether an image or the record of an earlier run has not fitted. Nothing else of it counts then.
     is_void: bool,
     unfit_image: Option<u64>,
+    /// The broker settings of a container, for which it is void.
+    wanted_settings: Vec<String>,
     trial: Trial,
     answer: Answer,
     observed: Option<Observed>,
@@ -251,8 +253,9 @@ impl DeterministicWorld {
             plan
         };
         let (of_input, is_plain) = (date_of_input(plan), plan.faults.is_empty() && plan.live.outages.is_empty());
-        let dated = at(plan.live.serve.date.or(of_input));
+        let mut dated = at(plan.live.serve.date.or(of_input));
         let mut unfit = (how.folder.is_none() && echo != Echo::Streams).then(Vec::new);
+        let mut restarts = Vec::new();
         let (mut ran, inspector) = loop {
             let following = if self.explains(how) { record_path::following(plan) } else { Default::default() };
             let inspector = Rc::new(Inspector { wants_stall: self.explains(how), following, ..Inspector::default() });
@@ -260,11 +263,17 @@ impl DeterministicWorld {
             if !ran.is_void {
                 break (ran, inspector);
             }
-            unfit.get_or_insert_default().extend(ran.unfit_image);
+            if ran.wanted_settings.is_empty() {
+                unfit.get_or_insert_default().extend(ran.unfit_image);
+            } else {
+                restarts.push(format!("the run began again, with the container's {}", ran.wanted_settings.join(", ")));
+                dated.live.serve.config.get_or_insert_default().extend(ran.wanted_settings);
+            }
             if echo == Echo::OneStream {
                 images::discard_output_of_trial();
             }
         };
+        ran.trial.notes.append(&mut restarts);
         self.explain(&dated, how, &mut ran, &inspector).map_err(|error| error.to_string())?;
         ran.trial
             .notes
@@ -327,6 +336,7 @@ impl DeterministicWorld {
             settings.remote.extend(
                 (plan.live.serve.attach == Some(true)).then_some(tribunal_service::console::attach_on_host::ADDRESS),
             );
+            settings.remote.extend(serve.containers.map(|_| tribunal_service::containers::ADDRESS));
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
@@ -365,6 +375,13 @@ impl DeterministicWorld {
         let keep_alive = tribunal_world::external::kernel_config(plan).net.keepalive.max;
         let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
         brokers.for_each(|node| hosts.add_broker(node, *address_of(node).ip(), &ports(node), &mut processes));
+        for (index, name, port) in plan.live.serve.broker_addresses() {
+            hosts.name_broker(
+                NodeId(1 + index % plan.cluster.brokers),
+                (name, port.unwrap_or_default()),
+                &mut processes,
+            );
+        }
         Ok((processes, hosts))
     }
 
@@ -408,8 +425,9 @@ impl DeterministicWorld {
         };
         let ended = run_loop.block_on(phases);
         let unfit_image = programs.direct().unfit_image();
-        if self.keep_starts(&plan, programs) || unfit_image.is_some() {
-            return Ok(Ran { is_void: true, unfit_image, ..Ran::default() });
+        let wanted_settings = programs.wanted_settings.take();
+        if !wanted_settings.is_empty() || self.keep_starts(&plan, programs) || unfit_image.is_some() {
+            return Ok(Ran { is_void: true, unfit_image, wanted_settings, ..Ran::default() });
         }
         let (mut trial, mut answer) = ended?;
         checkpoints::keep(programs, how, &trial);
@@ -478,6 +496,7 @@ impl DeterministicWorld {
         let events = HostEvents { lines, incidents: processes.take_incidents(), zero: supervisor.zero.get() };
         Ok(Ran {
             is_void: false,
+            wanted_settings: Vec::new(),
             unfit_image,
             trial,
             answer,

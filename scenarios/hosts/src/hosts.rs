@@ -46,6 +46,8 @@ pub struct Hosts {
     /// The old versions of requests that brokers have refused, and whether they have served one, as Kafka 3 does.
     pub(crate) refused: SortedSet<(tribunal_protocol::ApiKey, i16)>,
     pub(crate) serves_dropped: bool,
+    pub(crate) broker_aliases: SortedMap<SocketAddrV4, SocketAddrV4>,
+    pub(crate) broker_access: crate::BrokerAccess,
 }
 
 pub(crate) struct Node {
@@ -69,6 +71,8 @@ impl Hosts {
             software: SortedSet::new(),
             refused: SortedSet::new(),
             serves_dropped: false,
+            broker_aliases: SortedMap::new(),
+            broker_access: crate::BrokerAccess::Open,
             client_nodes,
             nodes,
             addresses,
@@ -153,7 +157,8 @@ impl Hosts {
     }
 
     pub fn is_broker_at(&self, address: SocketAddrV4) -> bool {
-        self.route(address).is_some_and(|to| self.nodes[&to.node()].is_broker)
+        self.broker_aliases.contains_key(&address)
+            || self.route(address).is_some_and(|to| self.nodes[&to.node()].is_broker)
     }
 
     /// Performs a fault on the connections and the host of its node.

@@ -13,7 +13,7 @@
 //! | Tribunal's own requests to a broker | `caller.rs` |
 //! | the description of a program | `program.rs` |
 //! | started programs, their output, and the hosts that they get | `programs.rs`, `supervisor.rs`, `cluster.rs` |
-//! | hosts, their names and their faults | `hosts.rs`, `addresses.rs` |
+//! | hosts, their names and their faults | `hosts.rs`, `addresses.rs`, `broker_access.rs` |
 //! | from the sockets of programs to byte streams | `sockets.rs` |
 //! | where a program sends and writes | `places.rs`, `request_names.rs` |
 //! | from bytes to the messages of our brokers | `machine_brokers.rs`, `decoder.rs`, `host_machine.rs` |
@@ -25,7 +25,9 @@
 //! | why two runs of a plan differ | `differences.rs` |
 #![doc(hidden)]
 
+mod accounts;
 mod addresses;
+mod broker_access;
 pub mod cache;
 pub mod caller;
 pub mod clock;
@@ -57,7 +59,9 @@ mod sockets;
 pub mod stacks;
 mod supervisor;
 
+pub use accounts::Accounts;
 pub use addresses::{address_of, broker_at, local_address_of};
+pub use broker_access::BrokerAccess;
 pub use cluster::DrivenCluster;
 pub use connection::Connection;
 pub use decoder::Callers;
@@ -74,7 +78,7 @@ pub use registry::{RegistryOrders, registry_requests};
 pub use request_names::{RequestNames, is_read};
 pub use retries::Retries;
 pub use run_loop::{Notice, RunLoop};
-pub use servers::InstalledServer;
+pub use servers::{InstalledServer, find_program};
 pub use sockets::Attempt;
 pub use supervisor::Supervisor;
 

@@ -20,11 +20,12 @@ const PRINTED_WITHIN: f64 = 0.05;
 /// The number of a message's first words that tell its statement from the others of its class.
 const WORDS: usize = 4;
 /// With these words a line below the level of warnings says that records or replicas go, or that something was not done.
-const TELLING: [&str; 9] = [
+const TELLING: [&str; 10] = [
     "could not",
     "couldn't",
     "deleting segment",
     "invalid bytes",
+    "removed elrs",
     "shrinking isr",
     "swapping in",
     "truncating to offset",

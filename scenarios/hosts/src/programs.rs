@@ -4,20 +4,22 @@ use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::net::SocketAddrV4;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 
 use rustix::process::Signal;
+use tokio::sync::mpsc;
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_process::{Output, Processes, Resumable, Slowed, Tree};
+use tribunal_process::{Output, Processes, Resumable, Slowed, TEMPORARY, Tree, WORKING};
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
 use crate::local_streams::Streams;
-use crate::{Hosts, Inspector, Launch, Role};
+use crate::{Hosts, Inspector, Launch, Role, Stream};
 
 /// The bytes of output that a run keeps. Beyond them, the oldest lines are dropped.
 pub(crate) const KEPT_OUTPUT: usize = 32 << 20;
@@ -56,6 +58,10 @@ pub struct Programs {
     /// Whether a process has been started as a broker.
     pub has_brokers: Cell<bool>,
     pub inspector: Rc<Inspector>,
+    /// The broker settings with which the run must begin again.
+    pub wanted_settings: RefCell<Vec<String>>,
+    /// The servers of Tribunal itself.
+    pub(crate) listeners: RefCell<SortedMap<SocketAddrV4, mpsc::UnboundedSender<Stream>>>,
     output: RefCell<Lines>,
     echo: Echo,
 }
@@ -119,6 +125,8 @@ impl Programs {
             has_brokers,
             inspector,
             output,
+            wanted_settings: RefCell::default(),
+            listeners: RefCell::default(),
             echo,
         });
         CURRENT.set(Some(programs.clone()));
@@ -128,6 +136,20 @@ impl Programs {
     /// Those of the simulated run on this thread.
     pub fn current() -> Option<Rc<Programs>> {
         CURRENT.with_borrow(Clone::clone)
+    }
+
+    /// The connections that programs make to one of the run's remote addresses.
+    pub fn listen(&self, address: SocketAddrV4) -> mpsc::UnboundedReceiver<Stream> {
+        let (sender, streams) = mpsc::unbounded_channel();
+        self.listeners.borrow_mut().insert(address, sender);
+        streams
+    }
+
+    /// The file that a program of the current run means by a path.
+    pub fn real_path(given: &Path) -> PathBuf {
+        let temporary =
+            Programs::current().and_then(|all| Some(all.temporary.join(given.strip_prefix(TEMPORARY).ok()?)));
+        temporary.unwrap_or_else(|| Path::new(".").join(given.strip_prefix(WORKING).unwrap_or(given)))
     }
 
     /// The processes, for what no checkpoint can replace.

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use tribunal_language::live::{App, Server};
 use tribunal_process::TEMPORARY;
 
+use crate::Accounts;
+
 /// Commands are words between spaces, in which `{data}` is the data folder and `{host}` the server's name.
 struct Recipe {
     server: Server,
@@ -19,6 +21,8 @@ struct Recipe {
     /// Shell scripts that run once, with `$0` for the host: one in any case, and one with the user's file as `$1`.
     set_up: Option<&'static str>,
     init: Option<&'static str>,
+    /// The usual values of `{user}` and `{database}`.
+    login: [&'static str; 2],
     url: &'static str,
     /// The variables that its clients read, with `{url}` too.
     variables: &'static str,
@@ -37,8 +41,9 @@ const RECIPES: [Recipe; 4] = [
         ready: "pg_isready -q -h {host} -p 5432 -U postgres",
         set_up: None,
         init: Some(r#"psql -Xq -h "$0" -p 5432 -U postgres -d postgres -v ON_ERROR_STOP=1 -f "$1" -c CHECKPOINT"#),
-        url: "postgresql://postgres@{host}:5432/postgres",
-        variables: "DATABASE_URL={url} PGHOST={host} PGPORT=5432 PGUSER=postgres PGDATABASE=postgres",
+        login: ["postgres"; 2],
+        url: "postgresql://{user}@{host}:5432/{database}",
+        variables: "DATABASE_URL={url} PGHOST={host} PGPORT=5432 PGUSER={user} PGDATABASE={database}",
     },
     Recipe {
         server: Server::MariaDb,
@@ -54,7 +59,8 @@ const RECIPES: [Recipe; 4] = [
             r#"mariadb --no-defaults -h localhost --protocol=socket -S "$TMPDIR/$0/socket" -u root -e "CREATE DATABASE app; CREATE USER root@'%'; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION""#,
         ),
         init: Some(r#"mariadb --no-defaults -h "$0" -u root app <"$1""#),
-        url: "mysql://root@{host}:3306/app",
+        login: ["root", "app"],
+        url: "mysql://{user}@{host}:3306/{database}",
         variables: "DATABASE_URL={url} MYSQL_HOST={host} MYSQL_TCP_PORT=3306",
     },
     Recipe {
@@ -68,6 +74,7 @@ const RECIPES: [Recipe; 4] = [
         set_up: None,
         // redis-cli succeeds whatever the commands on its standard input return.
         init: Some(r#"! redis-cli --no-raw -h "$0" <"$1" | grep '^(error)' && redis-cli -e -h "$0" save"#),
+        login: [""; 2],
         url: "redis://{host}:6379",
         variables: "REDIS_URL={url}",
     },
@@ -81,6 +88,7 @@ const RECIPES: [Recipe; 4] = [
         ready: "test -e {data}/ready",
         set_up: None,
         init: None,
+        login: [""; 2],
         url: "http://{host}:8081",
         variables: "SCHEMA_REGISTRY_URL={url}",
     },
@@ -101,13 +109,16 @@ impl InstalledServer {
     pub fn of(app: &App) -> Result<Option<InstalledServer>, String> {
         let Some(recipe) = RECIPES.iter().find(|recipe| Some(recipe.server) == app.server) else { return Ok(None) };
         let (name, Recipe { program, package, .. }) = (&app.name, recipe);
-        let found = if recipe.server == Server::Registry { std::env::current_exe().ok() } else { find(program) };
+        let found =
+            if recipe.server == Server::Registry { std::env::current_exe().ok() } else { find_program(program) };
         let program = found.ok_or_else(|| {
             format!(
                 "app {name} needs `{program}`, which is not in PATH; on Debian and Ubuntu: apt-get install {package}"
             )
         })?;
-        if let Some(file) = app.init.as_ref().filter(|file| !Path::new(file).is_file()) {
+        if let Some(file) =
+            app.init.iter().chain(app.init_scripts.iter().flatten()).find(|file| !Path::new(file).is_file())
+        {
             return Err(format!(
                 "the `init` of app {name} names {file}, which is no file; give a path from the working folder"
             ));
@@ -119,14 +130,36 @@ impl InstalledServer {
         &self.program
     }
 
+    /// The product, and the version that its program reports.
+    pub fn description(&self) -> String {
+        let product = match self.recipe.server {
+            Server::MariaDb => "MariaDB",
+            Server::Postgres => "PostgreSQL",
+            Server::Redis => "Redis",
+            _ => return "Tribunal's schema registry".to_owned(),
+        };
+        let printed = std::process::Command::new(&self.program)
+            .arg("--version")
+            .output()
+            .map(|done| done.stdout)
+            .unwrap_or_default();
+        let printed = String::from_utf8_lossy(&printed);
+        let version =
+            printed.split([' ', '=', '-', '\n']).find(|word| word.starts_with(|one: char| one.is_ascii_digit()));
+        format!("the installed {product} {}", version.unwrap_or("of unknown version"))
+    }
+
     /// The name of its host, and of its data folder in the temporary folder.
     pub fn name(&self) -> &str {
         &self.app.name
     }
 
     fn words(&self, text: &str, name: &str) -> Vec<String> {
+        let (user, database) = self.login().unwrap_or(self.recipe.login.map(String::from).into());
         let fill = |word: &str| {
             word.replace("{url}", self.recipe.url)
+                .replace("{user}", &user)
+                .replace("{database}", &database)
                 .replace("{host}", name)
                 .replace("{data}", &format!("{TEMPORARY}/{name}"))
         };
@@ -167,10 +200,55 @@ impl InstalledServer {
 
     /// The commands to run once it is ready for the first time.
     pub fn init_commands(&self) -> impl Iterator<Item = Vec<String>> {
-        let scripts = self.recipe.set_up.into_iter().chain(self.app.init.as_ref().and(self.recipe.init));
-        scripts.map(|script| {
-            ["sh", "-c", script, self.name()].into_iter().chain(self.app.init.as_deref()).map(str::to_owned).collect()
-        })
+        let shell = |script: &str, argument: Option<&String>| {
+            Vec::from_iter(["sh", "-c", script, self.name()].map(String::from).into_iter().chain(argument.cloned()))
+        };
+        let mut all = Vec::from_iter(self.recipe.set_up.map(|script| shell(script, self.app.init.as_ref())));
+        let Some((user, database)) = self.login() else {
+            all.extend(
+                self.app.init.as_ref().and(self.recipe.init).map(|script| shell(script, self.app.init.as_ref())),
+            );
+            return all.into_iter();
+        };
+        let (client, statements) = match self.recipe.server {
+            Server::MariaDb => (
+                r#"mariadb --no-defaults -h "$0" -u "$2" "$3""#,
+                format!("GRANT ALL ON *.* TO {user}@'%' IDENTIFIED VIA mysql_native_password WITH GRANT OPTION;")
+                    + &Accounts(&self.app.env).mysql_statements(&["%"]),
+            ),
+            _ => (
+                r#"psql -Xq -h "$0" -U "$2" -d "$3" -v ON_ERROR_STOP=1 -f - -c CHECKPOINT"#,
+                Accounts(&self.app.env).postgres_statements(),
+            ),
+        };
+
+        all.push(
+            [
+                shell(&format!(r#"printf %s "$1" | {client}"#), Some(&statements)),
+                self.recipe.login.map(String::from).into(),
+            ]
+            .concat(),
+        );
+        for file in self.app.init_scripts.iter().flatten().chain(&self.app.init) {
+            let script = match file.rsplit('.').next() {
+                Some("gz") => format!(r#"gzip -t "$1" && gzip -dc "$1" | {client}"#),
+                Some("sh") => r#"MYSQL_HOST=$0 PGHOST=$0 POSTGRES_USER=$2 POSTGRES_DB=$3 bash -e "$1""#.to_owned(),
+                _ => format!(r#"{client} <"$1""#),
+            };
+            all.push([shell(&script, Some(file)), vec![user.clone(), database.clone()]].concat());
+        }
+        all.into_iter()
+    }
+
+    /// For a server with an image: a user that needs no password, and the image's database.
+    fn login(&self) -> Option<(String, String)> {
+        let accounts = self.app.image.as_ref().map(|_| Accounts(&self.app.env))?;
+        let [user, _, database] = accounts.of_postgres();
+        match self.recipe.server {
+            Server::MariaDb => Some(("tribunal".to_owned(), accounts.of_mysql("DATABASE").unwrap_or("app".to_owned()))),
+            Server::Postgres => Some((user, database)),
+            _ => None,
+        }
     }
 
     /// The variables that tell programs where it is.
@@ -186,7 +264,7 @@ impl InstalledServer {
 }
 
 /// Looks in PATH, and then where Debian has servers. Of its versions of PostgreSQL the newest counts.
-fn find(program: &str) -> Option<PathBuf> {
+pub fn find_program(program: &str) -> Option<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let complete = versions.filter(|entry| entry.path().join("bin").join(program).is_file());
     let newest = complete.max_by_key(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());

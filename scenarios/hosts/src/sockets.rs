@@ -8,8 +8,8 @@ use tribunal_process::{Disconnect, Resumable, Socket};
 use tribunal_protocol::ApiKey;
 use tribunal_sim::streams::{NodeAddress, StreamEnd, StreamState, Streams};
 
-use crate::Hosts;
 use crate::hosts::Node;
+use crate::{BrokerAccess, Hosts};
 
 /// The position of the client id in a Kafka request, after its length, API key, version and correlation id.
 const CLIENT_ID: usize = 12;
@@ -44,6 +44,7 @@ pub(crate) struct Carried {
 impl Hosts {
     /// A socket of a node begins to connect.
     pub fn connect(&mut self, socket: Socket, from: (NodeId, Arc<u16>), to: SocketAddrV4, processes: &mut Resumable) {
+        let to = self.without_alias(from.0, to);
         let Some(target) = self.route(to) else { return processes.reset(socket) };
         let may_move = self.is_broker_at(to) && self.client_nodes.values().any(|(_, nodes)| nodes.contains(&from.0));
         let end = self.attempt(from, target, to.port());
@@ -160,8 +161,13 @@ impl Hosts {
 
     /// Moves what can move between a socket and its end of a stream.
     pub fn serve(&mut self, socket: Socket, processes: &mut Resumable) {
-        let Some(&Carried { end, is_blocked: was_blocked, .. }) = self.sockets.get(&socket) else { return };
+        let Some(&Carried { end, is_blocked: was_blocked, called, .. }) = self.sockets.get(&socket) else { return };
         let (Some(state), node) = (processes.watch_socket(socket), self.streams.node(end)) else { return };
+        match self.access(node, called) {
+            BrokerAccess::Held => return,
+            BrokerAccess::Open => {}
+            BrokerAccess::Refused => return self.abort(socket, processes),
+        }
         let is_broker = self.nodes.get(&node).is_some_and(|one| one.is_broker);
         self.streams.set_timeouts(end, if is_broker { self.with_keep_alive(state.timeouts) } else { state.timeouts });
         let is_blocked = self.faults_of(node).any(|fault| fault.full_send_buffer);

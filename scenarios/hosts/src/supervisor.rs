@@ -23,8 +23,6 @@ const UNDISTURBED: NodeId = NodeId(0);
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
 
-type Accept = Box<dyn Fn(Stream)>;
-
 pub struct Supervisor {
     pub plan: Plan,
     /// The topics to create besides those of the plan.
@@ -35,8 +33,6 @@ pub struct Supervisor {
     pub ending: RefCell<Outcome>,
     /// The start of the workload, once the run has ended.
     pub zero: Cell<Time>,
-    /// The address of a server of Tribunal itself, and what serves a connection to it.
-    pub own_server: OnceCell<(SocketAddrV4, Accept)>,
     /// The number of connections that processes have begun.
     connections: Cell<u64>,
     /// The commands whose thread is yet to be delayed, each with the note for the case that none is.
@@ -61,8 +57,8 @@ pub type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
     pub fn new(plan: Plan, topics: Vec<CreatableTopic>, programs: Rc<Programs>) -> Rc<Supervisor> {
-        let (links, cluster, ending, zero, own_server, connections, undelayed) = Default::default();
-        Rc::new(Supervisor { plan, topics, programs, links, cluster, ending, zero, own_server, connections, undelayed })
+        let (links, cluster, ending, zero, connections, undelayed) = Default::default();
+        Rc::new(Supervisor { plan, topics, programs, links, cluster, ending, zero, connections, undelayed })
     }
 
     pub fn cluster(&self) -> Rc<dyn DrivenCluster> {
@@ -165,11 +161,9 @@ impl Supervisor {
     pub(crate) fn take(&self, event: Event, now: Time) -> Option<(NodeId, LostFiles)> {
         let is_carried = |socket| self.programs.hosts.borrow().carries(socket);
         match event {
-            Event::Connecting(_, socket, to)
-                if let Some((_, accept)) = self.own_server.get().filter(|(own, _)| *own == to) =>
-            {
+            Event::Connecting(_, socket, to) if let Some(listener) = self.programs.listeners.borrow().get(&to) => {
                 self.programs.change(|processes| processes.connected(socket));
-                accept(Stream::new(socket, UNDISTURBED));
+                _ = listener.send(Stream::new(socket, UNDISTURBED));
             }
             Event::Connecting(tree, socket, to) => self.connect(tree, socket, to)?,
             Event::Sent(socket) if is_carried(socket) => self.change(|hosts, processes| hosts.serve(socket, processes)),

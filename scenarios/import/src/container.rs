@@ -2,6 +2,7 @@
 
 use tribunal_common::settings;
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_language::internal::ImageKind;
 
 use crate::compose::Project;
 use crate::images::{Image, Precedence, is_tool_name};
@@ -62,9 +63,22 @@ pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<
         let why: String = remarks.lines().map(|line| format!("; {line}")).collect();
         return Err(format!("{path} is a compose file in which no service runs a Kafka broker{why}"));
     }
+    let is_own = |one: &&Container<'_>| {
+        let is_of_kafka = match ImageKind::of(&one.service.image) {
+            Some(kind) => kind.server().is_none(),
+            None => one.image != Image::Unknown,
+        };
+        !is_of_kafka
+            && project.is_active(one.service)
+            && one.service.replicas.as_deref() != Some("0")
+            && nodes.iter().all(|node| node.name != one.node.name)
+    };
+    deployment.services.own = all.iter().filter(is_own).map(|one| one.node.name.clone()).collect();
     let mut clusters = clusters::group(nodes);
     all.iter().for_each(|container| container.add_topics(&mut clusters, &hosts, &mut remarks));
     deployment.clusters.extend(clusters);
+    drop(all);
+    deployment.services.all = services;
     deployment.remarks.extend(&remarks);
     deployment.sources.extend(project.also_read.iter().map(|path| path.display().to_string()));
     Ok(())

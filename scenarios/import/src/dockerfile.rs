@@ -14,7 +14,9 @@ pub(crate) fn apply(text: &str, context: &Path, service: &mut Service) {
     let lines = Vec::from_iter(text.lines().map(str::trim).filter(|line| !line.starts_with('#')));
     for line in lines.join("\n").replace("\\\n", " ").lines().take(MAX_INSTRUCTIONS) {
         let Some((instruction, rest)) = line.split_once([' ', '\t']) else { continue };
-        let rest = serde_json::from_str::<Vec<String>>(rest).map_or(rest.to_owned(), |words| words.join(" "));
+        let listed = serde_json::from_str::<Vec<String>>(rest).ok();
+        let rest = listed.as_ref().map_or(rest.to_owned(), |words| words.join(" "));
+        let command = listed.unwrap_or_else(|| vec!["sh".to_owned(), "-c".to_owned(), rest.clone()]);
         let expanded = variables::expand(&rest, &known, &mut SortedSet::new());
         let words = shlex::split(&expanded).unwrap_or_default();
         let words = Vec::from_iter(words.iter().map(String::as_str).skip_while(|word| word.starts_with("--")));
@@ -48,12 +50,16 @@ pub(crate) fn apply(text: &str, context: &Path, service: &mut Service) {
                     built.mounts.insert(target.to_string_lossy().trim_end_matches('/').to_owned(), Mount::Path(source));
                 }
             }
-            ("CMD", _) => built.command = rest,
-            ("ENTRYPOINT", _) => built.entrypoint = rest,
+            ("CMD", _) => (built.command, built.words[1]) = (rest, command),
+            ("ENTRYPOINT", _) => (built.entrypoint, built.words[0]) = (rest, command),
             _ => {}
         }
     }
-    if Image::of(&built.image) != Image::Unknown {
+    if service.words[0].is_empty() {
+        let [entrypoint, command] = std::mem::take(&mut built.words);
+        service.words = [entrypoint, if service.words[1].is_empty() { command } else { service.words[1].clone() }];
+    }
+    if Image::of(&built.image) != Image::Unknown || tribunal_language::internal::ImageKind::of(&built.image).is_some() {
         service.image = built.image;
     }
     if service.entrypoint.is_empty() && service.command.is_empty() {

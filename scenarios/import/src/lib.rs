@@ -2,7 +2,8 @@
 //!
 //! One reader per format fills a [`Deployment`]. Then `clusters` chooses a cluster, `topology` maps its nodes to
 //! simulated brokers, and `write` makes the text. Each step adds a remark for whatever it assumes, changes or skips.
-//! Only checked values of settings with an effect are copied, so no password or address is. The API is for Tribunal's own crates.
+//! Only checked values of settings with an effect are copied into a cluster, so no password or address is.
+//! The API is for Tribunal's own crates.
 #![doc(hidden)]
 
 mod affinity;
@@ -22,6 +23,7 @@ mod quorum;
 mod release;
 mod remarks;
 mod service;
+mod services;
 mod settings;
 mod shell;
 mod strimzi;
@@ -42,13 +44,26 @@ pub use self::release::drill_advice;
 pub use self::version::Versions;
 use self::yaml::Yaml;
 
-/// The text of the scenario, and the summary and remarks for the user. `chosen_cluster` is the value of `--cluster`.
+/// The text of a scenario, and the summary and remarks for the user.
+pub type Written = (String, String);
+
+/// The scenario of the cluster. `chosen_cluster` is the value of `--cluster`.
 pub fn scenario(
     name: &str,
     paths: &[PathBuf],
     chosen_cluster: Option<&str>,
     versions: Versions,
-) -> Result<(String, String), String> {
+) -> Result<Written, String> {
+    scenarios(name, paths, chosen_cluster, versions).map(|(of_cluster, _)| of_cluster)
+}
+
+/// The same, and the scenario of a compose project's own programs. That one has their variables, and so may have passwords.
+pub fn scenarios(
+    name: &str,
+    paths: &[PathBuf],
+    chosen_cluster: Option<&str>,
+    versions: Versions,
+) -> Result<(Written, Option<Written>), String> {
     let mut reader = Reader { versions, ..Reader::default() };
     let read = paths.iter().try_for_each(|path| reader.path(path)).and_then(|()| reader.finish());
     let mut deployment = read.map_err(|why| remarks::printable(&why))?;

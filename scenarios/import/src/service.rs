@@ -15,6 +15,10 @@ pub(crate) struct Service {
     pub(crate) build_args: Variables,
     pub(crate) entrypoint: String,
     pub(crate) command: String,
+    /// The same two as words.
+    pub(crate) words: [Vec<String>; 2],
+    pub(crate) health_check: Vec<String>,
+    pub(crate) depends_on: SortedMap<String, Condition>,
     /// `scale` or `deploy.replicas`, as it is written.
     pub(crate) replicas: Option<String>,
     pub(crate) is_on_every_host: bool,
@@ -33,6 +37,13 @@ pub(crate) struct Service {
     pub(crate) from_image: Variables,
     pub(crate) from_files: Variables,
     environment: Variables,
+}
+
+/// What a service waits for in another one.
+pub(crate) enum Condition {
+    Completed,
+    Healthy,
+    Started,
 }
 
 #[derive(Clone)]
@@ -66,6 +77,7 @@ impl Service {
             }
         }
         let owned = |value: &Yaml| Vec::from_iter(value.texts().into_iter().map(str::to_owned));
+        let words = || value.text().and_then(shlex::split).unwrap_or_else(|| owned(value));
         match key {
             "build" => {
                 let (context, name) = self.build.take().unwrap_or((folder.to_owned(), "Dockerfile".to_owned()));
@@ -73,7 +85,23 @@ impl Service {
                 self.build = value.is_set().then(|| (context, owned(&value["dockerfile"]).pop().unwrap_or(name)));
                 assign(&mut self.build_args, &value["args"], variables);
             }
-            "command" => self.command = value.texts().join(" "),
+            "command" => (self.command, self.words[1]) = (value.texts().join(" "), words()),
+            "depends_on" => {
+                let condition = |of: &Yaml| match of["condition"].text() {
+                    Some("service_completed_successfully") => Condition::Completed,
+                    Some("service_healthy") => Condition::Healthy,
+                    _ => Condition::Started,
+                };
+                self.depends_on.extend(owned(value).into_iter().map(|name| (name, Condition::Started)));
+                self.depends_on.extend(value.pairs().map(|(name, of)| (name.to_owned(), condition(of))));
+            }
+            "healthcheck" => {
+                self.health_check = match &value["test"].texts()[..] {
+                    [] | ["NONE"] => Vec::new(),
+                    ["CMD", words @ ..] => words.iter().map(|word| (*word).to_owned()).collect(),
+                    ["CMD-SHELL", script @ ..] | script => vec!["sh".to_owned(), "-c".to_owned(), script.join(" ")],
+                }
+            }
             "configs" => {
                 for config in value.items() {
                     let name = config.text().or(config["source"].text()).unwrap_or_default();
@@ -84,7 +112,7 @@ impl Service {
             "container_name" | "hostname" => self.aliases.extend(owned(value)),
             "deploy" if value.has_any("replicas") => self.replicas = owned(&value["replicas"]).pop(),
             "deploy" => self.is_on_every_host |= value["mode"].text() == Some("global"),
-            "entrypoint" => self.entrypoint = value.texts().join(" "),
+            "entrypoint" => (self.entrypoint, self.words[0]) = (value.texts().join(" "), words()),
             "environment" => assign(&mut self.environment, value, variables),
             "image" => self.image = value.texts().concat(),
             "links" => {

@@ -4,6 +4,7 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_language::internal::{self, Aspect, Scenario, Source};
 use tribunal_language::settings::Scope;
 
+use crate::Written;
 use crate::model::{Cluster, Deployment, Entries, Entry, Topic, is_plain};
 use crate::remarks::{Remarks, counted, joined};
 use crate::settings::{self, Filter};
@@ -28,7 +29,7 @@ pub(crate) fn scenario(
     name: &str,
     mut cluster: Cluster,
     mut deployment: Deployment,
-) -> Result<(String, String), String> {
+) -> Result<(Written, Option<Written>), String> {
     let mut topics = merge_topics(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
     let (internal, offsets_min_insync) = take_internal(&mut topics, &mut deployment.remarks);
     let mut of_brokers = settings::of_brokers(internal, &cluster, &mut deployment);
@@ -60,8 +61,19 @@ pub(crate) fn scenario(
     writer.filter.remarks.extend(&deployment.remarks);
     writer.cluster(offsets_min_insync);
     let topic = writer.topics(topics.into_values().collect());
+    let mut remarks = Remarks::default();
+    let service = deployment.services.tables(&cluster, &mut remarks).map(|apps| {
+        let notes = Vec::from_iter(remarks.lines().map(|line| format!("note: {line}")));
+        let (comments, checks) =
+            (String::from_iter(notes.iter().map(|line| comment(line))), crate::services::checks(&topic));
+        let text = format!(
+            "name = \"{name}\"\ntime = \"simulated\"\n\n{comments}{}{}{apps}{checks}",
+            writer.head, writer.text
+        );
+        (text, notes.into_iter().map(|line| line + "\n").collect())
+    });
     writer.workloads(&topic, deployment);
-    writer.finish(name, &topic)
+    Ok((writer.finish(name, &topic)?, service))
 }
 
 fn merge_topics(all: impl Iterator<Item = Topic>, remarks: &mut Remarks) -> SortedMap<String, Topic> {

@@ -16,6 +16,7 @@ pub use crate::expect::{AtMost, CountedError, CountedRecords, Expect};
 pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
 pub use crate::features::Features;
 pub use crate::group::Group;
+pub use crate::images::{Containers, FILL_IN, Image, ImageKind};
 pub use crate::kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, VoterChange};
 pub use crate::live_tables::{Live, TopicSchema, variable_name};
 pub use crate::member_action::{Decommission, Join, Reassign, Unregister};

@@ -40,6 +40,7 @@ mod features;
 pub mod files;
 mod filter;
 mod group;
+mod images;
 #[doc(hidden)]
 pub mod internal;
 mod kafka_action;

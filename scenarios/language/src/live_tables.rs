@@ -28,6 +28,8 @@ pub struct Live {
     pub outages: Vec<RegistryOutage>,
     /// `[[schema]]`.
     pub schemas: Vec<TopicSchema>,
+    /// `[[image]]`.
+    pub images: Vec<crate::images::Image>,
 }
 
 /// The Avro or Protobuf schema of a topic's values.
@@ -58,6 +60,12 @@ impl Live {
             all.push((format!("delivery[{index}].from_command"), delivery.from_command.as_ref()));
             all.push((format!("delivery[{index}].to_command"), delivery.to_command.as_ref()));
         }
+        all.extend(
+            self.images
+                .iter()
+                .enumerate()
+                .map(|(index, image)| (format!("image[{index}].command"), image.command.as_ref())),
+        );
         all.into_iter().filter_map(|(path, words)| Some((path, words?))).collect()
     }
 
@@ -141,6 +149,12 @@ pub struct Serve {
     pub portable: Option<bool>,
     /// The most runs of a saved finding, with other seeds and with its faults at nearby places.
     pub tries: Option<u32>,
+    /// Who answers a program that asks Docker for a container.
+    #[doc(hidden)]
+    pub containers: Option<crate::images::Containers>,
+    /// For each broker in turn, its further addresses with commas between them.
+    #[doc(hidden)]
+    pub broker_names: Option<Vec<String>>,
 }
 
 /// Processes that Tribunal starts and supervises.
@@ -171,9 +185,18 @@ pub struct App {
     pub init: Option<String>,
     /// The server's settings, each as `NAME=VALUE`.
     pub config: Option<Vec<String>>,
-    /// What a hunt must not assume to happen to it.
+    /// `skip_faults`: what a hunt must not assume to happen to it.
     #[doc(hidden)]
     pub never: Option<Vec<Circumstance>>,
+    /// The image whose variables the server reads from `env`.
+    #[doc(hidden)]
+    pub image: Option<String>,
+    /// The files that this image would find in its folder of init scripts.
+    #[doc(hidden)]
+    pub init_scripts: Option<Vec<String>>,
+    /// The apps that must be ready, or have ended, before its first start.
+    #[doc(hidden)]
+    pub starts_after: Option<Vec<String>>,
 }
 
 /// A server that Tribunal knows how to start.
@@ -267,7 +290,7 @@ pub struct RegistryOutage {
 }
 
 defaults! {
-    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None, server: None, init: None, config: None, never: None };
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None, server: None, init: None, config: None, never: None, image: None, init_scripts: None, starts_after: None };
     Delivery Delivery {
         from: String::new(),
         from_command: None,
@@ -293,6 +316,20 @@ impl Keys for Live {
         v.tables("delivery", "Live clusters only: what must become of a topic's records.", &mut self.deliveries);
         v.tables("registry_outage", "Live clusters only: the schema registry responds 503.", &mut self.outages);
         v.tables("schema", "With --deterministic: the Avro or Protobuf schema of a topic's values.", &mut self.schemas);
+        v.tables("image", "With the stand-in for Docker: what runs in place of an image.", &mut self.images);
+    }
+}
+
+impl Serve {
+    /// Each of `broker_names`: the index of its entry, the name, and the port unless that is wrong.
+    #[doc(hidden)]
+    pub fn broker_addresses(&self) -> impl Iterator<Item = (u32, &str, Option<u16>)> {
+        (0..).zip(self.broker_names.iter().flatten()).flat_map(|(index, all)| {
+            all.split(',').map(str::trim).map(move |one| {
+                let (name, port) = one.split_once(':').unwrap_or((one, "9092"));
+                (index, name, port.parse().ok())
+            })
+        })
     }
 }
 
@@ -344,6 +381,8 @@ impl Keys for Serve {
             "With --deterministic: the most runs, with other seeds and nearby faults, before a saved finding passes.",
             &mut self.tries,
         );
+        v.key("containers", "Who answers Testcontainers: \"stand-in\" or \"docker\". `serve` and `hunt` choose the stand-in if this computer has no Docker engine.", &mut self.containers);
+        v.key("broker_names", "With --deterministic: further addresses of each broker in turn, such as [\"kafka:29092,localhost:19092\"].", &mut self.broker_names);
     }
 }
 
@@ -358,6 +397,21 @@ impl Keys for App {
         );
         v.key("init", "A file of statements that the server runs before the other apps start.", &mut self.init);
         v.key("config", "The server's settings, such as [\"synchronous_commit=off\"].", &mut self.config);
+        v.key(
+            "image",
+            "The image that the server stands for. It then creates the user and the database that `env` names.",
+            &mut self.image,
+        );
+        v.key(
+            "init_scripts",
+            "With `image`: .sql, .sql.gz and .sh files that run in that database, in this order.",
+            &mut self.init_scripts,
+        );
+        v.key(
+            "starts_after",
+            "Earlier apps that it waits for: until their `ready` succeeds, or without one until they end.",
+            &mut self.starts_after,
+        );
         v.key("instances", "Number of processes; TRIBUNAL_INSTANCE counts them from 0.", &mut self.instances);
         v.key("env", "Variables; `${KAFKA_BOOTSTRAP_SERVERS}` is replaced here and in `command`.", &mut self.env);
         v.key(
@@ -370,11 +424,12 @@ impl Keys for App {
         v.key("verify", "A command that checks the result. The file TRIBUNAL_INPUT has the input.", &mut self.verify);
         v.key("within", "Time without progress after which `verify` runs; by default 10s.", &mut self.within);
         v.key(
-            "never",
-            "What a hunt leaves out: \"second-instance\", \"restart\", \"power-loss\", \"pause\", \"unavailable\" and \"no-reply\" for this \
+            "skip_faults", "What a hunt leaves out: \"second-instance\", \"restart\", \"power-loss\", \"pause\", \"unavailable\" and \"no-reply\" for this \
              app; \"burst\", \"hot-key\", \"tombstone\", \"malformed-record\" and \"more-partitions\" for the service's input.",
-            &mut self.never,
-        );
+            &mut self.never);
+        let mut never: Option<Vec<Circumstance>> = None;
+        v.key("never", "Another name of `skip_faults`.", &mut never);
+        never.into_iter().for_each(|more| self.never.get_or_insert_default().extend(more));
     }
 }
 

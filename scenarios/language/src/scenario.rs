@@ -68,6 +68,9 @@ pub(crate) struct ScenarioKeys {
     about: String,
     seeds: Option<Seeds>,
     duration: Option<Span>,
+    /// These two stand for flags, which the command line reads from the file itself.
+    time: Option<String>,
+    world: Option<String>,
     cluster: Cluster,
     topics: Vec<Topic>,
     workloads: Vec<Workload>,
@@ -86,6 +89,12 @@ impl Keys for ScenarioKeys {
             "duration",
             "Length of the safety phase, in simulated time; to the end of the workloads if left out.",
             &mut self.duration,
+        );
+        v.key("time", "\"simulated\", as with --deterministic, or \"real\".", &mut self.time);
+        v.key(
+            "world",
+            "Whose brokers run, as for --world, such as \"kafka:4.1.1\". The flag overrides it.",
+            &mut self.world,
         );
         v.table("cluster", "The cluster; may be left out.", &mut self.cluster);
         v.tables("topic", "A topic, created before the workload begins.", &mut self.topics);
@@ -167,6 +176,8 @@ impl Scenario {
             about: self.about.clone(),
             seeds: Some(self.seeds),
             duration: Some(self.duration),
+            time: None,
+            world: None,
             cluster: self.cluster.clone(),
             topics: self.topics.clone(),
             workloads,
@@ -272,6 +283,24 @@ impl ScenarioKeys {
         }
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect, &self.live);
         check::live::check(cx, &self.live);
+        if !matches!(self.time.as_deref(), None | Some("real" | "simulated")) {
+            cx.error_at(
+                "time",
+                "this is no kind of time",
+                "write \"simulated\" or \"real\"; `duration` is the length of a run",
+            );
+        }
+        let is_world = |name: &String| {
+            matches!(name.split_once(':'), Some(("adapter" | "kafka", _)))
+                || ["madsim", "processes", "sim", "turmoil"].contains(&&**name)
+        };
+        if !self.world.as_ref().is_none_or(is_world) {
+            cx.error_at(
+                "world",
+                "this is no world",
+                "write \"sim\", \"turmoil\", \"madsim\", \"processes\", \"kafka:VERSION\" or \"adapter:FILE\"",
+            );
+        }
         self.cluster.complete_topology(cx);
         if !cx.has("expect.never") {
             self.expect.yield_defaults();

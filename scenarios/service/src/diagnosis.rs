@@ -9,6 +9,8 @@ pub struct Diagnosis {
     pub remedies: Vec<String>,
     /// What the checks could not see.
     pub warnings: Vec<String>,
+    /// What stands for the images of containers, and what the stand-in has refused.
+    pub of_containers: Vec<String>,
     /// What a verifier has printed about its failure.
     pub output: Option<String>,
     /// Whether a consumer has moved past a record that is in no output, although every partition was read to its end.

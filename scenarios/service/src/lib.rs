@@ -14,6 +14,7 @@
 //! | programs that hang or never connect | `waiting.rs`, `unconnected.rs` |
 //! | the verdict and the folder | `verdict.rs`, `conclusion.rs` |
 //! | saved findings, and their variations | `regression.rs` |
+//! | the stand-in for Docker | `containers/mod.rs` |
 //! | the path of a harmed record | `path/mod.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
@@ -26,6 +27,7 @@ pub mod cluster;
 pub mod commands;
 pub mod conclusion;
 pub mod console;
+pub mod containers;
 pub mod copies;
 pub mod diagnosis;
 pub mod ending;

@@ -8,12 +8,13 @@ use std::time::Duration;
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::process::Process;
 use tribunal_hosts::{Launch, Role};
-use tribunal_language::internal::Live;
+use tribunal_language::internal::{Containers, Live};
 
 use crate::checks::Service;
 use crate::checks::verify::Settled;
 use crate::commands;
 use crate::commands::Environment;
+use crate::containers::StandIn;
 use crate::ending::Ending;
 use crate::run::handle::Handle;
 
@@ -33,6 +34,8 @@ pub struct Invocation<'i> {
     pub one_stream: bool,
     /// The time after which the program counts as hung.
     pub timeout: Option<Duration>,
+    /// Who answers Testcontainers. Without a choice, nothing of the run does.
+    pub containers: Option<Containers>,
 }
 
 impl<'i> Invocation<'i> {
@@ -43,7 +46,14 @@ impl<'i> Invocation<'i> {
         one_stream: bool,
     ) -> Invocation<'i> {
         let timeout = run.and_then(|(_, live)| live.serve.timeout).map(duration);
-        Invocation { command, run, environment, one_stream, timeout }
+        Invocation {
+            command,
+            run,
+            environment,
+            one_stream,
+            timeout,
+            containers: run.and_then(|(_, live)| live.serve.containers),
+        }
     }
 }
 
@@ -55,6 +65,24 @@ impl<'i> Invocation<'i> {
 /// # Errors
 /// If its topics are too large to compare, or it is interrupted before its checks.
 pub async fn run_program(
+    invocation: Invocation<'_>,
+    limit: impl Future<Output = Ending>,
+    signal: impl Future<Output = bool>,
+    at_end: impl FnOnce(&Ending),
+) -> Result<Ending, String> {
+    if invocation.containers != Some(Containers::StandIn) {
+        return run_to_its_end(invocation, limit, signal, at_end).await;
+    }
+    let mut environment = invocation.environment.clone();
+    let mut stand_in = StandIn::open(invocation.run, &mut environment)?;
+    tokio::select! {
+        biased;
+        ending = run_to_its_end(Invocation { environment: &environment, ..invocation }, limit, signal, at_end) => ending,
+        () = stand_in.serve() => Ok(Ending::Aborted),
+    }
+}
+
+async fn run_to_its_end(
     invocation: Invocation<'_>,
     limit: impl Future<Output = Ending>,
     signal: impl Future<Output = bool>,

@@ -52,8 +52,12 @@ impl Conductor {
     ) -> Conductor {
         let (sender, jobs) = mpsc::unbounded_channel();
         let (handle, attaching) = (Handle(sender.clone()), Handle(sender));
-        let accept = move |stream| clock::spawn(attach_on_host::serve(stream, attaching.clone()));
-        supervisor.own_server.get_or_init(|| (attach_on_host::ADDRESS, Box::new(accept)));
+        let mut streams = supervisor.programs.listen(attach_on_host::ADDRESS);
+        clock::spawn(async move {
+            while let Some(stream) = streams.recv().await {
+                clock::spawn(attach_on_host::serve(stream, attaching.clone()));
+            }
+        });
         let output = Output::new(move |line| {
             if tells {
                 eprintln!("{}", tribunal_reports::secrets::mask_document(&tribunal_language::text::one_line(line)));
@@ -160,7 +164,13 @@ fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) 
         Ending::NotStarted(why) => _ = supervisor.ending.borrow_mut().error.get_or_insert(why.clone()),
         Ending::Aborted | Ending::Passed => {}
     }
-    context.cluster.facts().borrow_mut().notes.extend(context.diagnosis.borrow().warnings.clone());
+    let diagnosis = context.diagnosis.borrow();
+    context
+        .cluster
+        .facts()
+        .borrow_mut()
+        .notes
+        .extend(diagnosis.warnings.iter().chain(&diagnosis.of_containers).cloned());
     ending
 }
 

@@ -104,6 +104,8 @@ impl Processes {
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
         stall_writes(&mut Self, Host) -> ();
         take_events(&mut Self) -> Vec<Event>;
+        add_broker_address(&mut Self, std::net::SocketAddrV4) -> ();
+        note_new_files(&mut Self, &Path) -> ();
         take_followed(&mut Self) -> crate::Followed;
         take_incidents(&mut Self) -> Vec<crate::Incident>;
         take_log(&mut Self) -> CallLog;

@@ -183,8 +183,10 @@ pub(crate) enum Until {
 }
 
 fn parse_seconds(text: &str) -> Result<u64, String> {
-    let seconds = text.parse().ok().filter(|seconds| *seconds > 0);
-    seconds.ok_or_else(|| "whole seconds are needed, 1 or more, such as 60".to_owned())
+    let of_span =
+        || parse_span(text).ok().map(Span::as_millis).filter(|millis| millis % 1000 == 0).map(|millis| millis / 1000);
+    let seconds = text.parse().ok().or_else(of_span).filter(|seconds| *seconds > 0);
+    seconds.ok_or_else(|| "whole seconds are needed, 1 or more, such as 60s or 5m".to_owned())
 }
 
 /// Parses a number from 1.
@@ -271,8 +273,8 @@ pub(crate) struct CheckArgs {
     /// Stop after this many generated states [default: the configuration's own limit; 40,000 for a topic]
     #[arg(long, value_name = "STATES", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Checking")]
     pub(crate) limit: Option<u64>,
-    /// Stop after this many seconds for each configuration
-    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, help_heading = "Checking")]
+    /// Time limit for each configuration, such as 5m
+    #[arg(long = "budget", visible_alias = "time", value_name = "TIME", value_parser = parse_seconds, help_heading = "Checking")]
     pub(crate) time: Option<u64>,
     /// Show the states of one configuration in a browser instead of checking it
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "localhost:3000",
@@ -302,9 +304,12 @@ pub(crate) struct ValidateArgs {
     /// Scenario or plan files, or folders of them
     #[arg(required = true)]
     pub(crate) files: Vec<PathBuf>,
-    /// Check them for `serve --scenario`, which runs in real time, and not for `run`
+    /// Check them for `serve --scenario` in real time
     #[arg(long)]
     pub(crate) live: bool,
+    /// Check them for simulated time, even if they state `time = "real"`
+    #[arg(long, conflicts_with = "live")]
+    pub(crate) deterministic: bool,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
 }

@@ -29,8 +29,7 @@ struct FigureRecord<'f> {
     reached: Option<bool>,
 }
 
-/// Measures and prints. A missed goal is printed but is no failure, because goals hold only for the machine they were
-/// set on.
+/// Measures and prints. Only the JSON has goals, because they hold only for the machine that they were set on.
 pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     let Some(world) = worlds.sim else {
         say_error("this build has no world to run plans in", args.output);

@@ -211,7 +211,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
             let invariants = Vec::from_iter(config.main_invariants().into_iter().map(Property::name)).join(", ");
             let progress = if config.liveness_every > 0 { "; so did progress after the faults" } else { "" };
             let held = format!("{invariants} and the other invariants held{progress}");
-            (Exit::AllHeld, format!("ok {name}: {covered}{note}\n  {held}\n{excused}"))
+            (Exit::AllHeld, format!("PASS {name}: {covered}{note}\n  {held}\n{excused}"))
         }
         Stopped::Limit => {
             record.result = "limit";

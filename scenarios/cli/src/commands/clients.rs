@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use tribunal_language::internal::{Client, Source, Workload};
+use tribunal_language::internal::{Client, Workload};
 use tribunal_world::internal::{RunRequest, Subject};
 
 use super::args::Command;
@@ -52,7 +52,9 @@ pub(super) fn of(command: &Command) -> Result<(Option<Client>, bool), String> {
         return Ok((given.clone(), *client != Client::Own));
     }
     // The command reports what is wrong with a file.
-    let named = |paths: &[PathBuf]| select::files(paths).into_iter().flatten().map(drivers_of);
+    let named = |paths: &[PathBuf]| {
+        select::files(paths).into_iter().flatten().map(|source| drivers_of(&source.text().parse().unwrap_or_default()))
+    };
     let of_runs = Vec::from_iter(paths.iter().map(|path| path.join("plan.toml")).filter(|plan| plan.is_file()));
     // A folder from elsewhere must not choose a command.
     if let Some(client) =
@@ -67,9 +69,8 @@ pub(super) fn of(command: &Command) -> Result<(Option<Client>, bool), String> {
     Ok((None, named(&paths).map(|drivers| !drivers.is_empty()).min() == Some(true)))
 }
 
-fn drivers_of(source: Source) -> Vec<Client> {
-    // The scenario's parser also reads its records, which may take long.
-    let value: toml::Table = source.text().parse().unwrap_or_default();
+/// The libraries of a file that is read only as TOML. The scenario's parser also reads its records, which may take long.
+pub(super) fn drivers_of(value: &toml::Table) -> Vec<Client> {
     let workloads = value.get("workload").and_then(toml::Value::as_array).into_iter().flatten();
     let named = workloads.filter_map(|workload| workload.get("client")?.as_str()?.parse().ok());
     named.filter(|client| *client != Client::Own).collect()

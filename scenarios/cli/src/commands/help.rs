@@ -1,6 +1,6 @@
-//! The page of `tribunal --help`. clap lists commands only under one heading.
+//! The pages of `tribunal --help` and of a command's `-h`. clap lists commands only under one heading.
 
-use clap::{Command, CommandFactory};
+use clap::{Arg, Command, CommandFactory};
 
 use super::args::Cli;
 
@@ -12,6 +12,74 @@ const GROUPS: [(&str, &str); 6] = [
     ("Measure", "calibrate compare bench"),
     ("Look up", "list explain man completions help"),
 ];
+
+/// Each command with its examples, and the flags that most users need.
+const SHORT: [(&str, &[&str], &str); 25] = [
+    ("bench", &["scenario"], "rounds"),
+    ("bisect", &["orders.toml kafka:3.7.0..4.1.1"], "seeds property"),
+    ("calibrate", &["orders.toml --world kafka:4.1.1"], "write world"),
+    ("check", &["orders.toml", "--from compose.yml"], "from tolerate budget junit"),
+    ("compare", &["acks-1.toml acks-all.toml", "orders.toml --world kafka:4.1.1"], "seeds png world deterministic"),
+    ("completions", &["bash"], ""),
+    ("demo", &[""], "planted-bug seed"),
+    ("diff", &["runs/first runs/second"], "context"),
+    ("drill", &["--from compose.yml", "orders.toml"], "from only fail-on-stop world junit"),
+    ("explain", &["lost-write"], ""),
+    ("export", &["target/tribunal/latest --as csv"], "as out"),
+    (
+        "hunt",
+        &["--deterministic -- pytest", "billing.toml", "orders.toml --budget 5m"],
+        "budget deterministic fail-fast jobs world junit",
+    ),
+    ("init", &["--ci github"], "ci"),
+    ("list", &["faults"], ""),
+    ("man", &["run"], ""),
+    ("merge", &["part-1.json part-2.json"], "out junit"),
+    ("new", &["orders", "shop --from compose.yml"], "from"),
+    ("registry", &["--bootstrap 127.0.0.1:9092"], "bootstrap listen"),
+    ("replay", &["target/tribunal/latest", "orders.toml --seed 0x2a"], "seed drop-fault until log"),
+    ("report", &["target/tribunal/latest --png"], "compare png"),
+    (
+        "run",
+        &["orders.toml", "tribunal/ --profile ci --junit junit.xml"],
+        "seed seeds profile world deterministic junit",
+    ),
+    (
+        "serve",
+        &["--create orders:3:3", "--deterministic -- pytest"],
+        "brokers listen create registry scenario deterministic",
+    ),
+    ("shrink", &["target/tribunal/latest"], "seed regressions"),
+    ("sweep", &["acks.toml"], "seeds png world"),
+    ("validate", &["orders.toml"], ""),
+];
+
+/// The page of `tribunal NAME -h`.
+pub(super) fn short_page(name: &str) -> Option<String> {
+    let ((_, examples, flags), cli) = (SHORT.iter().find(|row| row.0 == name)?, Cli::command());
+    let examples =
+        String::from_iter(examples.iter().map(|words| format!("\n  tribunal {name} {words}").trim_end().to_owned()));
+    let shortened = |arg: Arg| {
+        let whole = arg.get_help().map(ToString::to_string).unwrap_or_default();
+        let first = [". ", "; ", " [default"]
+            .iter()
+            .fold(&*whole, |text, end| text.split(end).next().unwrap_or(text))
+            .to_owned();
+        let is_hidden =
+            arg.is_hide_set() || arg.get_long().is_some_and(|long| flags.split(' ').all(|flag| flag != long));
+        arg.hide(is_hidden).help(first).help_heading(None)
+    };
+    let page = format!(
+        "{{about}}\n\nUsage: {{usage}}\n\nExamples:{examples}\n\n{{all-args}}\n\n`tribunal {name} --help` has all flags."
+    );
+    let command = cli
+        .find_subcommand(name)?
+        .clone()
+        .bin_name(format!("tribunal {name}"))
+        .disable_help_flag(true)
+        .max_term_width(110);
+    Some(command.mut_args(shortened).help_template(page).render_help().to_string())
+}
 
 /// The command line, with its commands in groups.
 pub(super) fn command() -> Command {
@@ -33,6 +101,20 @@ pub(super) fn command() -> Command {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn every_short_page_fits_a_screen_and_has_valid_examples() {
+        for command in super::command().get_subcommands() {
+            let (name, examples, flags) = super::SHORT.iter().find(|row| row.0 == command.get_name()).unwrap();
+            let page = super::short_page(name).unwrap();
+            assert!(page.lines().count() <= 24, "{page}");
+            assert!(flags.split_whitespace().all(|flag| page.contains(&format!(" --{flag} "))), "{page}");
+            for example in *examples {
+                super::command()
+                    .try_get_matches_from(["tribunal", name].into_iter().chain(example.split_whitespace()))
+                    .unwrap();
+            }
+        }
+    }
     #[test]
     fn every_command_is_listed_once() {
         let mut cli = super::command();

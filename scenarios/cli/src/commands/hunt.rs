@@ -93,8 +93,9 @@ fn done(
     report(&hunted.record, &hunted.excuses, &args.machines, output)?;
     let page = (!args.how.no_report).then(|| write_hunt_page(file, ReportOptions::default())).transpose()?;
     if output.message_format == MessageFormat::Human {
-        page.iter().for_each(|page| print_line(format!("  report: {}", page.display())));
-        print_line(format!("  record: {}", file.display()));
+        print_line(
+            page.map_or(format!("  record: {}", file.display()), |page| format!("  report: {}", page.display())),
+        );
         if let Some(next) = hunted.go_on_at.filter(|_| INTERRUPTED.load(Ordering::Relaxed)) {
             let spent: f64 = hunted.record.shards.values().map(|shard| shard.wall_s).sum();
             let (command, next_file) = again(args, file, next, options.seeds.end, Duration::from_secs_f64(spent));

@@ -35,7 +35,8 @@ pub(crate) struct HuntArgs {
     /// In place of --out, the folder in which the shards save and share their progress. A shard that starts again continues from there
     #[arg(long, value_name = "DIR", requires = "partition", help_heading = "Cluster")]
     pub(crate) shared: Option<PathBuf>,
-    /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes]
+    /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes; up to 15m
+    /// for slow tests in simulated time]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
     /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
@@ -92,7 +93,7 @@ pub(crate) struct ShrinkArgs {
     #[arg(long, value_name = "N", default_value_t = tribunal_hunt::shrink::MAX_RUNS, value_parser = clap::value_parser!(u64).range(1..), help_heading = "Running")]
     pub(crate) max_runs: u64,
     /// Folder for the regression file [default: tribunal/regressions after `init`, otherwise scenarios/regressions]
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    #[arg(long = "regressions", visible_alias = "out", value_name = "DIR", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,

@@ -62,6 +62,13 @@ pub(crate) struct ProgramArgs {
     /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
     #[arg(long, value_name = "NAME", value_parser = tribunal_language::internal::variable_name, requires = "live")]
     bootstrap_env: Vec<String>,
+    /// Who answers Testcontainers: `stand-in` for the run's brokers and installed servers, or `docker` [default: docker if this
+    /// computer has an engine]
+    #[arg(long, value_name = "WHO", requires = "live")]
+    containers: Option<tribunal_language::internal::Containers>,
+    /// Run the whole command in each trial. In simulated time pytest, `mvn test`, `go test` and `node --test` otherwise run test by test
+    #[arg(long, requires = "live")]
+    whole_suite: bool,
     /// Address that clients are told to connect to, as for `serve`
     #[arg(long, value_name = "HOST:PORT", requires = "listen")]
     advertised: Option<String>,
@@ -172,11 +179,11 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         }
         for (label, all, told) in [("warning", &record.warnings, &warned), ("a trial has failed", &record.seen, &seen)]
         {
-            for line in all[told.swap(all.len(), Ordering::Relaxed)..].iter().filter(|_| is_human) {
+            for line in all.iter().skip(told.swap(all.len(), Ordering::Relaxed)).filter(|_| is_human) {
                 bar.suspend(|| print_line(format!("{label}: {line}")));
             }
         }
-        for found in &record.findings[shown.swap(record.findings.len(), Ordering::Relaxed)..] {
+        for found in record.findings.iter().skip(shown.swap(record.findings.len(), Ordering::Relaxed)) {
             match is_human {
                 true => bar.suspend(|| print_finding(found)),
                 false => json::print(&json::Tagged { r#type: "finding", value: found }),
@@ -257,6 +264,7 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
         true => simulated_template(args, scenario, &flags)?,
         false => Template::new(scenario, &flags).map_err(LoadError::from)?,
     };
+    let template = template.with_containers(program.containers, !program.command.is_empty());
     broker_settings::warn_of_replicas(&flags.config, template.scenario.plan.cluster.brokers as usize);
     let live = template.scenario.live();
     let mistakes = [
@@ -317,6 +325,9 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
 fn more_options(args: &HuntArgs, options: &Options) -> Result<MoreOptions, Wrong> {
     let (program, mut more) = (&args.program, MoreOptions::default());
     more.has_default_jobs = args.jobs.is_none();
+    more.has_default_budget = args.budget.is_none() && args.seeds.is_none();
+    // Shards and later nights divide the faults of one command.
+    more.by_test = !program.whole_suite && program.earlier.is_none() && args.partition.is_none();
     more.requests_only = program.requests_only;
     (more.single_faults, more.min_coverage) = (program.single_faults, program.min_coverage.unwrap_or(0));
     more.accepted =
@@ -362,7 +373,10 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
                 let faults: Vec<String> = doubt.faults.iter().map(|(at, fault)| format!("{fault} at {at}")).collect();
                 print_line(format!("  {}: {}: {}", doubt.outcome.name(), faults.join(" and "), doubt.note));
             }
-            written.iter().for_each(|_| print_line(format!("  record: {}", file.display())));
+            written
+                .iter()
+                .filter(|page| page.is_none())
+                .for_each(|_| print_line(format!("  record: {}", file.display())));
             written.iter().flatten().for_each(|page| print_line(format!("  report: {}", page.display())));
         }
     }

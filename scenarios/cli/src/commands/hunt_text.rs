@@ -118,7 +118,13 @@ pub(super) fn summary(record: &HuntRecord, single_faults: Option<String>) -> Str
     let never = record.never_reached();
     // A hunt that ends within its first round has reached next to nothing.
     if !never.is_empty() && record.runs_done() >= tribunal_hunt::ROUND as u64 {
-        text += &format!("  never reached: {}\n", never.join(", "));
+        let (named, others) = never.split_at(never.len().min(3));
+        let more = if others.is_empty() {
+            String::new()
+        } else {
+            format!(" and {} more, which the report lists", others.len())
+        };
+        text += &format!("  never reached: {}{more}\n", named.join(", "));
     }
     text
 }

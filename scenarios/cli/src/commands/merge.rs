@@ -99,7 +99,6 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     let Ok(page) = written.and_then(reported).map_err(|error| say_error(error, output)) else { return Exit::Failed };
     if output.message_format == MessageFormat::Human {
         print_line(format!("  report: {}", page.display()));
-        print_line(format!("  record: {}", out.display()));
     }
     exit_of(&whole)
 }

@@ -23,12 +23,14 @@ mod hunt_args;
 mod hunt_program;
 mod hunt_task;
 mod hunt_text;
+mod implied_flags;
 mod init;
 mod json;
 mod list;
 mod lookup_args;
 mod manual;
 mod merge;
+mod new;
 mod other_build;
 mod output;
 mod progress;
@@ -59,7 +61,7 @@ mod worlds;
 mod guide;
 
 use std::fmt::Display;
-use std::io::{ErrorKind, IsTerminal};
+use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
@@ -68,17 +70,17 @@ use clap::{CommandFactory, FromArgMatches};
 pub use compat::{main, main_with_madsim};
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
-use lookup_args::NewArgs;
 use output::{note, one_line, print, print_line};
 use select::Selection;
 use serde::Serialize;
 pub use terminal::TerminalReporter;
-use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
-use tribunal_language::template;
+use tribunal_language::plan::is_plan;
 use tribunal_reports::whole_file::write_new;
-use tribunal_world::internal::{RunOptions, RunRequest, World, execute};
+use tribunal_service::scenario::LiveScenario;
+use tribunal_world::capabilities::Capabilities;
+use tribunal_world::internal::{RunOptions, RunRequest, Subject, World, execute};
 use tribunal_world::run::Reporter;
 use worlds::{Chosen, Worlds};
 
@@ -86,9 +88,19 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_host::raise_file_limit();
     tribunal_language::build::set_id(crate::BUILD);
     tribunal_server::build::set_id(crate::BUILD);
-    let parsed = help::command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
+    let Ok(words) = implied_flags::complete(std::env::args_os().collect()).map_err(|why| note(format!("error: {why}")))
+    else {
+        return Exit::Usage.into();
+    };
+    let parsed = help::command().try_get_matches_from(&words).and_then(|matches| Cli::from_arg_matches(&matches));
+    if parsed.as_ref().is_err_and(|error| error.kind() == clap::error::ErrorKind::DisplayHelp)
+        && words.iter().any(|word| word == "-h")
+    {
+        print(&help::short_page(&words[1].to_string_lossy()).unwrap_or_else(|| welcome::PAGE.to_owned()));
+        return ExitCode::SUCCESS;
+    }
     let Some(mut command) = parsed.unwrap_or_else(|error| output::exit_with(&suggested(error))).command else {
-        print(welcome::PAGE);
+        print(&format!("{}\nExit code 2: no command was given.\n", welcome::PAGE));
         return Exit::Usage.into();
     };
     let chosen = match worlds.choose(&mut command) {
@@ -129,7 +141,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::List(args) => list::list(args),
         Command::Man(args) => manual::man(&args),
         Command::Merge(args) => merge::merge(&args),
-        Command::New(args) => new(&args),
+        Command::New(args) => new::new(&args),
         Command::Export(args) => report::export(&args),
         #[cfg(feature = "registry")]
         Command::Registry(args) => registry::registry(&args),
@@ -175,6 +187,12 @@ fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
             }
             let mut cases = Vec::new();
             let exit = collect(&requests, &args.options(), world, output, &mut cases);
+            let is_unharmed = |run: &&RunRequest| matches!(&run.subject, Subject::Seed(own, _) if own.live.has_service() && own.faults.is_empty());
+            if let Some(run) = requests.iter().find(is_unharmed).filter(|_| exit == Exit::AllHeld) {
+                let hunt =
+                    tribunal_language::command::CommandLine::new("hunt").path(run.subject.path().as_ref()).finish();
+                note(format!("note: the service has run without faults; `{hunt}` adds them"));
+            }
             args.machines.finish_runs(cases, exit, output)
         }
         Err(wrong) => args.machines.refuse("run", &wrong, output),
@@ -224,12 +242,21 @@ fn validate(args: &ValidateArgs) -> Exit {
     let mut exit = Exit::AllHeld;
     for source in files {
         let name = source.name().to_owned();
-        let checked = match args.live {
-            true => tribunal_service::scenario::LiveScenario::read(source, None).map(|script| script.to_string()),
-            false => Selection::of(source).map(|selection| selection.to_string()),
+        let outline = implied_flags::Outline::of(source.clone());
+        let is_real = args.live
+            || !args.deterministic && outline.states("time") == Some("real") && outline.has_tables_of_programs();
+        let served = |can| LiveScenario::read_for(source.clone(), can).map(|scenario| scenario.to_string());
+        let simulated =
+            || Selection::of(source.clone().for_simulated_processes()).map(|selection| selection.to_string());
+        let checked = match () {
+            () if is_real => served(outline.real_brokers()),
+            () if is_plan(&source) => simulated(),
+            () if outline.has_programs() => served(Capabilities::ANY_DETERMINISTIC).and_then(|_| simulated()),
+            () if outline.has_tables_of_programs() => served(Capabilities::ANY_DETERMINISTIC),
+            () => simulated(),
         };
         match (checked, args.output.message_format) {
-            (Ok(content), MessageFormat::Human) => print_line(format!("ok {name}: {content}")),
+            (Ok(content), MessageFormat::Human) => print_line(format!("PASS {name}: {content}")),
             (Ok(_), MessageFormat::Json) => json::print(&json::Valid { r#type: "valid", file: &name }),
             (Err(wrong), _) => {
                 complain(&select::Wrong::File(wrong.into()), args.output);
@@ -238,55 +265,6 @@ fn validate(args: &ValidateArgs) -> Exit {
         }
     }
     exit
-}
-
-fn new(args: &NewArgs) -> Exit {
-    /// File extensions of other formats. Other dots may be part of a name.
-    const OTHER_FORMATS: [&str; 5] = ["json", "tml", "txt", "yaml", "yml"];
-    let human = OutputArgs { message_format: MessageFormat::Human };
-    let Some((mut path, from)) = args.name_and_paths() else {
-        say_error("the scenario needs a name: tribunal new NAME --from PATH", human);
-        return Exit::Usage;
-    };
-    if let Some(other) = path.extension().and_then(|extension| extension.to_str()).filter(|e| OTHER_FORMATS.contains(e))
-    {
-        say_error(format!("scenario files are TOML: name it .toml and not .{other}, or leave the ending out"), human);
-        return Exit::Usage;
-    }
-    if path.extension().is_none_or(|extension| extension != "toml") {
-        path.as_mut_os_string().push(".toml");
-    }
-    let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let text = template(&name);
-    let source = tribunal_language::Source::new(path.to_string_lossy(), text.clone());
-    if tribunal_language::internal::Scenario::parse(source).is_err() {
-        say_error(format!("`{name}` cannot be a scenario's name: lower case letters, digits and dashes only"), human);
-        return Exit::Usage;
-    }
-    let imported = if from.is_empty() {
-        Ok((text, String::new()))
-    } else {
-        tribunal_import::scenario(&name, &from, args.cluster.as_deref(), args.versions)
-    };
-    let Ok((text, remarks)) = imported.map_err(|why| say_error(why, human)) else { return Exit::BadFile };
-    match write_new(&path, &text) {
-        Ok(()) => {
-            print(&remarks);
-            let next = CommandLine::new("run").path(&path).finish();
-            print_line(format!("wrote {}", path.display()));
-            print_line(format!("next: {next}"));
-            Exit::AllHeld
-        }
-        Err(error) => {
-            let why = match error.kind() {
-                ErrorKind::AlreadyExists => "the file is there already; it is left as it is".to_owned(),
-                ErrorKind::NotFound => "there is no such folder; make it first".to_owned(),
-                _ => error.to_string(),
-            };
-            say_error(format!("{}: {why}", path.display()), human);
-            Exit::Failed
-        }
-    }
 }
 
 /// Reports why a selection is wrong.

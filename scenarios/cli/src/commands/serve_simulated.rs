@@ -140,7 +140,10 @@ fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
         registry: false,
     };
     let template = Template::simulated(source.clone(), &flags, of_flags(&args.command, &args.bootstrap_env)?);
-    let whole = source.with_text(template.map_err(LoadError::from)?.text()).for_simulated_processes();
+    let template = template.map_err(LoadError::from)?;
+    // The scenario of a trial has the choice of its hunt.
+    let template = if args.observed.is_some() { template } else { template.with_containers(args.containers, false) };
+    let whole = source.with_text(template.text()).for_simulated_processes();
     let scenario = Scenario::parse(whole).map_err(LoadError::from)?;
     if scenario.live.serve.command.is_none() && scenario.live.apps.is_empty() {
         let why = "in simulated time only the run's own programs can reach the brokers: add `-- COMMAND`, or an [[app]] to the scenario";

@@ -180,7 +180,12 @@ async fn serve(
     served.run().zip(console).into_iter().for_each(|(run, console)| run.serve(console));
     let (began, is_trial) = (Instant::now(), args.observed.is_some());
     let run = served.run().map(|run| &run.handle).zip(script.as_ref().map(LiveScenario::live));
-    let invocation = Invocation::new(&args.command, run, &environment, is_trial);
+    let mut invocation = Invocation::new(&args.command, run, &environment, is_trial);
+    let has_command = !args.command.is_empty() || run.is_some_and(|(_, live)| live.serve.command.is_some());
+    invocation.containers = args
+        .containers
+        .or(invocation.containers)
+        .or_else(|| (has_command && !is_trial).then(tribunal_service::containers::default_choice)?);
     // A signal ends a trial at once, and lets any other command end by itself.
     let (of_trial, of_command) = if is_trial { (Some(&mut *signals), None) } else { (None, Some(&mut *signals)) };
     let ending = tokio::select! {

@@ -12,12 +12,12 @@ use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, 
 
 use super::output::{line_of, one_line, print_raw};
 
-/// Prints a line for each run, or for each scenario if there are many runs. Failures are printed in full.
+/// Prints a line for the passing runs of each scenario. Failures are printed in full.
 #[derive(Debug)]
 pub struct TerminalReporter {
     colour: bool,
     bar: ProgressBar,
-    /// Whether there are so many runs that runs that hold are shown by scenario.
+    /// Whether there is more than one run.
     many: bool,
     /// By the path of each scenario, because scenarios take turns.
     scenarios: BTreeMap<String, Gathered>,
@@ -34,10 +34,13 @@ struct Gathered {
     excused: Vec<ExcuseRecord>,
     errors: Vec<ClientError>,
     is_inconclusive: bool,
+    /// The text of the first run that has passed, the first long wait, and each violation that the scenario allows.
+    first: Option<String>,
+    outage: String,
+    allowed: Vec<Violation>,
+    passed: u64,
+    identical: u64,
 }
-
-/// The number of runs above which runs that hold are shown by scenario.
-const MANY: u64 = 200;
 
 /// The seconds from which a run that holds explains its longest wait here, and not only on its page. An ordinary failover is shorter.
 const LONG_WAIT: f64 = 5.0;
@@ -68,7 +71,7 @@ impl TerminalReporter {
 
 impl Reporter for TerminalReporter {
     fn started(&mut self, runs: u64) {
-        self.many = runs > MANY;
+        self.many = runs > 1;
         self.bar = super::progress::bar(runs, "runs");
     }
 
@@ -93,6 +96,16 @@ impl Reporter for TerminalReporter {
         if self.many && run.verdict == Verdict::Held {
             self.bar.set_message(one_line(&run.scenario));
             own.properties += &properties(run);
+            own.first.get_or_insert_with(|| run_text(run, &answer, word(run.verdict)));
+            if own.outage.is_empty() {
+                own.outage = long_wait(run, &answer).replacen("  ", &format!("  seed {:#x}: ", run.seed), 1);
+            }
+            for violation in &run.allowed {
+                if own.allowed.iter().all(|known| known.property != violation.property) {
+                    own.allowed.push(violation.clone());
+                }
+            }
+            (own.passed, own.identical) = (own.passed + 1, own.identical + u64::from(run.identical));
             own.notes.add(run);
             own.excused.append(&mut answer.excused);
             for error in answer.errors {
@@ -113,7 +126,13 @@ impl Reporter for TerminalReporter {
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
         let own = self.scenarios.remove(&scenario.path).unwrap_or_default();
         let figures: String = own.figures.lines().iter().map(|line| format!("  {line}\n")).collect();
-        if self.many && scenario.violated == 0 && scenario.is_whole() {
+        if let Some(only) = own.first.filter(|_| scenario.runs == 1) {
+            self.say(&only);
+        } else if own.passed > 0
+            && scenario.violated == 0
+            && scenario.is_whole()
+            && (own.is_inconclusive || own.passed == scenario.runs)
+        {
             let head = head(
                 word(if own.is_inconclusive { Verdict::Inconclusive } else { Verdict::Held }),
                 scenario.wall,
@@ -125,9 +144,13 @@ impl Reporter for TerminalReporter {
             let mut totals = Answer::default();
             (totals.errors, totals.excused) = (own.errors, own.excused);
             let notes = errors_and_excuses(&totals) + &notes;
-            self.say(&format!("{head} {seeds}   {what}{}\n{figures}{notes}{}", shown(scenario), own.properties));
+            let shown = shown(scenario)
+                + &named("allowed", &own.allowed)
+                + if own.identical == scenario.runs { " · identical" } else { "" };
+            self.say(&format!("{head} {seeds}   {what}{shown}\n{figures}{notes}{}{}", own.outage, own.properties));
         } else if scenario.runs > 1 && !figures.is_empty() {
-            self.say(&format!("{} {}", one_line(&scenario.scenario), figures.trim_start()));
+            let notes = notes(own.cautions.iter().chain(&own.notes.lines()).filter(|_| scenario.violated == 0));
+            self.say(&format!("{} {}{notes}", one_line(&scenario.scenario), figures.trim_start()));
         }
         if !scenario.is_whole() {
             self.say(&lacking(scenario, "FAIL"));
@@ -186,10 +209,7 @@ pub(super) fn run_text(run: &RunOutcome, answer: &Answer, word: &str) -> String 
     let mut text = match run.verdict {
         Verdict::Held => {
             let (expected, allowed) = (named("expected", &run.expected), named("allowed", &run.allowed));
-            let mut waits =
-                answer.figures.iter().flat_map(|figures| figures.write_outage.iter().chain(&figures.consumer_stall));
-            let outage = answer.outage.iter().filter(|_| waits.any(|wait| wait.length_s >= LONG_WAIT));
-            let outage = String::from_iter(outage.flat_map(|outage| outage.lines(&run.scenario_path)).map(line_of));
+            let outage = long_wait(run, answer);
             return format!("{head}   {counted}{expected}{allowed}{identical}\n{notes}{outage}{}", properties(run));
         }
         Verdict::Inconclusive => {
@@ -213,6 +233,13 @@ pub(super) fn run_text(run: &RunOutcome, answer: &Answer, word: &str) -> String 
         text += &line_of(format!("  report: {}", report.display()));
     }
     text
+}
+
+fn long_wait(run: &RunOutcome, answer: &Answer) -> String {
+    let mut waits =
+        answer.figures.iter().flat_map(|figures| figures.write_outage.iter().chain(&figures.consumer_stall));
+    let outage = answer.outage.iter().filter(|_| waits.any(|wait| wait.length_s >= LONG_WAIT));
+    outage.flat_map(|outage| outage.lines(&run.scenario_path)).map(line_of).collect()
 }
 
 fn named(word: &str, violations: &[Violation]) -> String {
@@ -272,8 +299,8 @@ fn idle(path: &str, line: u32, fate: Fate) -> String {
 
 fn summary_text(summary: &Summary) -> String {
     let counts = [
-        ("held", summary.held),
-        ("violated", summary.violated),
+        ("passed", summary.held),
+        ("failed", summary.violated),
         ("inconclusive", summary.inconclusive),
         ("not reproduced", summary.not_reproduced),
         ("not deterministic", summary.not_deterministic),

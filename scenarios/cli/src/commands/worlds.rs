@@ -26,9 +26,9 @@ use super::select::Wrong;
 
 /// The seeds of a scenario whose plans are inspected before the first run. A later one is refused when its turn comes.
 const INSPECTED: usize = 1_000;
-const DETERMINISTIC: &str = "--deterministic";
+pub(super) const DETERMINISTIC: &str = "--deterministic";
 const SIM: &str = "sim";
-const SIMULATORS: [&str; 3] = [SIM, "turmoil", "madsim"];
+pub(super) const SIMULATORS: [&str; 3] = [SIM, "turmoil", "madsim"];
 /// The budget of a hunt on real brokers, if none is given.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
 /// The memory that a cluster of simulated processes is allowed by default. Most need half of it.
@@ -41,15 +41,15 @@ static IS_DETERMINISTIC: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct WorldArgs {
-    /// Whose brokers run. Tribunal's brokers: sim, turmoil or madsim in simulated time, or processes. Apache Kafka: kafka:VERSION, or
+    /// Whose brokers run, such as kafka:4.1.1. Tribunal's brokers: sim, turmoil or madsim in simulated time, or processes. Apache Kafka: kafka:VERSION, or
     /// kafka:OLD..NEW for an upgrade. Other brokers: adapter:FILE [default: that of a run's folder, or else sim]
     #[arg(long, help_heading = "World")]
     world: Option<String>,
     /// An unpacked release of Apache Kafka, in place of a download; may be given twice for an upgrade
     #[arg(long, value_name = "DIR", help_heading = "World")]
     kafka_home: Vec<PathBuf>,
-    /// Use simulated time for Apache Kafka, --world processes, your programs and client libraries, so that a seed repeats the run.
-    /// Without this flag they run in real time. Needs Linux on x86-64
+    /// Run your programs and Kafka in simulated time, so that a seed repeats. It also applies to client libraries and to --world
+    /// processes. A scenario that states or needs simulated time implies it. Needs Linux on x86-64
     #[arg(long, help_heading = "World")]
     deterministic: bool,
 }
@@ -129,6 +129,11 @@ impl<'w> Worlds<'w> {
             }
             Command::Demo(_) => Default::default(),
             _ => return Ok(Chosen::Simulator(SIM, self.sim)),
+        };
+        // These runs start no program, and have simulated time anyway.
+        args.deterministic &= match args.world.as_deref().unwrap_or(SIM) {
+            SIM => !matches!(command, Command::Check(_) | Command::Drill(_)),
+            other => !SIMULATORS.contains(&other),
         };
         let stored = folder.and_then(|folder| stored(folder));
         if let Some(folder) = folder.filter(|_| args.world.is_none() && args.kafka_home.is_empty()) {
@@ -245,10 +250,6 @@ fn deterministic<'w>(
         ),
         (repeats.is_some(), "a run in simulated time always repeats: leave out --repeats"),
         (matches!(command, Command::Calibrate(_)), "this command measures real time: leave out the flag"),
-        (
-            brokers.is_none() && matches!(command, Command::Check(_) | Command::Drill(_)),
-            "this command starts no program: add --world kafka:VERSION, or leave out the flag",
-        ),
     ];
     if let Some((_, why)) = mistakes.into_iter().find(|(is_made, _)| *is_made) {
         return Err(format!("{DETERMINISTIC}: {why}"));

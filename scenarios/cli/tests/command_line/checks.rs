@@ -9,7 +9,7 @@ use super::support::{err, out, scratch, tribunal};
 fn an_exhaustive_search_exits_0_and_counts_states() {
     let done = tribunal(&scratch("held"), &["check", "quorum-3-snapshot"]);
     assert_eq!(done.status.code(), Some(0), "{}", err(&done));
-    assert!(out(&done).starts_with("ok quorum-3-snapshot: 82,793 distinct states, "), "{}", out(&done));
+    assert!(out(&done).starts_with("PASS quorum-3-snapshot: 82,793 distinct states, "), "{}", out(&done));
 }
 
 #[test]

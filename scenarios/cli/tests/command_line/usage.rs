@@ -12,7 +12,7 @@ fn a_new_scenario_validates_and_is_never_overwritten() {
     assert_eq!(out(&made), "wrote orders-survive.toml\nnext: tribunal run orders-survive.toml\n");
     let checked = tribunal(&folder, &["validate", "orders-survive.toml"]);
     assert_eq!(checked.status.code(), Some(0), "{}", err(&checked));
-    assert_eq!(out(&checked), "ok orders-survive.toml: orders-survive, seeds 0..10, 20s simulated\n");
+    assert_eq!(out(&checked), "PASS orders-survive.toml: orders-survive, seeds 0..10, 20s simulated\n");
     let again = tribunal(&folder, &["new", "orders-survive.toml"]);
     assert_eq!(again.status.code(), Some(1));
     assert!(err(&again).contains("orders-survive.toml: "), "{}", err(&again));
@@ -119,7 +119,7 @@ fn the_catalog_is_available_in_any_folder() {
         let output = tribunal(&folder, &["validate", name]);
         assert_eq!(output.status.code(), Some(0), "{}", err(&output));
         assert!(
-            out(&output).starts_with("ok scenarios/catalog/isolated-leader-is-replaced.toml: "),
+            out(&output).starts_with("PASS scenarios/catalog/isolated-leader-is-replaced.toml: "),
             "{}",
             out(&output)
         );
@@ -168,7 +168,7 @@ fn a_scenario_for_real_clients_is_checked_as_such() {
     let live = tribunal(&folder, &["validate", "--live", "a.toml"]);
     assert_eq!(
         (live.status.code(), out(&live)),
-        (Some(0), "ok a.toml: a, faults for `serve`: 1\n".into()),
+        (Some(0), "PASS a.toml: a, faults for `serve`: 1\n".into()),
         "{}",
         err(&live)
     );

@@ -72,7 +72,7 @@ fn a_second_crash_takes_a_follower_that_runs_or_gives_no_pass() {
         )
     };
     let folder = with_scenario("second-crash", &crashes("follower:t/0"));
-    assert!(out(&words(&folder, "run s.toml --seeds 0..4 --no-report --no-fail-fast")).contains(": 4 violated"));
+    assert!(out(&words(&folder, "run s.toml --seeds 0..4 --no-report --no-fail-fast")).contains(": 4 failed"));
     assert_eq!(first_run("idle-crash", &crashes("broker 1"))["verdict"], "inconclusive");
 }
 

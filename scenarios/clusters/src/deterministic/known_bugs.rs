@@ -20,7 +20,7 @@ struct KnownBug {
 
 const STALL: &[&str] = &["group-stuck", "no-progress", "served-in-time", "stalled", "at the end ("];
 
-const KNOWN: [KnownBug; 12] = [
+const KNOWN: [KnownBug; 13] = [
     KnownBug {
         number: 1,
         library: Library::Librdkafka,
@@ -112,6 +112,13 @@ const KNOWN: [KnownBug; 12] = [
         versions: [0, 7]..=[1, 22],
         symptom: &[&["one-owner-per-generation"], &["and still holds it since generation"]],
         about: "a GroupTransactSession calls OnPartitionsRevoked only once until its next transaction ends",
+    },
+    KnownBug {
+        number: 13,
+        library: Library::Kafkajs,
+        versions: [2, 2]..=[2, 2],
+        symptom: &[&["at-least-once"], &["NOT_LEADER_OR_FOLLOWER"]],
+        about: "after a change of leader, a `send()` to several partitions resolves without writing the records of one",
     },
 ];
 

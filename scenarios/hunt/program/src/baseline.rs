@@ -112,6 +112,7 @@ impl Baseline {
                         .iter()
                         .chain(&run.exits)
                         .chain(&run.diagnosis.warnings)
+                        .chain(&run.diagnosis.of_containers)
                         .flat_map(|why| ["; ", why])
                         .collect();
                     let when = if runs.is_empty() { "" } else { " when it ran again" };
@@ -211,7 +212,8 @@ fn broken(trial: &Trial) -> Problem {
         true => format!("It never connected. {CONNECT}"),
         false => "Make it pass on a healthy cluster first; --create makes the topics that it needs".to_owned(),
     };
-    Problem::Unhealthy(format!("the program fails without faults ({why}). {help}{}", quoted(&trial.output)))
+    let notes = String::from_iter(trial.observed.diagnosis.of_containers.iter().flat_map(|note| ["\nnote: ", note]));
+    Problem::Unhealthy(format!("the program fails without faults ({why}). {help}{}{notes}", quoted(&trial.output)))
 }
 
 /// The problem of a program that has passed without faults, and has failed so in this trial.

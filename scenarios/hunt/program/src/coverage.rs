@@ -133,7 +133,11 @@ pub(crate) fn warnings(options: &Options, healthy: &Observed) -> Vec<String> {
     let written: SortedSet<&String> = produces.flat_map(|request| &request.topics).collect();
     let lone = Vec::from_iter(healthy.unreplicated.iter().filter(|topic| written.contains(topic)).map(String::as_str));
     // The notes of a simulated run include its warnings.
-    let mut warnings = if options.is_simulated() { healthy.notes.clone() } else { healthy.diagnosis.warnings.clone() };
+    let mut warnings = if options.is_simulated() {
+        healthy.notes.clone()
+    } else {
+        [&healthy.diagnosis.warnings[..], &healthy.diagnosis.of_containers].concat()
+    };
     if cluster.brokers.min(cluster.controllers) < 3 {
         warnings.push(
             "with fewer than three brokers or controllers a failover may elect no new leader, and is then only an outage; \

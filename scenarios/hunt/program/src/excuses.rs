@@ -59,11 +59,16 @@ impl Hunter<'_> {
         trial
     }
 
-    /// Why a command's failure shows only that it did not wait long enough. A hang, a violation and a failed app have no excuse.
+    /// Why a command's failure shows only that it did not wait long enough, or did not get to its tests.
+    /// A hang, a violation and a failed app have no excuse.
     pub(crate) fn waiting_excuse(&self, trial: &Trial, schedule: &[Injection]) -> Option<String> {
         let (run, (kind, why)) = (&trial.observed, trial.failure()?);
         if kind != "failure" || !self.options.has_command() || run.has_app_failed {
             return None;
+        }
+        if let Some(report) = &trial.failed_set_up {
+            lock(self.state).warn(format!("a fault has made the suite's set-up fail ({report}), which the excuse `set-up` allows; such faults count as not injected"));
+            return Some(format!("excused by `set-up`: {report}"));
         }
         let is_delayed = |request: &Request| {
             let delays =

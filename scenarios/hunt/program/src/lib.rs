@@ -36,8 +36,10 @@ mod shrink;
 mod singles;
 mod starts;
 mod suited;
+mod suites;
 mod targets;
 mod template;
+mod test_runners;
 mod trial;
 mod trial_scenario;
 mod worker;
@@ -75,6 +77,10 @@ const FEW_RUNS: f64 = 4.5;
 const CONFIRMS_WITHIN: Duration = Duration::from_secs(90);
 /// The time past its deadline that a trial with many faults has for its checks and tear-down. A cancelled one has no results.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
+/// A simulated hunt of a slow command raises the default budget as far as this.
+const LONGEST_DEFAULT_BUDGET: Duration = Duration::from_secs(900);
+/// A command or a test gets this multiple of the time of its two runs without faults, as far as the budget allows.
+const LEAST_SEARCH: u32 = 5;
 const TOO_MANY: &str = "it fails only with more than two faults at one API, which may exceed its retries or deadlines";
 const SLOW: &str = "slow: a client or the program waited out a timeout";
 
@@ -143,6 +149,10 @@ pub struct MoreOptions {
     pub found_elsewhere: std::sync::Arc<Mutex<std::collections::BTreeSet<String>>>,
     /// Whether the user has left the number of jobs open.
     pub has_default_jobs: bool,
+    /// The same for the budget.
+    pub has_default_budget: bool,
+    /// Whether a suite is hunted test by test, if its runner allows that.
+    pub by_test: bool,
 }
 
 /// Why a hunt cannot go on. None of these is a finding.
@@ -156,6 +166,13 @@ pub enum Problem {
     Unhealthy(String),
     /// Tribunal has failed.
     Tool(String),
+}
+
+impl Problem {
+    fn text(&self) -> &str {
+        let (Problem::Usage(why) | Problem::NoTraffic(why) | Problem::Unhealthy(why) | Problem::Tool(why)) = self;
+        why
+    }
 }
 
 impl From<std::io::Error> for Problem {
@@ -219,6 +236,18 @@ pub fn hunt_with(
     interrupted: &AtomicBool,
     progress: Progress<'_>,
 ) -> (ProgramHunt, Option<Problem>) {
+    suites::hunt(options, more, interrupted, progress)
+        .unwrap_or_else(|| hunt_command(options, more, None, interrupted, progress))
+}
+
+/// With a `turn`, the command is one test of a suite, and the suite judges the coverage.
+fn hunt_command(
+    options: &Options,
+    more: &MoreOptions,
+    turn: Option<&mut suites::Turn>,
+    interrupted: &AtomicBool,
+    progress: Progress<'_>,
+) -> (ProgramHunt, Option<Problem>) {
     let started = Instant::now();
     let queue = Queue {
         scope: Scope {
@@ -241,8 +270,15 @@ pub fn hunt_with(
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     let files = &ProgramFiles::of(options);
     let starts = &if options.is_simulated() { starts::Starts::shared() } else { starts::Starts::default() };
-    match Baseline::measure(options, files, starts, &is_interrupted) {
+    let may_grow = more.has_default_budget && options.is_simulated() && options.has_command();
+    let limit = if may_grow { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
+    match Baseline::measure(&Options { budget: limit, ..options.clone() }, files, starts, &is_interrupted) {
         Ok(Some(baseline)) => {
+            let time = turn.as_ref().map_or(options.budget.zip(limit), |turn| turn.time);
+            let options = &Options {
+                budget: time.map(|(share, most)| share.max(started.elapsed() * LEAST_SEARCH).min(most)),
+                ..options.clone()
+            };
             Hunter { options, baseline, started, interrupted, progress, state: &state, more, files, starts }
                 .search(more.earlier.as_ref())
         }
@@ -274,9 +310,12 @@ pub fn hunt_with(
         state.record.coverage.rest_s = started.elapsed().as_secs_f64() * untried as f64 / tried.max(1) as f64;
     }
     let State { record, problem, accepted_entries, .. } = state;
+    if let Some(turn) = turn {
+        turn.accepted.append(accepted_entries);
+        return (std::mem::take(record), problem.take());
+    }
     let is_empty_part = options.part.1 > 1 && record.attempts.is_empty() && !is_interrupted();
-    if record.count(Outcome::Passed) + record.count(Outcome::Failed) == 0 && record.dense_faults == 0 && !is_empty_part
-    {
+    if !record.has_injected() && !is_empty_part {
         let why = if has_tried_all && !is_interrupted() { "no request could be hit" } else { why };
         problem
             .get_or_insert(Problem::Unhealthy(format!("no fault was tested: {why}; check --budget and --skip-client")));
@@ -288,10 +327,7 @@ pub fn hunt_with(
     if problem.is_none() && record.findings.is_empty() {
         *problem = coverage::shortfall(record, more.min_coverage).map(Problem::Unhealthy);
     }
-    if let Some(Problem::Usage(why) | Problem::NoTraffic(why) | Problem::Unhealthy(why) | Problem::Tool(why)) = problem
-    {
-        record.problem = Some(options.template.hide(why));
-    }
+    record.problem = problem.as_ref().map(|why| options.template.hide(why.text()));
     // A night on which the program does not even start must not erase the results of earlier ones.
     if let Some(earlier) = more.earlier.clone().filter(|_| record.traffic.is_empty()) {
         (record.attempts, record.coverage) = (earlier.attempts, earlier.coverage);
@@ -487,6 +523,7 @@ impl Hunter<'_> {
         let (schedule, trial) = (in_order(&shrinker.faults), shrinker.trial);
         let timed = trial.timed(attempt(&schedule, Outcome::Failed, ""));
         let (outcome, note) = match self.waiting_excuse(&trial, &schedule) {
+            Some(excuse) if trial.failed_set_up.is_some() => (Outcome::NotInjected, excuse),
             Some(excuse) => (Outcome::Waiting, excuse),
             None if !is_fair(&schedule) && trial.observed.violations.is_empty() => {
                 lock(self.state).queue.overloads += 1;

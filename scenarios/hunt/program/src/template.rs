@@ -7,7 +7,7 @@ use toml_edit::visit_mut::VisitMut;
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, KeyMut, Table, Value, table, value};
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::secrets::Secrets;
-use tribunal_language::internal::{Diagnostics, Source, Workload};
+use tribunal_language::internal::{Containers, Diagnostics, Source, Workload};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 
@@ -86,6 +86,25 @@ impl Template {
     #[doc(hidden)]
     pub fn simulated(scenario: Source, flags: &ClusterFlags, more: Simulated) -> Result<Template, Diagnostics> {
         Template::of(scenario, flags, Some(more))
+    }
+
+    /// The same with the choice of `--containers`, or with the default for a command. A saved finding stays as it was found.
+    #[doc(hidden)]
+    pub fn with_containers(mut self, chosen: Option<Containers>, has_command: bool) -> Template {
+        let serve = &mut self.scenario.plan.live.serve;
+        let is_open =
+            serve.containers.is_none() && serve.variables.is_none() && (has_command || serve.command.is_some());
+        if let Some(chosen) = chosen.or_else(|| is_open.then(tribunal_service::containers::default_choice)?) {
+            (serve.containers, self.document["serve"]["containers"]) = (Some(chosen), value(chosen.name()));
+        }
+        self
+    }
+
+    pub(crate) fn with_command(&self, command: &[String]) -> Template {
+        let mut other = self.clone();
+        other.document["serve"]["command"] = value(Array::from_iter(command));
+        other.scenario.plan.live.serve.command = Some(command.to_vec());
+        other
     }
 
     /// The scenario with the flags in it.

@@ -33,6 +33,8 @@ pub(crate) struct Trial {
     pub(crate) output: String,
     /// The lines of the whole output that may report a refused send.
     pub(crate) send_errors: Vec<String>,
+    /// What a test runner says about a failure that is only in the suite's set-up.
+    pub(crate) failed_set_up: Option<String>,
     /// The time of the whole trial.
     pub(crate) wall: Duration,
 }
@@ -42,6 +44,8 @@ pub(crate) struct Trial {
 pub(crate) enum Course<'c> {
     /// As its scenario says.
     Whole,
+    /// The same, and all of its output is kept.
+    Listing,
     /// Once the first holds, the present episode is its last. Once the second holds, that episode is given up.
     EpisodesUntil([&'c dyn Fn() -> bool; 2]),
     /// It waits only briefly for missing records, so a whole trial must confirm its failure.
@@ -83,8 +87,13 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let send_errors = send_errors(&end_of(&output, SEARCHED)?);
+                let printed = end_of(&output, SEARCHED)?;
+                let send_errors = send_errors(&printed);
+                let failed_set_up = matches!(observed.ending, Ending::Failed(_))
+                    .then(|| crate::test_runners::failed_set_up(&printed))
+                    .flatten();
                 let mut output = match &observed.diagnosis.output {
+                    _ if matches!(course, Course::Listing) => String::from_utf8_lossy(&fs::read(&output)?).into_owned(),
                     Some(of_verifier) => of_verifier.clone(),
                     None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
                         complaints_of(&output)?
@@ -104,6 +113,7 @@ impl Trial {
                     observed,
                     output,
                     send_errors,
+                    failed_set_up,
                     wall: started.elapsed(),
                 }))
             }

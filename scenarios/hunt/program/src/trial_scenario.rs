@@ -90,7 +90,7 @@ impl Options {
             && workloads.iter().all(can_continue)
     }
 
-    /// Whether `never` of an app that `is_meant` names this.
+    /// Whether `skip_faults` of an app that `is_meant` names this.
     pub(crate) fn rules_out(&self, what: Circumstance, is_meant: impl Fn(&str) -> bool) -> bool {
         self.template
             .scenario

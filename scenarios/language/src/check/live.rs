@@ -1,6 +1,7 @@
 //! Checks the tables of live clusters.
 
 use super::{bounds, positive};
+use crate::images::FILL_IN;
 use crate::keys::{Clients, Context};
 use crate::live_tables::{Identity, Live, Server, variable_name};
 
@@ -8,7 +9,7 @@ const MAX_INSTANCES: u32 = 32;
 const MAX_INPUTS: u32 = 100_000;
 
 pub(crate) fn check(cx: &mut Context, live: &Live) {
-    for table in ["serve", "app[0]", "delivery[0]", "registry_outage[0]", "schema[0]"] {
+    for table in ["serve", "app[0]", "delivery[0]", "image[0]", "registry_outage[0]", "schema[0]"] {
         if cx.has(table) && cx.clients != Clients::Real {
             let label =
                 "run the file with `tribunal serve --scenario` or `tribunal hunt --scenario`, or add --deterministic";
@@ -19,6 +20,11 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
     for (path, _) in live.commands().into_iter().filter(|(_, words)| words.is_empty()) {
         let message = if cx.has(&path) { "the command is empty" } else { "an app needs a `command`, or a `server`" };
         cx.error_at(&path, message, "such as [\"python3\", \"worker.py\"]");
+    }
+    for (path, _) in
+        live.commands().into_iter().filter(|(_, words)| words.first().is_some_and(|first| first == FILL_IN))
+    {
+        cx.error_at(&path, "this command is not filled in", "write a command that runs on this computer");
     }
     for (index, name) in live.serve.bootstrap_env.iter().flatten().enumerate() {
         if let Err(help) = variable_name(name) {
@@ -51,7 +57,9 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         if app.server.is_some() && !app.name.chars().all(|one| one.is_ascii_alphanumeric() || "-_".contains(one)) {
             cx.error_at(&at("name"), "this is no host name", "use letters, digits and hyphens");
         }
-        for (key, is_given) in [("init", app.init.is_some()), ("config", app.config.is_some())] {
+        for (key, is_given) in
+            [("init", app.init.is_some()), ("config", app.config.is_some()), ("image", app.image.is_some())]
+        {
             if is_given && matches!(app.server, None | Some(Server::Registry)) {
                 cx.error_at(&at(key), format!("`{key}` is for a database"), "give one in `server`, or leave this out");
             }
@@ -59,7 +67,44 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         for (place, _) in app.config.iter().flatten().enumerate().filter(|(_, one)| !one.contains('=')) {
             cx.error_at(&at(&format!("config[{place}]")), "this is no setting", "write NAME=VALUE");
         }
+        if app.init_scripts.is_some() && (app.image.is_none() || app.server == Some(Server::Redis)) {
+            cx.error_at(
+                &at("init_scripts"),
+                "`init_scripts` is for the `image` of PostgreSQL, MySQL or MariaDB",
+                "add that, or use `init`",
+            );
+        }
+        for (place, name) in app.starts_after.iter().flatten().enumerate() {
+            if app.server.is_some() || live.apps[..index].iter().all(|other| other.name != *name) {
+                cx.error_at(
+                    &at(&format!("starts_after[{place}]")),
+                    "this app cannot wait for that one",
+                    "name an [[app]] above it; servers always start first",
+                );
+            }
+        }
+        for (name, _) in app.env.iter().filter(|(_, value)| value.starts_with(FILL_IN)) {
+            cx.error_at(
+                &at("env"),
+                format!("the variable {name} is not filled in"),
+                format!("replace {FILL_IN} by its value"),
+            );
+        }
         bounds(cx, &at("instances"), app.instances, 1..=MAX_INSTANCES);
+    }
+    live.images.iter().enumerate().for_each(|(index, image)| image.check(cx, &format!("image[{index}]")));
+    for (_, name, port) in live.serve.broker_addresses() {
+        if port.is_none()
+            || name.is_empty()
+            || name.contains(['/', ' '])
+            || live.apps.iter().any(|app| app.name == name)
+        {
+            cx.error_at(
+                "serve.broker_names",
+                format!("{name:?} cannot be the address of a broker"),
+                "write NAME or NAME:PORT, with a name that no app has",
+            );
+        }
     }
     for (index, schema) in live.schemas.iter().enumerate() {
         if live.schemas[..index].iter().any(|other| other.topic == schema.topic) {

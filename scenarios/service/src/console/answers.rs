@@ -42,7 +42,7 @@ impl Context {
     }
 
     /// Lets a fault begin that is given by the keys of its table.
-    pub(super) fn inject(&self, run: &mut Control<'_, '_>, keys: &str) -> Result<String, String> {
+    pub(crate) fn inject(&self, run: &mut Control<'_, '_>, keys: &str, origin: &'static str) -> Result<String, String> {
         let topics = run.topics().into_iter().filter(|(name, _)| !name.starts_with("__"));
         let topics =
             topics.map(|(name, partitions)| format!("[[topic]]\nname = \"{name}\"\npartitions = {partitions}\n"));
@@ -70,7 +70,7 @@ impl Context {
         match &scenario.plan.faults[..] {
             [fault] if fault.after.0 > 0 => Err("a fault of the console begins at once: leave out `after`".to_owned()),
             [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
-                run.inject(Planned { trigger: Trigger::At(run.elapsed()), ..fault.clone() }, "by the console")
+                run.inject(Planned { trigger: Trigger::At(run.elapsed()), ..fault.clone() }, origin)
             }
             _ => Err("one fault at a time, and no `random`".to_owned()),
         }

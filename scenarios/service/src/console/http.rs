@@ -100,7 +100,8 @@ async fn answer(endpoint: &Endpoint, request: Request) -> Result<Response, Refus
             let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
             let text = std::str::from_utf8(&body).map_err(|_| wrong("the body is not UTF-8 text".into()))?;
             let keys = fault_keys(text).map_err(wrong)?;
-            let done = endpoint.ask(move |context, run| context.inject(run, &keys)).await?.map_err(wrong)?;
+            let done =
+                endpoint.ask(move |context, run| context.inject(run, &keys, "by the console")).await?.map_err(wrong)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": done })))
         }
         (&Method::POST, "/attach") => {

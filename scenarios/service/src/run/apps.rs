@@ -151,7 +151,18 @@ impl Apps {
     /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
     pub(crate) fn supervise(&mut self) -> Result<Vec<Ended>, String> {
         let (now, mut ended) = (clock::now(), Vec::new());
-        for instance in &mut self.instances {
+        for index in 0..self.instances.len() {
+            if let Some(other) = self.awaited_by(&self.instances[index]) {
+                let (waiting, limit) = (&self.instances[index].name, other.allowance());
+                if other.starts > 0 && other.app.ready.is_none() && !other.is_young() {
+                    return Err(format!(
+                        "app {waiting} starts after app {}, which has not ended within {limit:?}; give that a `ready` command",
+                        other.name
+                    ));
+                }
+                continue;
+            }
+            let instance = &mut self.instances[index];
             let name = &instance.name;
             if let Some(status) = instance.process.as_mut().and_then(Process::supervise) {
                 let (down, failure) = match instance.state {
@@ -206,6 +217,18 @@ impl Apps {
         Ok(ended)
     }
 
+    /// The instance for which the first start of this one waits.
+    fn awaited_by(&self, waiting: &Instance) -> Option<&Instance> {
+        let names = waiting.app.starts_after.as_ref().filter(|_| waiting.starts == 0)?;
+        let is_done = |one: &Instance| one.exit.is_some() || one.app.ready.is_some() && one.is_ready.get();
+        self.instances.iter().find(|one| names.contains(&one.app.name) && !is_done(one))
+    }
+
+    /// Whether `starts_after` has kept any from starting so far.
+    pub(crate) fn is_any_waiting(&self) -> bool {
+        self.instances.iter().any(|one| one.starts == 0 && one.app.starts_after.is_some())
+    }
+
     /// Whether any has a `ready` command.
     pub(crate) fn have_probes(&self) -> bool {
         self.instances.iter().any(|instance| instance.app.ready.is_some())
@@ -244,7 +267,17 @@ impl Apps {
 
     /// A sentence for each process that has ended by itself and stays down.
     pub(crate) fn ended_for_good(&self) -> Vec<String> {
-        self.instances.iter().filter_map(|instance| instance.exit.clone()).collect()
+        let is_awaited = |one: &Instance| {
+            self.instances
+                .iter()
+                .flat_map(|other| other.app.starts_after.iter().flatten())
+                .any(|name| *name == one.app.name)
+        };
+        self.instances
+            .iter()
+            .filter(|one| one.app.ready.is_some() || !is_awaited(one))
+            .filter_map(|instance| instance.exit.clone())
+            .collect()
     }
 
     /// The instance that has connected from this port, with all of its ports. Where the system cannot tell, every instance.

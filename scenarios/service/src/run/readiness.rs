@@ -16,10 +16,11 @@ const CONSUMING: [ApiKey; 3] = [ApiKey::ConsumerGroupHeartbeat, ApiKey::Fetch, A
 impl Context {
     /// Whether a process is not ready yet, and still has time for that.
     pub(crate) fn is_app_starting(&self) -> bool {
-        self.apps.borrow().running().any(|one| match one.app.ready {
-            Some(_) => !one.is_ready.get(),
-            None => one.is_young() && self.awaited_request(one).is_some(),
-        })
+        self.apps.borrow().is_any_waiting()
+            || self.apps.borrow().running().any(|one| match one.app.ready {
+                Some(_) => !one.is_ready.get(),
+                None => one.is_young() && self.awaited_request(one).is_some(),
+            })
     }
 
     /// A sentence for each process without `ready` whose time to start is over.

@@ -37,15 +37,18 @@ pub fn prepare(plan: &Plan, temporary: &Path, processes: &mut Resumable) -> Resu
 fn write_data_folders(plan: &Plan, temporary: &Path) -> Result<(), String> {
     for server in installed(&plan.live)? {
         let data = temporary.join(server.name());
-        formatted(&server)?
-            .map_or_else(|| fs::create_dir(&data).map_err(at(&data)), |entry| cache::copy(&entry, &data))?;
+        write_data_folder(&server, &data)?;
         if server.app().server == Some(Server::Registry) {
             RegistryOrders::write(plan, &data)?;
         }
-        let written = server.files().iter().try_for_each(|(name, text)| fs::write(data.join(name), text));
-        written.and_then(|()| fs::set_permissions(&data, fs::Permissions::from_mode(0o700))).map_err(at(&data))?;
     }
     Ok(())
+}
+
+pub(crate) fn write_data_folder(server: &InstalledServer, data: &Path) -> Result<(), String> {
+    formatted(server)?.map_or_else(|| fs::create_dir(data).map_err(at(data)), |entry| cache::copy(&entry, data))?;
+    let written = server.files().iter().try_for_each(|(name, text)| fs::write(data.join(name), text));
+    written.and_then(|()| fs::set_permissions(data, fs::Permissions::from_mode(0o700))).map_err(at(data))
 }
 
 /// The cache's entry with an empty database of this server, if it needs one.
@@ -128,6 +131,11 @@ pub(crate) async fn start(
                 break;
             }
         }
+        context
+            .diagnosis
+            .borrow_mut()
+            .of_containers
+            .extend(app.image.iter().map(|image| format!("{} stands for {image}", server.description())));
         for words in server.init_commands() {
             let key = format!("`init` of app {name}");
             let ran = run(&key, command(&words, &app.env, ours), Prints::Messages, limit).await?;

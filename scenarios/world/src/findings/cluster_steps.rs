@@ -1,8 +1,8 @@
 //! How brokers and clients reacted to faults, as steps of a finding.
 
-use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
+use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{Action, Group, Producer, Protocol};
+use tribunal_language::internal::{Action, AtMost, Group, Producer, Protocol};
 use tribunal_protocol::ErrorCode;
 use tribunal_reports::words::count;
 use tribunal_sim::Lifecycle;
@@ -22,6 +22,9 @@ const PROMPTLY: Span = Span::from_secs(1);
 impl Facts<'_> {
     /// Adds the events in a violation's scope, from a time on. Leader epochs matter only to a defect of the brokers.
     pub(super) fn cluster_steps(&self, one: &Scoped<'_>, from: Time, with_epochs: bool, steps: &mut Vec<Candidate>) {
+        if one.told.property == tribunal_model::Property::AtMost {
+            steps.extend(self.plan.expect.at_most.iter().flat_map(|bound| self.counted(bound, one)));
+        }
         let mut errors = SortedSet::new();
         for event in self.events.all.iter().filter(|event| (from..=one.to).contains(&event.at)) {
             match &event.what {
@@ -55,6 +58,32 @@ impl Facts<'_> {
                 }
             }
         }
+    }
+
+    /// The first events beyond a bound.
+    fn counted(&self, bound: &AtMost, one: &Scoped<'_>) -> Vec<Candidate> {
+        let is_within = |at: Time| {
+            self.zero + bound.from.unwrap_or_default() <= at && bound.until.is_none_or(|until| at < self.zero + until)
+        };
+        let recorded = self.record.iter().map(|(at, node, obs)| (*at, *node, obs));
+        let observed = recorded.chain(self.events.observations().filter(|_| self.record.is_empty()));
+        let told = observed.filter(|(at, _, obs)| bound.event == Some(obs.kind()) && is_within(*at)).filter_map(
+            |(at, node, obs)| {
+                Some(Candidate::new(
+                    at,
+                    Essential,
+                    format!("{} {}", self.names.of_node(node), words::told(obs, self.names)?.text),
+                ))
+            },
+        );
+        let elections =
+            self.events.all.iter().filter(|event| is_within(event.at)).filter_map(|event| match &event.what {
+                What::Changed(states) if states[1].leader >= 0 => self.new_leader(event.at, states, one, false),
+                _ => None,
+            });
+        let all: Box<dyn Iterator<Item = Candidate>> =
+            if bound.event == Some(ObsKind::LeaderElected) { Box::new(elections) } else { Box::new(told) };
+        all.skip(bound.count as usize).take(3).map(|step| Candidate { weight: Essential, ..step }).collect()
     }
 
     /// Whether a partition is that of `__consumer_offsets` for a group that waits.
@@ -283,7 +312,7 @@ impl Facts<'_> {
                 return (!is_told).then(|| Candidate::new(at, Useful, text));
             }
             Obs::LogDirOffline { .. } | Obs::StartRefused { .. } if self.involves(one, node) => Useful,
-            Obs::ControllerActive { .. } if one.told.property == tribunal_model::Property::AtMost => Useful,
+
             Obs::ControllerActive { .. } if one.class.is_wait() || one.class == Class::Stop => Minor,
             Obs::CoordinatorLoaded { .. } if one.group.is_some() => Minor,
             _ => return None,

@@ -236,7 +236,7 @@ fn sentence(property: Property, cases: u64, place: &str, group: &str) -> Option<
         }
         P::OneLeaderPerEpoch => format!("{place} had two leaders in one epoch, so its logs may diverge"),
         P::OneOwnerPerGeneration => {
-            format!("two members of {group} owned a partition at once, so both may process its records")
+            format!("two members of {group} owned a partition at once: one got it before the other was told to give it up")
         }
         P::PollSkip | P::IntPollSkip => format!("a consumer of {place} skipped records {times}"),
         P::QuorumElectionSafety | P::QuorumSingleLeader | P::QuorumVoteSafety => {

@@ -42,6 +42,20 @@ impl Processes {
             all.filter_map(|address| if let IpAddr::V4(address) = address.ip() { Some(address) } else { None })
                 .collect()
         });
+        let first_broker = self.settings.brokers.first().map(|address| *address.ip());
+        if let Some(broker) =
+            first_broker.filter(|_| addresses.is_empty() && ["broker", "kafka", "redpanda"].contains(&name))
+        {
+            self.notes.insert(format!("the name {name} has led to the first broker; `broker_names` in [serve] gives the brokers other names and ports"));
+            return vec![broker];
+        }
+        if first_broker.is_some() && addresses.is_empty() && ["broker", "kafka"].iter().any(|word| name.contains(word))
+        {
+            self.notes.insert(format!(
+                "the name {} does not resolve; if it is that of a broker, add it to `broker_names` in [serve]",
+                name.escape_debug()
+            ));
+        }
         if !addresses.is_empty() {
             self.notes.insert(format!(
                 "the run depended on the real address of {}, so it may not repeat",

@@ -299,6 +299,12 @@ impl Processes {
             .for_each(|path| self.files.inodes.note_new_at(path));
     }
 
+    /// The caller has made this file or folder, perhaps with the inodes of deleted ones.
+    #[doc(hidden)]
+    pub fn note_new_files(&mut self, path: &Path) {
+        walk(path).iter().for_each(|path| self.files.inodes.note_new_at(path));
+    }
+
     /// The files on the disk of a host, each with its path there, its length and a hash of its contents.
     pub fn disk_files(&self, host: Host) -> Vec<(String, u64, u64)> {
         let state = &self.hosts[host.0];

@@ -28,6 +28,12 @@ impl Processes {
         self.routes.known.extend(addresses.iter().copied());
     }
 
+    /// The caller also carries the connections to this address, which is that of a broker.
+    pub fn add_broker_address(&mut self, address: SocketAddrV4) {
+        self.settings.remote.push(address);
+        self.settings.brokers.push(address);
+    }
+
     pub(super) fn name_of_address(&self, address: Ipv4Addr) -> String {
         let names = self.settings.hosts.iter().filter(|(_, own)| *own == address).map(|(name, _)| name);
         names.min_by_key(|name| name.len()).cloned().unwrap_or_else(|| address.to_string())

@@ -62,6 +62,7 @@ impl Resumable {
         set_send_buffer_full(socket: Socket, is_full: bool);
         slow_down(slowed: crate::Slowed);
         stall_writes(host: Host);
+        add_broker_address(address: std::net::SocketAddrV4);
         take_events() -> Vec<Event>;
         terminate(tree: Tree);
         thread_names(tree: Tree) -> Vec<String>;

@@ -37,11 +37,12 @@ fn perform(disk: &mut NodeDisk, step: &Step) -> Result<(), DiskError> {
 fn a_power_loss_keeps_what_is_synced_and_damages_the_rest() {
     let mut damage = SortedSet::new();
     for seed in (0..200).map(Seed) {
-        let program = Program::draw(
+        let mut program = Program::draw(
             seed,
             "append append failed-fsync fsync fsync fsync-folder ftruncate pwrite rename unlink",
             false,
         );
+        program.has_stale_blocks = true;
         let mut disk = NodeDisk::new(seed, DiskConfig::default());
         program.steps.iter().for_each(|step| perform(&mut disk, step).unwrap());
         disk.process_ended();

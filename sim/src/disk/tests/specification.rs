@@ -4,6 +4,7 @@
 //! 2. A write with `O_SYNC`, `O_DSYNC` or `RWF_DSYNC` saves its own bytes, and so does `MS_SYNC` (open(2), readv(2), msync(2)).
 //! 3. `fsync` of a folder saves its names (fsync(2)). `syncfs` saves everything (sync(2)).
 //! 4. Every other byte, length and name has one of the values that it has had since it was saved. A new byte may be zero.
+//! 5. With `data=writeback`, such a byte may also be one of an earlier file (ext4(5)). Only the brokers' disk does that.
 
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -34,6 +35,7 @@ struct File {
 #[derive(Default)]
 pub struct Program {
     pub steps: Vec<Step>,
+    pub has_stale_blocks: bool,
     files: Vec<File>,
     names: [Option<usize>; 4],
     saved_names: [BTreeSet<Option<usize>>; 4],
@@ -74,9 +76,12 @@ impl File {
         }
     }
 
-    fn allows(&self, found: &[u8]) -> bool {
+    fn allows(&self, found: &[u8], has_stale_blocks: bool) -> bool {
         self.lengths.contains(&found.len())
-            && found.iter().zip(&self.values).all(|(byte, all)| *byte < 64 && all >> byte & 1 == 1)
+            && found
+                .iter()
+                .zip(&self.values)
+                .all(|(byte, all)| *byte < 64 && all >> byte & 1 == 1 || has_stale_blocks && all & 1 == 1)
     }
 }
 
@@ -160,7 +165,7 @@ impl Program {
         for (at, name) in NAMES.into_iter().enumerate() {
             let found = read(name);
             let fits = |file: &Option<usize>| match (file, &found) {
-                (Some(file), Some(found)) => self.files[*file].allows(found),
+                (Some(file), Some(found)) => self.files[*file].allows(found, self.has_stale_blocks),
                 _ => file.is_none() && found.is_none(),
             };
             let runs = found.as_ref().map(|all| Vec::from_iter(all.chunk_by(u8::eq).map(|run| (run[0], run.len()))));

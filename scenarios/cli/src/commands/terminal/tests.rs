@@ -134,7 +134,7 @@ fn the_summary_counts_every_verdict() {
         wall: Duration::from_millis(2_310),
         ..Summary::default()
     };
-    assert_eq!(summary_text(&summary), "12,000 runs in 2.31s: 1,044 held · 1 violated · 10,955 not run\n");
+    assert_eq!(summary_text(&summary), "12,000 runs in 2.31s: 1,044 passed · 1 failed · 10,955 not run\n");
     let summary = Summary { report: Some(PathBuf::from("target/tribunal/latest/report.html")), ..summary };
     assert!(summary_text(&summary).ends_with("not run\nreport: target/tribunal/latest/report.html\n"));
 }

@@ -287,7 +287,7 @@ impl Hunter<'_> {
             }));
         let keys = assumed.into_iter().map(|(what, app)| {
             let table = app.as_ref().map_or("an [[app]]".to_owned(), |app| format!("the [[app]] {app}"));
-            format!("if this cannot happen to your service, add `never = [{}]` to {table}", what.quoted())
+            format!("if this cannot happen to your service, add `skip_faults = [{}]` to {table}", what.quoted())
         });
         let requests = Vec::from_iter(faults.iter().filter_map(|one| one.request.clone()));
         let has_place = faults

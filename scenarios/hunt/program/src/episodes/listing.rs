@@ -58,7 +58,7 @@ impl Hunter<'_> {
             .iter()
             .flat_map(|app| app.never.iter().flatten().map(|what| format!("{} for {}", what.quoted(), app.name)));
         if let Some(all) = never.reduce(|all, one| format!("{all}, {one}")) {
-            state.warn(format!("`never` rules out {all}; such faults are neither tried nor counted"));
+            state.warn(format!("`skip_faults` rules out {all}; such faults are neither tried nor counted"));
         }
         if !options.is_simulated() || options.has_command() {
             return;

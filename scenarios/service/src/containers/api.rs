@@ -1,0 +1,219 @@
+//! The routes of Docker's API that Testcontainers uses.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tribunal_hosts::clock;
+use tribunal_language::internal::ImageKind;
+
+use super::Engine;
+use super::container::{CREATED, Container, Kind, State, identifier, texts};
+use super::exec::Exec;
+use super::http::{API_VERSION, Connection, Request, Response, error, frames};
+
+const POLL: Duration = Duration::from_millis(200);
+const DONE: Response = (204, Value::Null);
+const STREAM: &str = "Content-Type: application/vnd.docker.multiplexed-stream";
+
+impl Engine {
+    pub(super) async fn serve(&self, mut connection: Connection) -> Option<()> {
+        while !self.brokers.need_new_start.get() {
+            let request = connection.request().await?;
+            let path = Vec::from_iter(request.path.iter().map(String::as_str));
+            let command = |id| self.commands.borrow().iter().find(|one| one.id == id).cloned();
+            let response = match path[..] {
+                ["containers", id, ref rest @ ..] if !["create", "json", "prune"].contains(&id) => {
+                    match self.find(id) {
+                        None => error(404, format!("No such container: {id}")),
+                        Some(container) if rest == ["logs"] => {
+                            logs(&container, &request, &mut connection).await?;
+                            continue;
+                        }
+                        Some(container) => self.of_container(&container, rest, &request).await,
+                    }
+                }
+                ["exec", id, "json"] if let Some(command) = command(id) => (200, command.describe()),
+                ["exec", id, "start"] if let Some(command) = command(id) => {
+                    return self.attach(&command, &request, connection).await;
+                }
+                _ => self.of_engine(&path, &request).unwrap_or_else(|refusal| refusal),
+            };
+            connection.respond(&request, response).await?;
+        }
+        None
+    }
+
+    fn find(&self, name: &str) -> Option<Rc<Container>> {
+        let all = self.containers.borrow();
+        all.iter()
+            .find(|one| !one.is_removed.get() && (one.name == name || name.len() >= 10 && one.id.starts_with(name)))
+            .cloned()
+    }
+
+    fn refuse(&self, what: String) -> Response {
+        self.note(what.clone());
+        // Clients try for minutes to pull an image that is only not found.
+        error(400, what)
+    }
+
+    fn unknown_route(&self, request: &Request) -> Response {
+        let path = Vec::from_iter(request.path.iter().map(|part| if part.len() == 64 { "ID" } else { part }));
+        self.refuse(format!(
+            "the stand-in for Docker lacks {} /{}; --containers docker uses a real engine",
+            request.method,
+            path.join("/")
+        ))
+    }
+
+    fn kind_of(&self, image: &str) -> Result<Kind, Response> {
+        let own = self.images.iter().find(|own| own.is_for(image));
+        let known = || ImageKind::of(own.and_then(|own| own.like.as_deref()).unwrap_or(image)).map(Kind::Known);
+        own.and_then(|own| own.command.clone()).map(Kind::Command).or_else(known).ok_or_else(|| {
+            self.refuse(format!(
+                "nothing stands for the image {image}. Give --scenario a file with image = [{{ name = {:?}, command = [\"PROGRAM\", \"ARGUMENT\"] }}], \
+                 or with like = \"postgres\" in place of the command if it is a known server under another name",
+                ImageKind::without_tag(image)
+            ))
+        })
+    }
+
+    fn of_engine(&self, path: &[&str], request: &Request) -> Result<Response, Response> {
+        let network = |name: &str| json!({ "Name": name, "Id": name, "Driver": "bridge", "IPAM": { "Config": [{ "Gateway": "127.0.0.1" }] } });
+        let body = match (request.method.as_str(), path) {
+            (_, ["_ping"]) => json!("OK"),
+            (_, ["version"]) => {
+                json!({ "Version": "25.0.0", "ApiVersion": API_VERSION, "MinAPIVersion": "1.24", "Os": "linux", "Arch": "amd64" })
+            }
+            (_, ["info"]) => json!({
+                "ServerVersion": "25.0.0", "OperatingSystem": "Tribunal's stand-in", "OSType": "linux", "Architecture": "x86_64",
+                "MemTotal": 1_u64 << 33, "NCPU": 1, "Labels": [], "Runtimes": {}, "IndexServerAddress": "",
+            }),
+            ("POST", ["containers", "create"]) => return self.create(request),
+            (_, ["containers", "json"]) => {
+                let filters =
+                    request.parameter("filters").and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+                let is_listed = |one: &&Rc<Container>| {
+                    !one.is_removed.get() && (request.flag("all") || one.is_running()) && one.fits(&filters)
+                };
+                self.containers.borrow().iter().filter(is_listed).map(|one| one.summary()).collect()
+            }
+            (_, ["images", "json"]) => json!([]),
+            ("POST", ["images", "create"]) => json!({ "status": "Status: Image is up to date" }),
+            ("GET", ["images", name @ .., "json"]) => {
+                let ports = self.kind_of(&name.join("/"))?.port().map(|port| json!({ format!("{port}/tcp"): {} }));
+                let id = format!("sha256:{}", identifier(&name));
+                json!({ "Id": id, "Created": CREATED, "Os": "linux", "Architecture": "amd64", "Config": { "ExposedPorts": ports } })
+            }
+            ("POST", [_, "prune"]) => json!({}),
+            // All containers share `localhost`, so a network has nothing to keep.
+            ("GET", ["networks"]) if request.parameter("filters").is_some() => json!([]),
+            ("GET", ["networks"]) => json!([network("bridge")]),
+            ("GET", ["networks", name]) => network(name),
+            ("POST", ["networks", "create"]) => {
+                return Ok((201, json!({ "Id": request.json()["Name"], "Warning": "" })));
+            }
+            ("POST", ["networks", _, "connect"]) => {
+                let asked = request.json();
+                let container = asked["Container"]
+                    .as_str()
+                    .and_then(|id| self.find(id))
+                    .ok_or_else(|| error(404, "No such container"))?;
+                container.aliases.borrow_mut().extend(texts(&asked["EndpointConfig"]["Aliases"]));
+                Value::Null
+            }
+            ("DELETE", ["networks", _]) => return Ok(DONE),
+            _ => return Err(self.unknown_route(request)),
+        };
+        Ok((200, body))
+    }
+
+    fn create(&self, request: &Request) -> Result<Response, Response> {
+        let (config, name) = (request.json(), request.parameter("name"));
+        let kind = self.kind_of(config["Image"].as_str().ok_or_else(|| error(400, "the container has no Image"))?)?;
+        if let Some(name) = name.as_ref().filter(|name| self.find(name).is_some()) {
+            return Err(error(409, format!("Conflict. The container name \"/{name}\" is already in use")));
+        }
+        let container = Container::new(self.containers.borrow().len() + 1, name, config, kind);
+        let response = (201, json!({ "Id": container.id, "Warnings": [] }));
+        self.containers.borrow_mut().push(Rc::new(container));
+        Ok(response)
+    }
+
+    async fn of_container(&self, container: &Rc<Container>, rest: &[&str], request: &Request) -> Response {
+        let is_killed = request.parameter("signal").is_none_or(|signal| ["9", "KILL", "SIGKILL"].contains(&&*signal));
+        let done = match (request.method.as_str(), rest) {
+            ("GET", ["json"]) => return (200, container.describe()),
+            ("PUT", ["archive"]) => {
+                let added = container.add_files(&request.parameter("path").unwrap_or_default(), &request.body);
+                return added.map_or_else(
+                    |why| error(400, format!("the archive cannot be read: {why}")),
+                    |()| (200, Value::Null),
+                );
+            }
+            ("POST", ["exec" | "kill" | "pause" | "unpause"]) if !container.is_running() => {
+                return error(409, "the container is not running");
+            }
+            ("POST", ["exec"]) if container.state() == State::Paused => return error(409, "the container is paused"),
+            ("POST", ["exec"]) => {
+                let command = Rc::new(Exec::new(self.commands.borrow().len(), container.clone(), request.json()));
+                self.commands.borrow_mut().push(command.clone());
+                return (201, json!({ "Id": command.id }));
+            }
+            ("POST", ["start"]) if container.is_running() => return (304, Value::Null),
+            ("POST", ["start"]) => self.start(container).await,
+            ("POST", ["stop"]) => self.stop(container, false).await,
+            ("POST", ["kill"]) if is_killed => self.stop(container, true).await,
+            ("POST", ["restart"]) => async { self.stop(container, false).await.and(self.start(container).await) }.await,
+            ("POST", [change @ ("pause" | "unpause")]) => self.set_paused(container, *change == "pause").await,
+            ("POST", ["wait"]) => loop {
+                match container.state() {
+                    State::Exited(code) => return (200, json!({ "StatusCode": code })),
+                    _ => clock::sleep(POLL).await,
+                }
+            },
+            ("DELETE", []) if container.is_running() && !request.flag("force") => {
+                return error(409, "the container is running");
+            }
+            ("DELETE", []) => self.remove(container).await,
+            _ => return self.unknown_route(request),
+        };
+        done.map_or_else(|why| self.refuse(format!("the container of {}: {why}", container.image())), |()| DONE)
+    }
+
+    async fn attach(&self, command: &Exec, request: &Request, mut connection: Connection) -> Option<()> {
+        match request.upgrades {
+            true => connection.write_head(101, &format!("{STREAM}\r\nConnection: Upgrade\r\nUpgrade: tcp")).await?,
+            false => connection.write_head(200, &format!("{STREAM}\r\nConnection: close")).await?,
+        }
+        // Python's client drops the output that it has read together with the head.
+        clock::sleep(POLL / 10).await;
+        let [output, messages] = self.execute(command).await;
+        connection
+            .write(
+                &if request.json()["Tty"] == true {
+                    [output, messages]
+                } else {
+                    [frames(1, &output), frames(2, &messages)]
+                }
+                .concat(),
+            )
+            .await
+    }
+}
+
+async fn logs(container: &Container, request: &Request, connection: &mut Connection) -> Option<()> {
+    connection.write_head(200, &format!("{STREAM}\r\nTransfer-Encoding: chunked")).await?;
+    let (mut sent, mut changed) = (0, clock::now());
+    loop {
+        let (log, is_last) = (container.log_from(sent), !request.flag("follow") || !container.is_running());
+        if !log.is_empty() && request.flag("stdout") {
+            (sent, changed) = (sent + log.len(), clock::now());
+            connection.write_chunk(&if container.config["Tty"] == true { log } else { frames(1, &log) }).await?;
+        }
+        if is_last {
+            return connection.write_chunk(b"").await;
+        }
+        clock::timeout(clock::interval(POLL, changed), connection.read_more()).await.unwrap_or(Some(()))?;
+    }
+}

@@ -1,0 +1,206 @@
+//! A stand-in for Docker's API. It starts nothing from an image: a known one becomes the run's brokers, or an installed server.
+//!
+//! | for | open |
+//! |---|---|
+//! | HTTP, and the routes of the API | `http.rs`, `api.rs` |
+//! | what a client has asked for, and what it is told | `container.rs` |
+//! | starting, stopping and pausing | `lifecycle.rs`; `kafka.rs` and `databases.rs` for their kinds |
+//! | commands and init scripts | `exec.rs` |
+//!
+//! `tribunal_language::internal::ImageKind` has the table of images.
+
+mod api;
+mod container;
+mod databases;
+mod exec;
+mod http;
+mod kafka;
+mod lifecycle;
+
+use std::cell::{Cell, RefCell};
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::unix::fs::{DirBuilderExt, FileTypeExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::Poll;
+
+use tempfile::TempDir;
+use tokio::net::UnixListener;
+use tokio::sync::mpsc;
+use tribunal_contract::SortedSet;
+use tribunal_hosts::process::{Watchdog, scratch};
+use tribunal_hosts::{Programs, Stream};
+use tribunal_language::internal::{Containers, Image, Live};
+use tribunal_process::TEMPORARY;
+
+use self::container::Container;
+use self::http::Connection;
+use crate::commands::Environment;
+use crate::run::handle::Handle;
+
+/// Where simulated programs find it. No socket of this computer has that address.
+pub const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 23_750);
+
+/// The sockets of Docker and of the engines that replace it, each below the folder that a variable names.
+const ENGINE_SOCKETS: [(&str, &str); 8] = [
+    ("", "/var/run/docker.sock"),
+    ("HOME", ".colima/default/docker.sock"),
+    ("HOME", ".docker/desktop/docker.sock"),
+    ("HOME", ".docker/run/docker.sock"),
+    ("HOME", ".orbstack/run/docker.sock"),
+    ("HOME", ".rd/docker.sock"),
+    ("XDG_RUNTIME_DIR", "docker.sock"),
+    ("XDG_RUNTIME_DIR", "podman/podman.sock"),
+];
+
+/// What a command gets if nobody has chosen. `None` leaves it to the computer's own engine, if there is a sign of one.
+pub fn default_choice() -> Option<Containers> {
+    let below = |variable: &str, path| Path::new(&std::env::var_os(variable).unwrap_or_default()).join(path);
+    let has = |file, words: &[&str]| {
+        fs::read_to_string(below("HOME", file)).is_ok_and(|text| words.iter().any(|word| text.contains(word)))
+    };
+    let has_engine = ["DOCKER_CONTEXT", "DOCKER_HOST"]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
+        || ENGINE_SOCKETS.iter().any(|(variable, path)| {
+            fs::metadata(below(variable, *path)).is_ok_and(|file| file.file_type().is_socket())
+        })
+        || has(".testcontainers.properties", &["docker.host", "tc.host"])
+        || has(".docker/config.json", &["currentContext"]);
+    if has_engine {
+        eprintln!(
+            "note: Testcontainers would use this computer's Docker, where no fault reaches; `--containers stand-in` gives it the run's brokers"
+        );
+    }
+    (!has_engine).then_some(Containers::StandIn)
+}
+
+enum Listener {
+    Real(UnixListener),
+    Simulated(mpsc::UnboundedReceiver<Stream>),
+}
+
+/// Dropping it ends the processes of its containers.
+pub(crate) struct StandIn {
+    listener: Listener,
+    engine: Engine,
+    _folder: Option<(TempDir, Watchdog)>,
+}
+
+struct Engine {
+    /// `None` for a cluster without faults and checks.
+    run: Option<Handle>,
+    images: Vec<Image>,
+    /// The variables of the run's programs.
+    environment: Environment,
+    /// The folder that has those of the containers, and the path at which programs see it.
+    folder: (PathBuf, String),
+    containers: RefCell<Vec<Rc<Container>>>,
+    commands: RefCell<Vec<Rc<exec::Exec>>>,
+    brokers: kafka::Brokers,
+    ports: Cell<u16>,
+    said: RefCell<SortedSet<String>>,
+}
+
+impl StandIn {
+    /// Adds the variables by which clients find it.
+    pub(crate) fn open(run: Option<(&Handle, &Live)>, environment: &mut Environment) -> Result<StandIn, String> {
+        let (listener, address, folder, own) = match Programs::current() {
+            Some(programs) => {
+                let folder = (programs.temporary.clone(), TEMPORARY.to_owned());
+                (Listener::Simulated(programs.listen(ADDRESS)), format!("tcp://{ADDRESS}"), folder, None)
+            }
+            None => {
+                let own = scratch()?;
+                let (folder, socket) = (own.0.path().to_owned(), own.0.path().join("private/docker.sock"));
+                // A database that refuses to run as root must reach its folder, and only this user the socket.
+                let listener = fs::set_permissions(&folder, fs::Permissions::from_mode(0o711))
+                    .and_then(|()| fs::DirBuilder::new().mode(0o700).create(folder.join("private")))
+                    .and_then(|()| UnixListener::bind(&socket))
+                    .map_err(|error| {
+                        format!(
+                            "cannot listen at {}: {error}; set a shorter TMPDIR, or give --containers docker",
+                            socket.display()
+                        )
+                    })?;
+                let visible = folder.display().to_string();
+                (Listener::Real(listener), format!("unix://{}", socket.display()), (folder, visible), Some(own))
+            }
+        };
+        let (containers, commands, brokers, ports, said) = Default::default();
+        let (images, run) =
+            (run.map(|(_, live)| live.images.clone()).unwrap_or_default(), run.map(|(run, _)| run.clone()));
+        let engine = Engine {
+            run,
+            images,
+            environment: environment.clone(),
+            folder,
+            containers,
+            commands,
+            brokers,
+            ports,
+            said,
+        };
+        let fixed = [
+            ("TESTCONTAINERS_CHECKS_DISABLE", "true"),
+            ("TESTCONTAINERS_CONNECTION_MODE", "docker_host"),
+            ("TESTCONTAINERS_HOST_OVERRIDE", "localhost"),
+            // The run removes its containers itself.
+            ("TESTCONTAINERS_RYUK_DISABLED", "true"),
+        ];
+        environment
+            .extend(fixed.map(|(name, value)| (name, value.to_owned())).into_iter().chain([("DOCKER_HOST", address)]));
+        let of_other_engine = ["DOCKER_CERT_PATH", "DOCKER_CONTEXT", "DOCKER_TLS_VERIFY"].into_iter();
+        environment
+            .extend(of_other_engine.filter(|name| std::env::var_os(name).is_some()).map(|name| (name, String::new())));
+        Ok(StandIn { listener, engine, _folder: own })
+    }
+
+    /// Serves its clients. It ends only if the run must begin again.
+    pub(crate) async fn serve(&mut self) {
+        let mut connections: Vec<Pin<Box<dyn Future<Output = _>>>> = Vec::new();
+        loop {
+            // A simulated timer wakes its whole task, so all connections are polled each time.
+            let serving = std::future::poll_fn(|context| {
+                connections.retain_mut(|one| one.as_mut().poll(context).is_pending());
+                if self.engine.brokers.need_new_start.get() { Poll::Ready(()) } else { Poll::Pending }
+            });
+            let connection = tokio::select! {
+                biased;
+                () = serving => return,
+                connection = self.listener.accept() => connection,
+            };
+            connections.push(Box::pin(self.engine.serve(connection)));
+        }
+    }
+}
+
+impl Listener {
+    async fn accept(&mut self) -> Connection {
+        let accepted = match self {
+            Listener::Real(listener) => listener.accept().await.ok().map(|(stream, _)| Connection::new(stream)),
+            Listener::Simulated(streams) => streams.recv().await.map(Connection::new),
+        };
+        match accepted {
+            Some(connection) => connection,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+impl Engine {
+    /// Says something once, beside the verdict.
+    fn note(&self, note: String) {
+        if !self.said.borrow_mut().insert(note.clone()) {
+            return;
+        }
+        if Programs::current().is_none() {
+            eprintln!("note: {}", tribunal_language::text::one_line(&note));
+        }
+        if let Some(run) = &self.run {
+            run.send(move |context, _| context.diagnosis.borrow_mut().of_containers.push(note));
+        }
+    }
+}
