@@ -105,6 +105,14 @@ open_source_hunts() {
         PATH=$python/bin:$PATH:/usr/sbin scenarios/open-source/hunt.py "$release" "$work/open-source"
 }
 
+# Four more programs harm records under a written fault, and pass without it.
+open_source_defects() {
+    local programs
+    programs=$(realpath "$work")/open-source-programs
+    tests/interop/install.sh postgresql && scenarios/open-source/install.sh "$programs" &&
+        PATH=$programs/bin:$PATH NODE_PATH=$programs/node_modules scenarios/open-source/defects.py "$release" "$work/open-source-defects"
+}
+
 # The share of the single faults that three minutes inject into each of ten correct services.
 hunt_coverage() {
     tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs &&

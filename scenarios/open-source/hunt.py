@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Hunts the programs of this folder, and confirms each finding by reading the topics with kcat.
+"""Hunts the programs whose scenarios have no fault, and confirms each finding by reading the topics with kcat.
 
 It needs the packages of requirements.txt, and Debian's rsyslog-kafka and kcat.
 """
