@@ -31,7 +31,7 @@ real_table() {
     [[ ${#wrong[@]} -eq 0 ]]
 }
 
-# Simulated outages and latencies are within the tolerances of docs/accuracy.md.
+# Simulated outages and latencies are within the tolerances of docs/reference/accuracy.md.
 accuracy() {
     rm -rf "$work/accuracy"
     python3 tests/accuracy/run.py "$release" "$work/accuracy"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the packages of docs/install.md from one binary, for this machine's platform. `cargo xtask dist` runs this.
+# Builds the packages of docs/reference/packages.md from one binary, for this machine's platform. `cargo xtask dist` runs this.
 set -euo pipefail
 readonly USAGE='usage: cargo xtask dist [--binary FILE] [--out DIR] [tarball] [wheel] [npm] [junit] [go]'
 readonly MATURIN=1.17.1 WHEEL=0.48.0

@@ -1,4 +1,4 @@
-"""Compares simulated outages and latencies with those of real brokers. See docs/accuracy.md.
+"""Compares simulated outages and latencies with those of real brokers. See docs/reference/accuracy.md.
 
 Run it on an idle machine. Finished real runs in the output folder are reused. It exits with 1 if an error is beyond its tolerance.
 """

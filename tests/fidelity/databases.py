@@ -21,7 +21,8 @@ SERVERS = {
     "redis": ["appendonly=yes", "appendfsync=always"],
     "sqlite": None,
 }
-# After these lines a server restarts, and trusts a log of which a part is only in the page cache. docs/accuracy.md has the details.
+# After these lines a server restarts, and trusts a log of which a part is only in the page cache.
+# docs/reference/accuracy.md has the details.
 EXITS = {"mariadb": "InnoDB: fdatasync() returned 5", "redis": "Can't persist AOF for fsync error"}
 
 

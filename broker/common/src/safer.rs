@@ -1,4 +1,4 @@
-//! The paths on which this broker is safer than Kafka, as `docs/kafka-compatibility.md` lists them.
+//! The paths on which this broker is safer than Kafka, as `docs/reference/kafka-compatibility.md` lists them.
 //!
 //! A broker tells its world when it takes one ([`tribunal_contract::Effects::mark`]), and the run gets a note.
 //!

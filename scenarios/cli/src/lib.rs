@@ -58,7 +58,7 @@
 /// The Rust examples of the manual, which run as tests.
 #[cfg(doctest)]
 mod pages {
-    #[doc = include_str!("../../../docs/testing.md")]
+    #[doc = include_str!("../../../docs/local-brokers.md")]
     struct Testing;
 }
 

@@ -10,7 +10,7 @@ use crate::load::{groups, producers, weak_acks};
 /// The topic and the transactional id with which a drill tries transactions if the user's clients have none.
 pub(crate) const ADDED_TRANSACTIONS: &str = "drill-transactions";
 
-/// A kind of failure. `docs/drill-failures.md` describes each one.
+/// A kind of failure. `docs/reference/drills.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[expect(missing_docs, reason = "clap would print a line for each variant in the help")]
 #[non_exhaustive]

@@ -10,7 +10,7 @@
 //! | a service that loses an order, and its fix | `example/src/lib.rs` |
 
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/turmoil-and-madsim.md")]
+#[doc = include_str!("../../../docs/reference/turmoil-and-madsim.md")]
 struct Manual;
 
 mod cluster;

@@ -88,7 +88,8 @@ def project(tests, suite, folder):
 
 def check_page():
     """The page shows the examples as they are."""
-    shown = re.findall(r"^```(?:python|java|go|js)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)
+    section = PAGE.read_text().split("\n## Start brokers from a test\n")[1].split("\n## ")[0]
+    shown = re.findall(r"^```(?:python|java|go|js)\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     texts = [path.read_text() for path in EXAMPLES.rglob("*") if path.suffix in (".py", ".java", ".go", ".js")]
     if len(shown) < 4:
         raise Failed(f"{PAGE.name} shows {len(shown)} examples")

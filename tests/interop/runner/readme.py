@@ -9,7 +9,7 @@ from cluster import Failed
 from places import HERE, INSTALLED, REPO, TRIBUNAL
 
 # The page, and the address of the brokers in it.
-PAGE = REPO / "docs/serving.md"
+PAGE = REPO / "docs/local-brokers.md"
 ADDRESS = "127.0.0.1:9092"
 # By the language of a snippet: how it is run, and what it must print.
 RUN = {

@@ -28,7 +28,7 @@ AVRO_ONLY = ["kafka-avro", *CODERS]
 # kafkajs's client leaves out the place of a Protobuf message, so that no other client can read what it writes.
 READS_ONLY = {("kafkajs", "protobuf")}
 # The pages with a program for a client, and the addresses in it.
-PAGES = [REPO / "docs/registry.md"]
+PAGES = [REPO / "docs/reference/registry.md"]
 BROKER, URL = "127.0.0.1:9092", "http://127.0.0.1:8081"
 
 

@@ -56,7 +56,7 @@ restart_after = "1s"
 
 #[test]
 fn the_guides_program_runs_as_it_is_written() {
-    let page = include_str!("../../../docs/registry.md");
+    let page = include_str!("../../../docs/reference/registry.md");
     assert!(
         page.contains(include_str!("serializers/orders.rs")),
         "the page shows tests/tests/acceptance/serializers/orders.rs"

@@ -92,7 +92,7 @@ fn listing(table: &[settings::Setting]) -> String {
 fn the_compatibility_page_is_current() {
     const START: &str = "<!-- Generated from broker/common/src/settings/table.rs -->";
     const END: &str = "<!-- End of generated text -->";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/kafka-compatibility.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/kafka-compatibility.md");
     let page = std::fs::read_to_string(path).unwrap();
     let (before, after) = (page.split_once(START).unwrap().0, page.split_once(END).unwrap().1);
     let (topic, broker) = (listing(settings::TOPIC), listing(settings::BROKER));

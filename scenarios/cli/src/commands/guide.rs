@@ -18,9 +18,13 @@ fn pages() -> Vec<(String, String)> {
         ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "scenarios/zoo.md", "scenarios/farms/README.md"]
             .map(Into::into)
             .to_vec();
-    let guide = fs::read_dir(root().join("docs")).unwrap().map(|entry| entry.unwrap().file_name());
-    paths.extend(guide.map(|name| format!("docs/{}", name.to_str().unwrap())).filter(|path| path.ends_with(".md")));
-    paths.into_iter().map(|path| (path.clone(), fs::read_to_string(root().join(path)).unwrap())).collect()
+    for folder in ["docs", "docs/reference"] {
+        let names = fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().file_name());
+        let files = names.map(|name| format!("{folder}/{}", name.to_str().unwrap()));
+        paths.extend(files.filter(|path| path.ends_with(".md")));
+    }
+    let pages = paths.into_iter().map(|path| (path.clone(), fs::read_to_string(root().join(path)).unwrap()));
+    pages.filter(|(_, page)| !page.starts_with("<!-- Generated.")).collect()
 }
 
 /// The `tribunal` commands in code blocks: whole lines in shell blocks, lines after `$` in others.

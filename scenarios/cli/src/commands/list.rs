@@ -66,7 +66,8 @@ const PATTERNS: [(&str, &str); 6] = [
 
 fn patterns() -> String {
     let lines: String = PATTERNS.iter().map(|(need, scenario)| format!("  {need:<48}  {scenario}\n")).collect();
-    let more = "docs/patterns.md says what each guarantees, and docs/use-cases.md has whole applications";
+    let more =
+        "docs/reference/patterns.md says what each guarantees, and docs/reference/rust.md has whole applications";
     format!("\nif your application must …\n{lines}{more}\n")
 }
 

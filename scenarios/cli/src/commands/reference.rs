@@ -60,7 +60,7 @@ fn worlds_page() -> String {
         let [a, b, c, d, e, f, g, h] = worlds.map(|world| if world.has(feature) { "yes" } else { "no" }.to_owned());
         [text.to_owned(), a, b, c, d, e, f, g, h]
     });
-    "# Features by world\n\nEach column is a [choice of brokers and of time](../worlds.md).\n\
+    "# Features by world\n\nEach column is a [choice of brokers and of time](../start.md#choose-the-brokers-and-the-time).\n\
      Every fault, workload and expectation that is not listed works in every world. A scenario that needs a fault, key or\n\
      workload that its world lacks is refused before the start. A check that a world lacks is named in the report.\n".to_owned()
         + &table([

@@ -1,5 +1,5 @@
-//! The promises of `docs/upgrading.md`, checked against the fixtures in `tests/compatibility`. No test here requires that this
-//! build has the traces or effects of a release.
+//! The promises of `docs/reference/upgrading.md`, checked against the fixtures in `tests/compatibility`.
+//! No test here requires that this build has the traces or effects of a release.
 
 mod deterministic;
 #[path = "../../../../tests/compatibility/148cc45/program.rs"]

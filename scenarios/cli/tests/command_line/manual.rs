@@ -5,6 +5,7 @@
 //! - A `toml` block whose first line is `# NAME.toml` is saved under that name.
 //! - In a `text` block, a line after `$ ` is a shell command, and the lines below it are its output. `…` stands for any
 //!   text in a line; alone on a line, for any number of lines.
+//! - The commands of a `console` block are not run.
 //! - A command must fail exactly if the page shows a line that starts with `FAIL`, `SHRINK` or `error`.
 //! - A block that runs a Kafka client after ` -- ` is left to `tests/interop/runner/readme.py`, which has the clients.
 //! - A block that runs Apache Kafka is left to an ignored test, because it needs Java and a download.
@@ -26,19 +27,19 @@ fn readme_examples_run_as_shown() {
 #[test]
 #[ignore = "long; `.ci/run` runs it"]
 fn tutorial_examples_run_as_shown() {
-    run_examples("docs/tutorial.md");
+    run_examples("docs/start.md");
 }
 
 #[test]
 #[ignore = "needs Java and Maven"]
 fn tutorial_runs_on_kafka_as_shown() {
-    run_blocks("docs/tutorial.md", "tutorial-on-kafka", runs_kafka);
+    run_blocks("docs/start.md", "tutorial-on-kafka", runs_kafka);
 }
 
 #[test]
 #[ignore = "slow; `cargo xtask pages` runs it"]
 fn how_to_examples_run_as_shown() {
-    for page in ["scenarios", "recipes", "workloads", "reports", "patterns", "hunting", "checking"] {
+    for page in ["scenarios", "plots", "checking", "drills", "reference/patterns"] {
         run_examples(&format!("docs/{page}.md"));
     }
 }
@@ -51,6 +52,10 @@ fn reference_pages_are_current() {
     assert!(written.status.success(), "{}", err(&written));
     for entry in fs::read_dir(&fresh).unwrap().chain(fs::read_dir(&committed).unwrap()) {
         let name = entry.unwrap().file_name();
+        let is_generated = fs::read(committed.join(&name)).is_ok_and(|page| page.starts_with(b"<!-- Generated."));
+        if !is_generated && !fresh.join(&name).exists() {
+            continue;
+        }
         let current = fs::read(fresh.join(&name)).ok() == fs::read(committed.join(&name)).ok();
         assert!(current, "{} is out of date: cargo run -- man --markdown docs/reference", name.display());
     }

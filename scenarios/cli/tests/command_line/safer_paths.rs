@@ -24,7 +24,7 @@ fn situations(text: &str) -> Vec<&str> {
 
 #[test]
 fn each_row_has_a_note_or_a_reason() {
-    let page = fs::read_to_string(repository().join("docs/kafka-compatibility.md")).unwrap();
+    let page = fs::read_to_string(repository().join("docs/reference/kafka-compatibility.md")).unwrap();
     let section = page.split("\n## ").find(|one| one.starts_with("Where the broker is safer")).unwrap();
     let (rows, exceptions) = section.split_once("### Situations without a note").unwrap();
     let exceptions = situations(exceptions);

@@ -36,7 +36,7 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Drives Apache Kafka's Java client. The protocol is in docs/driver-protocol.md. */
+/** Drives Apache Kafka's Java client. The protocol is in docs/reference/driver-protocol.md. */
 public final class Driver implements ConsumerRebalanceListener {
     record Place(String topic, int partition, Long offset) {}
 

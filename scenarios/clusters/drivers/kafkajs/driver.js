@@ -1,4 +1,4 @@
-// Drives KafkaJS. The protocol is in docs/driver-protocol.md.
+// Drives KafkaJS. The protocol is in docs/reference/driver-protocol.md.
 "use strict";
 
 const readline = require("node:readline");

@@ -1,4 +1,4 @@
-"""The driver's side of docs/driver-protocol.md."""
+"""The driver's side of docs/reference/driver-protocol.md."""
 
 import json
 import sys

@@ -53,7 +53,7 @@ const ENDED: &str = "has ended";
 fn parse(line: &[u8], number: u64) -> Result<Message, String> {
     Message::parse(line, number == 1).map_err(|error| {
         let start = String::from_utf8_lossy(line[..line.len().min(80)].trim_ascii_end());
-        let help = "logs belong on standard error, see docs/driver-protocol.md";
+        let help = "logs belong on standard error, see docs/reference/driver-protocol.md";
         format!("wrote `{start}` as line {number}, which is no message ({:.200}): {help}", error.to_string())
     })
 }

@@ -1,4 +1,4 @@
-//! The messages that a driver writes. docs/driver-protocol.md specifies them.
+//! The messages that a driver writes. docs/reference/driver-protocol.md specifies them.
 
 use serde::{Deserialize, Serialize};
 use tribunal_model::libraries::LibraryError;

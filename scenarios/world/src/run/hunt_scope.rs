@@ -41,7 +41,7 @@ pub struct SingleFault {
 }
 
 impl HuntedLibrary {
-    /// Whether the driver has a feature of docs/driver-protocol.md.
+    /// Whether the driver has a feature of docs/reference/driver-protocol.md.
     pub fn supports(&self, feature: &str) -> bool {
         self.features.iter().any(|own| own == feature)
     }

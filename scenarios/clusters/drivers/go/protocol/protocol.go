@@ -1,4 +1,4 @@
-// Package protocol is the driver's side of docs/driver-protocol.md.
+// Package protocol is the driver's side of docs/reference/driver-protocol.md.
 package protocol
 
 import (
