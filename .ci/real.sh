@@ -52,11 +52,11 @@ drills() {
 # The simulated disk, TCP and settings agree with the real ones, and databases keep what they have committed. It needs root.
 fidelity() {
     tests/interop/install.sh python_clients apache_kafka postgresql && tests/interop/install.sh other_databases &&
-        tests/interop/install.sh linux_tools &&
+        tests/interop/install.sh linux_tools suite_clients &&
         cargo test --workspace --locked --test processes -- --ignored power_losses &&
         python3 tests/fidelity/tcp.py "$release" "$work/tcp" &&
         target/interop/python/bin/python tests/fidelity/settings.py "$release" "$work/settings" &&
-        python3 tests/fidelity/databases.py "$release" "$work/databases"
+        target/interop/suites/bin/python tests/fidelity/databases.py "$release" "$work/databases"
 }
 
 # Drills of twelve misconfigured and three sound clusters give the same answer on Apache Kafka.
@@ -145,6 +145,15 @@ postgresql_and_apps() {
 whole_services() {
     tests/interop/install.sh python_clients postgresql debezium && tests/interop/install.sh other_databases &&
         on_hosts faults && on_hosts databases && on_hosts checkpoints && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
+}
+
+suites() {
+    tests/suites/run.py "$release" "$work/suites" "$@"
+}
+
+# Testcontainers suites in three more languages run, repeat and have their bugs found. Every known image works, also in real time.
+other_suites() {
+    tests/interop/install.sh postgresql suite_clients && tests/interop/install.sh other_databases && suites images node go spring
 }
 
 # Hunts find the bugs that are planted in five services, and blame no correct service.

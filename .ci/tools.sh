@@ -13,7 +13,7 @@ tools() {
 
 # Fetches clients and Apache Kafka, Chromium and a Python environment. It waits for the network while the compiler works.
 fetch() {
-    tests/interop/install.sh && tests/interop/install.sh postgresql && bash tests/reports/install.sh "$work/venv"
+    tests/interop/install.sh && tests/interop/install.sh postgresql suite_clients && bash tests/reports/install.sh "$work/venv"
 }
 
 release_build() {

@@ -44,14 +44,22 @@ debian_packages() {
     [[ $(dpkg-query -W -f '${Version}' kcat) == "$KCAT"-* ]] || fail "kcat is not $KCAT"
 }
 
-python_clients() {
-    local pins=$here/clients/python/requirements.txt
-    is_done python "$pins" && return
+python_environment() {
+    local name=$1 pins=$2
+    is_done "$name" "$pins" && return
     need python3 "install Python 3.11 or later with venv"
-    rm -rf "$to/python"
-    python3 -m venv "$to/python"
-    "$to/python/bin/pip" --quiet --disable-pip-version-check install --only-binary :all: -r "$pins"
-    done_with python "$pins"
+    rm -rf "${to:?}/$name"
+    python3 -m venv "$to/$name"
+    "$to/$name/bin/pip" --quiet --disable-pip-version-check install --only-binary :all: -r "$pins"
+    done_with "$name" "$pins"
+}
+
+python_clients() {
+    python_environment python "$here/clients/python/requirements.txt"
+}
+
+suite_clients() {
+    python_environment suites "$here/../suites/requirements.txt"
 }
 
 kaskade_interface() {

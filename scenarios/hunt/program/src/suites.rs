@@ -110,7 +110,7 @@ pub(crate) fn hunt(
     record.warnings.extend((silent > 0).then(|| {
         format!("{silent} of {} sent no request to Kafka, and got no faults", count(tests.len() as u64, "test"))
     }));
-    record.warnings.extend(not_hunted(rest));
+    record.warnings.extend(not_hunted(rest).filter(|_| !options.fail_fast || record.findings.is_empty()));
     if problem.is_none() && record.findings.is_empty() {
         let has_no_verdict = more.min_coverage > 0 || !record.has_injected();
         let none = (!record.has_injected()).then(|| "no fault was tested; check --budget and --skip-client".to_owned());

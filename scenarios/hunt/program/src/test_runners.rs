@@ -145,13 +145,14 @@ fn surefire_tests(project: &Path, began: SystemTime, add: &mut dyn FnMut(&str)) 
 pub(crate) fn failed_set_up(output: &str) -> Option<String> {
     /// For pytest, Maven and Node: a failure in a fixture or a hook before the tests, and any other failure.
     const REPORTS: [(&str, &str); 3] = [
-        (r"ERROR at setup of \S+", r"(?m)^FAILED |= FAILURES =|ERROR at teardown|\d+ failed"),
+        (r"ERROR at setup of \S+", r"(?m)^FAILED |= FAILURES =|ERROR at teardown|^=* ?\d+ failed"),
         (
             r"\[ERROR\] (?:\w+\.)*[A-Z]\w* +(?:-- )?Time elapsed",
             r"\[ERROR\] (?:\S+\.)?[a-z][^.\s]*(?:\(.*\)\S*)? +(?:-- )?Time elapsed|Tests run: (?:[2-9]|\d\d+),",
         ),
         (r"failed running before(?:Each)? hook", r"failureType: 'test(?:Code|Timeout)Failure'|failed running after"),
     ];
+    let output = &*pattern(r"\x1b\[[\d;]*m").replace_all(output, "");
     let of_runner =
         |(set_up, other): &(&str, &str)| pattern(set_up).find(output).filter(|_| !pattern(other).is_match(output));
     REPORTS.iter().find_map(of_runner).map(|line| line.as_str().to_owned())

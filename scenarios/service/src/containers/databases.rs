@@ -68,10 +68,10 @@ impl Engine {
     ) -> Result<String, String> {
         let (server, data) = (installed(container, kind)?, format!("{}/{}", self.folder.1, container.folder));
         if is_first {
-            let port = container.wanted_ports().remove(&kind.port()).flatten().map_or_else(|| self.free_port(), Ok)?;
-            let own =
-                container.wanted_ports().into_keys().filter(|own| *own == kind.port() || !container.has_brokers());
-            container.ports.borrow_mut().extend(own.map(|own| (own, port)));
+            let mut wanted = container.wanted_ports();
+            wanted.retain(|own, _| !container.has_brokers() || *own == kind.port());
+            let port = wanted.values().find_map(|fixed| *fixed).map_or_else(|| self.free_port(), Ok)?;
+            container.ports.borrow_mut().extend(wanted.into_keys().map(|own| (own, port)));
             self.make(&container.folder, |folder| {
                 write_data_folder(&server, folder).and_then(|()| write_access_rules(container, folder))
             })?;

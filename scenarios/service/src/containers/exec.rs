@@ -114,7 +114,7 @@ impl Engine {
         parts.collect()
     }
 
-    /// A user's script with the real files and ports. The image's port may be that of another server of this computer.
+    /// A user's script, restricted, with the real files and ports. The image's port may be that of another server of this computer.
     pub(super) fn for_this_computer(&self, container: &Container, script: &str) -> Result<String, String> {
         let mut script = self.with_real_files(container, script)?;
         for (own, local) in container.ports.borrow().iter() {
@@ -125,7 +125,7 @@ impl Engine {
         // A restricted shell refuses paths of programs, and every redirection to a file.
         let script =
             script.replace("> /dev/null", ">/dev/null").replace("&>/dev/null", ">&2").replace(">/dev/null", ">&2");
-        Ok(script.replace("/usr/local/bin/", "").replace("/usr/bin/", ""))
+        Ok(format!("set -r\n{}", script.replace("/usr/local/bin/", "").replace("/usr/bin/", "")))
     }
 
     pub(super) async fn run_script(
@@ -145,19 +145,24 @@ impl Engine {
         let beside = |name| {
             Some(fs::canonicalize(server.as_ref()?.program()).ok()?.with_file_name(name)).filter(|file| file.is_file())
         };
-        let known = clients.split_whitespace().chain(HELPERS).filter_map(|name| {
-            Some(format!(
-                "hash -p {} {name};",
-                shlex::try_quote(beside(name).or_else(|| find_program(name))?.to_str()?).ok()?
-            ))
-        });
+        let programs = self.make(&format!("{}-bin", container.folder), |folder| {
+            let mut known = clients
+                .split_whitespace()
+                .chain(HELPERS)
+                .filter_map(|name| Some((beside(name).or_else(|| find_program(name))?, folder.join(name))));
+            if folder.exists() {
+                return Ok(());
+            }
+            fs::create_dir(folder)
+                .and_then(|()| known.try_for_each(|(program, link)| std::os::unix::fs::symlink(program, link)))
+                .map_err(at(folder))
+        })?;
         // A script may go on after a command that does not exist. Descriptor 9 is its standard error, whatever it redirects.
         let missing = format!(
             r#"exec 9>&2; trap 'exit {NOT_FOUND}' USR1; command_not_found_handle() {{ echo "the stand-in for Docker has no $1" >&9; kill -USR1 $$; }}"#
         );
         let mut shell = Command::new(find_program("bash").ok_or("the commands of a container need bash")?);
-        let whole =
-            format!("PATH=/nonexistent; {}\n{functions}\n{missing}\nset -r\n{script}\nexit", String::from_iter(known));
+        let whole = format!("{functions}\n{missing}\n{script}\nexit");
         shell.args(["-c", &whole, "sh"]).args(arguments).stdin(Stdio::null());
         // The user's own variables may lead to another database.
         std::env::vars_os().for_each(|(name, _)| _ = shell.env_remove(name));
@@ -165,6 +170,7 @@ impl Engine {
             .envs(variables(&container.config))
             .envs(self.client_variables(container))
             .envs(more)
+            .env("PATH", programs)
             .env("TMPDIR", &self.folder.1);
         let ran = run(
             &format!("a command in the container of {}", container.image()),

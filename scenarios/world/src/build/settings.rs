@@ -66,8 +66,10 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
             Support::Field(get, _) => Some((known.name, get(&own)?)),
             _ => None,
         });
-    // Brokers in child processes report their own.
-    let is_ours = can.has(Feature::Internals) && plan.cluster.defaults == Some(Defaults::Kafka);
+    // Brokers in child processes report their own, and programs get those of `serve`.
+    let is_ours = plan.live.commands().is_empty()
+        && can.has(Feature::Internals)
+        && plan.cluster.defaults == Some(Defaults::Kafka);
     let changed = is_ours.then(|| note_on_changed_defaults(plan, values)).flatten();
     ignored.into_iter().chain(on_kafka).chain(changed).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
 }

@@ -1,0 +1,1 @@
+CREATE TABLE drafts (value text PRIMARY KEY);

@@ -1,0 +1,3 @@
+FROM python:3.12
+COPY . /app
+CMD ["python3", "/app/worker.py"]

@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""Runs unchanged Testcontainers suites and a Compose project without Docker: run.py TRIBUNAL WORK PART...
+
+It needs PostgreSQL, and `tests/interop/install.sh suite_clients`. The part `images` also needs MariaDB and Redis.
+"""
+
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+TRIBUNAL, WORK = (Path(word).resolve() for word in sys.argv[1:3])
+STAND_IN = "--deterministic --containers stand-in"
+# For each language: what installs and builds its suite, what runs it, and the test with the planted bug.
+SUITES = {
+    "go": ("go test -run=^$ ./...", "go test -count=1 ./...", "TestEveryOrderArrivesOnce"),
+    "node": ("npm install --ignore-scripts --no-audit --no-fund", "node --test", "every order arrives once"),
+    "python": ("true", "pytest", "test_every_order_arrives_once"),
+    "spring": ("mvn -q test -Dgroups=none", "mvn -o test", "everyOrderArrivesOnce"),
+}
+
+
+def call(line, code=0):
+    words = [TRIBUNAL if word == "tribunal" else word for word in shlex.split(line)]
+    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert done.returncode == code, f"{line}: exit code {done.returncode}\n{done.stdout[-6000:]}"
+    return done.stdout
+
+
+def suite(prepare, command, test):
+    call(prepare)
+    # The first run fills the caches of the runner, which later ones then find.
+    for _ in range(2):
+        assert "is replaced by the installed PostgreSQL" in call(f"tribunal serve {STAND_IN} --no-report -- {command}")
+    assert "identical" in call("tribunal replay target/tribunal/latest --no-report")
+    print(call(f"tribunal hunt {STAND_IN} --fail-fast --budget 20m --out hunt.json -- {command}", 110))
+    (found,) = json.loads(Path("hunt.json").read_text())["findings"]
+    assert test in found["detail"] and "Produce" in found["signature"], found
+    assert test in Path(found["scenario"]).read_text().split("\ncommand = ")[1].splitlines()[0]
+    assert "at setup" not in call(found["replay"], 100)
+
+
+def images():
+    for flags in [STAND_IN, "--containers stand-in --listen 127.0.0.1:0"]:
+        said = call(f"tribunal serve {flags} -- pytest --tb=short")
+        assert "mysql:8.4 is replaced by the installed MariaDB" in said, said
+
+
+def compose():
+    assert "POSTGRES_PASSWORD" in call("tribunal new shop --from compose.yml")
+    file = Path("services/shop.toml")
+    assert "not-copied" not in file.read_text()
+    assert "not filled in" in call(f"tribunal validate {file}", 96)
+    file.write_text(file.read_text().replace('"FILL-IN"', '"psql", "-Atc", "SELECT value FROM orders"'))
+    os.environ["POSTGRES_PASSWORD"] = "not-copied"
+    call(f"tribunal validate shop.toml {file}")
+    said = call(f"tribunal run {file} --seed 0")
+    assert "stands for postgres:16" in said and "has failed" not in said, said
+    print(said)
+
+
+os.environ["PATH"] = f"{HERE.parents[1]}/target/interop/suites/bin:{os.environ['PATH']}"
+for part in sys.argv[3:]:
+    shutil.rmtree(WORK / part, ignore_errors=True)
+    os.chdir(shutil.copytree(HERE / part, WORK / part))
+    suite(*SUITES[part]) if part in SUITES else {"compose": compose, "images": images}[part]()
+    print(f"PASS {part}", flush=True)
