@@ -60,7 +60,13 @@ def compose():
     call(f"tribunal validate shop.toml {file}")
     said = call(f"tribunal run {file} --seed 0")
     assert "stands for postgres:16" in said and "has failed" not in said, said
+    worker = Path("worker/worker.py")
+    worker.write_text(worker.read_text().replace("        db.", "        consumer.commit(asynchronous=False)\n        db."))
+    said = call(f"tribunal hunt {file} --fail-fast --budget 20m", 100)
     print(said)
+    # The path of the lost record names the line of the commit, and the statement that should have come first.
+    for text in ["commits an offset past it", "worker.py:14", "INSERT INTO orders", "commit only after"]:
+        assert text in said, text
 
 
 os.environ["PATH"] = f"{HERE.parents[1]}/target/interop/suites/bin:{os.environ['PATH']}"

@@ -61,6 +61,12 @@ const KAFKA_SEGMENT_BYTES: u64 = 1 << 30;
 /// The default rate of a producer.
 const DEFAULT_RATE: Rate = Rate { count: 100, per: Span::from_secs(1) };
 
+/// Whether a text has the form of a value of `world`.
+pub fn is_world_name(name: &str) -> bool {
+    matches!(name.split_once(':'), Some(("adapter" | "kafka", _)))
+        || ["madsim", "processes", "sim", "turmoil"].contains(&name)
+}
+
 /// The keys of a scenario file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ScenarioKeys {
@@ -290,11 +296,7 @@ impl ScenarioKeys {
                 "write \"simulated\" or \"real\"; `duration` is the length of a run",
             );
         }
-        let is_world = |name: &String| {
-            matches!(name.split_once(':'), Some(("adapter" | "kafka", _)))
-                || ["madsim", "processes", "sim", "turmoil"].contains(&&**name)
-        };
-        if !self.world.as_ref().is_none_or(is_world) {
+        if !self.world.as_deref().is_none_or(is_world_name) {
             cx.error_at(
                 "world",
                 "this is no world",

@@ -23,7 +23,7 @@ const SHORT: [(&str, &[&str], &str); 25] = [
     ("completions", &["bash"], ""),
     ("demo", &[""], "planted-bug seed"),
     ("diff", &["runs/first runs/second"], "context"),
-    ("drill", &["--from compose.yml", "orders.toml"], "from only fail-on-stop world junit"),
+    ("drill", &["--from compose.yml", "orders.toml"], "from only world junit"),
     ("explain", &["lost-write"], ""),
     ("export", &["target/tribunal/latest --as csv"], "as out"),
     (
@@ -67,6 +67,8 @@ pub(super) fn short_page(name: &str) -> Option<String> {
             .to_owned();
         let is_hidden =
             arg.is_hide_set() || arg.get_long().is_some_and(|long| flags.split(' ').all(|flag| flag != long));
+        let has_many_values = arg.get_long().is_some() && arg.get_possible_values().len() > 8;
+        let arg = if has_many_values { arg.hide_possible_values(true) } else { arg };
         arg.hide(is_hidden).help(first).help_heading(None)
     };
     let page = format!(

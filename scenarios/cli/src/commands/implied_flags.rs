@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ArgMatches;
 use tribunal_clusters::processes::Brokers;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::internal::{Plan, Scenario, Source, is_world_name};
 use tribunal_language::plan::is_plan;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
@@ -31,7 +31,7 @@ impl Outline {
     }
 
     pub(super) fn states(&self, key: &str) -> Option<&str> {
-        self.table.get(key)?.as_str()
+        self.table.get(key)?.as_str().filter(|value| key != "world" || is_world_name(value))
     }
 
     fn has(&self, tables: &str, key: &str) -> bool {
@@ -191,7 +191,7 @@ pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String
             false
         }
         Some(_) => has_programs || has_library || is_served || real.is_some(),
-        None if is_served => {
+        None if is_served || has("command") => {
             has_programs && files.iter().any(|file| file.is_refused_by_serve(real.unwrap_or(Capabilities::IN_PROCESS)))
         }
         None if has_programs => true,
@@ -205,7 +205,9 @@ pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String
         }
     };
     added.extend(is_simulated.then(|| DETERMINISTIC.to_owned()));
-    if has("deterministic") {
+    if is_simulated && time.is_none() && (is_served || !has_programs) {
+        note("note: the scenario needs simulated time, so it runs as with --deterministic");
+    } else if has("deterministic") {
         note_unused("time", "simulated", "--deterministic decides");
     } else if time == Some("real") && !is_served && brokers.is_none() {
         match world {

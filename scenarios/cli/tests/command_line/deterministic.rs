@@ -196,7 +196,7 @@ fn equal_sequence_numbers_without_a_producer_id_are_no_duplicates() {
 
 #[test]
 fn the_clock_of_a_program_in_real_time_cannot_be_moved() {
-    let fault = "fault = [{ at = '1s', clock = { broker = 'clients', offset = '5s' } }]";
+    let fault = "time = 'real'\nfault = [{ at = '1s', clock = { broker = 'clients', offset = '5s' } }]";
     let served = tribunal(&with_command("real-clock", "['true']", fault), &["serve", "--scenario", "s.toml"]);
     assert!(served.status.code() == Some(96) && err(&served).contains("add --deterministic"), "{}", said(&served));
 }

@@ -23,6 +23,7 @@ mod hosts;
 mod hunt_gates;
 mod hunts;
 mod idle_faults;
+mod implied_flags;
 mod inputs;
 mod installs;
 mod limits;

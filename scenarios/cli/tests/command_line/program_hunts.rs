@@ -212,5 +212,5 @@ fn a_service_that_writes_nothing_violates_at_least_once() {
     assert_eq!(served.status.code(), Some(100));
     assert!(err(&served).contains("at-least-once: out has 2 missing of 2"), "{}", err(&served));
     assert!(err(&served).contains("; app idle/0 has ended with exit code 0"), "{}", err(&served));
-    assert!(err(&command(&folder, &["run", "s.toml"]).output().unwrap()).contains("needs a run with programs"));
+    assert_eq!(command(&folder, &["run", "s.toml"]).output().unwrap().status.code(), Some(100));
 }

@@ -67,7 +67,7 @@ fn a_fault_happens_at_its_place() {
     let extra = ", { episode = 2, extra_instance = { of = 'app:mover' }, for = '2s' }";
     write_service(&folder, &(kill_at_removal(false) + extra), "");
     check(&folder, "0", &SERVE, 0, &["5 in, 5 out", "instance 1 is up"]);
-    check(&folder, "0", &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml"], 96, &["--deterministic"]);
+    check(&folder, "0", &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml"], 0, &["needs simulated time"]);
     write_service(&folder, &kill_at_removal(true), "");
     check(&folder, "0", &SERVE, 100, &["1 missing of 5"]);
 }

@@ -73,6 +73,12 @@ impl Engine {
                 let listens = container.state() == State::Running && container.ports.borrow().contains_key(&port);
                 Ok(Ran::with(i32::from(!listens), String::new()))
             }
+            () if let [cat, file] = &words[..]
+                && cat == "cat"
+                && let Some(output) = container.files_at(Path::new(file)).remove(Path::new(file)) =>
+            {
+                Ok(Ran { code: 0, output, messages: String::new() })
+            }
             () if container.has_brokers() => self.run_kafka_tool(&shlex::split(&script).unwrap_or_default()).await,
             () => {
                 async {

@@ -94,6 +94,11 @@ impl Engine {
                 container.image()
             ));
         }
+        if let Some(id) =
+            container.variable(&["KAFKA_NODE_ID", "KAFKA_BROKER_ID", "KAFKA_CFG_NODE_ID"]).filter(|id| id != "1")
+        {
+            self.note(format!("the container's node id {id} is not used: the ids of the run's brokers count from 1"));
+        }
         self.set_access(BrokerAccess::Open).await?;
         if is_first {
             self.apply_settings(container).await?;
