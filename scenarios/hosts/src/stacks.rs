@@ -115,6 +115,29 @@ fn places<'f>(frames: impl Iterator<Item = &'f String>) -> Option<String> {
     (!places.is_empty()).then(|| places.join(", called from "))
 }
 
+/// The place of the program's own code in the last stack trace that it has printed.
+pub fn place_of_last_trace(output: &str) -> Option<String> {
+    let is_frame = |line: &&str| {
+        ["File \"", "at ", "/"].iter().any(|start| line.trim_start().starts_with(start))
+            && line.starts_with([' ', '\t'])
+    };
+    let last = output
+        .lines()
+        .rev()
+        .skip_while(|line| !is_frame(line))
+        .take_while(|line| line.starts_with([' ', '\t']) || line.ends_with(')'));
+    let mut frames = Vec::from_iter(last.filter(is_frame).map(|line| line.trim().trim_start_matches("at ").to_owned()));
+    // Only Python prints the innermost frame last.
+    if !frames.first()?.starts_with("File") {
+        frames.reverse();
+    }
+    let is_own = |frame: &&String| {
+        !LIBRARY_FOLDERS.iter().chain(&["/src/runtime/"]).any(|folder| frame.contains(folder))
+            && !LIBRARY_PACKAGES.iter().any(|package| frame.starts_with(package))
+    };
+    places(frames.iter().filter(is_own))
+}
+
 /// Where the program's own code makes the call that this thread is in. If a library's thread makes it, where that code stands meanwhile.
 pub fn place_of_call(process: &ProcessStacks, thread: i32) -> Option<String> {
     let (all, is_own) = (threads(process), own_code(process.runtime == Some(Runtime::Jvm), &process.printed));
@@ -189,4 +212,24 @@ pub fn full_text(stacks: &Stacks) -> String {
         format!("threads of {role} ({}):\n{printed}\n\n{}\n\n", process.program, process.calls.join("\n"))
     });
     mask(&String::from_iter(texts)).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_printed_trace_gives_the_innermost_place_of_own_code() {
+        for (printed, place) in [
+            (
+                "Traceback:\n  File \"a.py\", line 9\n    f()\n  File \"a.py\", line 3\n  File \"/lib/python3/j.py\", line 1\nTypeError",
+                "a.py:3, called from a.py:9",
+            ),
+            ("E\n\tat old.O.f(O.java:1)\nE\n\tat java.util.L.get(L.java:7)\n\tat shop.A.f(A.java:3)\nbye", "A.java:3"),
+            (
+                "goroutine 1 [running]:\nmain.f()\n\t/s/a.go:3 +0x1\nmain.main()\n\t/s/a.go:9 +0x1",
+                "a.go:3, called from a.go:9",
+            ),
+        ] {
+            assert_eq!(super::place_of_last_trace(printed).as_deref(), Some(place));
+        }
+    }
 }

@@ -9,6 +9,7 @@ use crate::images::{Image, Precedence, is_tool_name};
 use crate::model::{Cluster, Deployment, Entries, Node, Role, is_unresolved};
 use crate::remarks::{Remarks, joined};
 use crate::service::Service;
+use crate::services::Services;
 use crate::shell::Script;
 use crate::variables::Variables;
 use crate::{clusters, properties, release};
@@ -38,8 +39,10 @@ struct Container<'s> {
 
 const MAX_SERVICES: usize = 1_000;
 
-pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<(), String> {
-    let Some(path) = project.paths.first().map(|path| path.display().to_string()) else { return Ok(()) };
+pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<Services, String> {
+    let Some(path) = project.paths.first().map(|path| path.display().to_string()) else {
+        return Ok(Services::default());
+    };
     let mut services = std::mem::take(&mut project.services);
     if services.len() > MAX_SERVICES {
         return Err(format!("{path}: a compose project may have at most {MAX_SERVICES} services"));
@@ -73,15 +76,14 @@ pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<
             && one.service.replicas.as_deref() != Some("0")
             && nodes.iter().all(|node| node.name != one.node.name)
     };
-    deployment.services.own = all.iter().filter(is_own).map(|one| one.node.name.clone()).collect();
+    let own = all.iter().filter(is_own).map(|one| one.node.name.clone()).collect();
     let mut clusters = clusters::group(nodes);
     all.iter().for_each(|container| container.add_topics(&mut clusters, &hosts, &mut remarks));
     deployment.clusters.extend(clusters);
-    drop(all);
-    deployment.services.all = services;
+
     deployment.remarks.extend(&remarks);
     deployment.sources.extend(project.also_read.iter().map(|path| path.display().to_string()));
-    Ok(())
+    Ok(Services { all: services, own })
 }
 
 /// The containers that are nodes.

@@ -66,9 +66,9 @@ pub fn scenarios(
 ) -> Result<(Written, Option<Written>), String> {
     let mut reader = Reader { versions, ..Reader::default() };
     let read = paths.iter().try_for_each(|path| reader.path(path)).and_then(|()| reader.finish());
-    let mut deployment = read.map_err(|why| remarks::printable(&why))?;
+    let (mut deployment, services) = read.map_err(|why| remarks::printable(&why))?;
     let cluster = clusters::choose(&mut deployment, chosen_cluster)?;
-    write::scenario(name, cluster, deployment)
+    write::scenario(name, cluster, deployment, &services)
 }
 
 /// Holds the formats whose files have a meaning only together.
@@ -132,12 +132,12 @@ impl Reader {
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Deployment, String> {
+    fn finish(mut self) -> Result<(Deployment, services::Services), String> {
         self.outputs.finish(&mut self.deployment);
         self.resources.finish(self.versions.strimzi_version, &mut self.deployment)?;
         self.values.finish(self.versions.chart_version, &mut self.deployment)?;
-        container::read(self.project, &mut self.deployment)?;
-        Ok(self.deployment)
+        let services = container::read(self.project, &mut self.deployment)?;
+        Ok((self.deployment, services))
     }
 }
 

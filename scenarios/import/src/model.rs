@@ -10,7 +10,7 @@ use crate::version::Version;
 pub(crate) struct Deployment {
     /// The files that were read, each with its format.
     pub(crate) sources: Vec<String>,
-    pub(crate) services: crate::services::Services,
+
     /// The clusters whose files list all nodes.
     pub(crate) clusters: Vec<Cluster>,
     /// Nodes from files that do not say how many others there are.

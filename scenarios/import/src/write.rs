@@ -29,6 +29,7 @@ pub(crate) fn scenario(
     name: &str,
     mut cluster: Cluster,
     mut deployment: Deployment,
+    services: &crate::services::Services,
 ) -> Result<(Written, Option<Written>), String> {
     let mut topics = merge_topics(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
     let (internal, offsets_min_insync) = take_internal(&mut topics, &mut deployment.remarks);
@@ -62,7 +63,7 @@ pub(crate) fn scenario(
     writer.cluster(offsets_min_insync);
     let topic = writer.topics(topics.into_values().collect());
     let mut remarks = Remarks::default();
-    let service = deployment.services.tables(&cluster, &mut remarks).map(|apps| {
+    let service = services.tables(&cluster, &mut remarks).map(|apps| {
         let notes = Vec::from_iter(remarks.lines().map(|line| format!("note: {line}")));
         let (comments, checks) =
             (String::from_iter(notes.iter().map(|line| comment(line))), crate::services::checks(&topic));

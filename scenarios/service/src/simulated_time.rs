@@ -159,6 +159,13 @@ fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) 
     match &mut ending {
         Ending::Failed(why) | Ending::Hung(why) => {
             let output = excerpt_of_text(&supervisor.programs.last_output(|role| !matches!(role, Role::Broker(_))));
+            let of_apps = context
+                .apps
+                .borrow()
+                .has_any_failed
+                .then(|| supervisor.programs.last_output(|role| matches!(role, Role::App(_))));
+            let place = of_apps.and_then(|printed| tribunal_hosts::stacks::place_of_last_trace(&printed));
+            why.extend(place.map(|place| format!("; the last stack trace is at {place}")));
             why.extend(headline(&output).map(|line| format!("; its output says: {line}")));
         }
         Ending::NotStarted(why) => _ = supervisor.ending.borrow_mut().error.get_or_insert(why.clone()),

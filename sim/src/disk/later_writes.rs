@@ -29,8 +29,11 @@ impl LaterWrites {
     }
 
     pub(super) fn truncate(&mut self, length: u64) {
-        self.0.retain(|write| write.position < length);
-        self.0.iter_mut().for_each(|write| write.data.truncate((length - write.position) as usize));
+        // Of a write beyond the new end there remains that the file is at least this long.
+        for write in &mut self.0 {
+            write.position = write.position.min(length);
+            write.data.truncate((length - write.position) as usize);
+        }
     }
 
     /// The positions and bytes that survive a power loss, in the order of their writes.

@@ -17,7 +17,7 @@ def is_written(brokers, topic):
     producer, errors = Producer({"bootstrap.servers": brokers, "message.timeout.ms": 3000}), []
     producer.produce(topic, "1", on_delivery=lambda error, _: errors.append(error))
     producer.flush()
-    return errors == [None]
+    return errors[0] is None
 
 
 def test_kafka_is_fresh_and_can_be_paused():

@@ -22,5 +22,6 @@ test("every order arrives once", async (context) => {
   context.after(() => Promise.all([producer.disconnect(), admin.disconnect()]).then(() => server.stop()));
   await Promise.all([producer.connect(), admin.connect()]);
   for (const value of "abc") await producer.send({ topic: "orders", messages: [{ value }] });
-  assert.equal((await admin.fetchTopicOffsets("orders"))[0].high, "3");
+  const ends = () => admin.fetchTopicOffsets("orders").catch(() => new Promise((go) => setTimeout(go, 1000)).then(ends));
+  assert.equal((await ends())[0].high, "3");
 });

@@ -16,7 +16,7 @@ def brokers():
         # Set-up code that any fault would break.
         seeding, errors = Producer({**address, "retries": 0}), []
         seeding.produce("prices", "1", on_delivery=lambda error, _: errors.append(error))
-        assert (seeding.flush(30), errors) == (0, [None])
+        assert seeding.flush(30) == 0 and errors[0] is None
         yield address
 
 

@@ -47,7 +47,7 @@ const SHORT: [(&str, &[&str], &str); 25] = [
     (
         "serve",
         &["--create orders:3:3", "--deterministic -- pytest"],
-        "brokers listen create registry scenario deterministic",
+        "brokers listen create scenario",
     ),
     ("shrink", &["target/tribunal/latest"], "seed regressions"),
     ("sweep", &["acks.toml"], "seeds png world"),

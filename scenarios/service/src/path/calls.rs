@@ -243,7 +243,9 @@ pub(crate) fn mentions(bytes: &[u8], identity: &[u8]) -> bool {
     };
     !identity.is_empty()
         && memchr::memmem::find_iter(bytes, identity).any(|at| {
-            !continues(identity.first(), bytes[..at].last())
+            // The length in front of a text may look like a letter or a digit.
+            let follows_its_length = !is_number && bytes[..at].last() == Some(&(identity.len() as u8));
+            (follows_its_length || !continues(identity.first(), bytes[..at].last()))
                 && !continues(identity.last(), bytes.get(at + identity.len()))
         })
 }
@@ -252,6 +254,8 @@ pub(crate) fn mentions(bytes: &[u8], identity: &[u8]) -> bool {
 mod tests {
     #[test]
     fn an_identity_is_not_found_inside_a_longer_one() {
+        let value = format!("{:.<100}", "p0-1");
+        assert!(super::mentions(format!("\0\0\0\x64{value}").as_bytes(), value.as_bytes()));
         for (bytes, identity, is_found) in [
             ("{p0-17,p0-1}", "p0-1", true),
             ("p0-17", "p0-1", false),
