@@ -42,6 +42,7 @@ impl OutputLine {
             // librdkafka prints syslog's numbers.
             [b'%', b'0'..=b'3', b'|', ..] => return Some(LogLevel::Error),
             [b'%', b'4', b'|', ..] => return Some(LogLevel::Warning),
+            [b'%', b'5'..=b'7', b'|', ..] => return Some(LogLevel::Info),
             _ => {}
         }
         let mut is_announced = true;

@@ -1,5 +1,4 @@
 // Copies the topic `in` to both partitions of the topic `out` with KafkaJS, in one send per batch.
-// @ts-expect-error The library is not installed for the type check.
 const { Kafka } = require("kafkajs");
 
 /** @returns {Promise<void>} */

@@ -45,7 +45,9 @@ def suite(prepare, command, test):
 
 
 def images():
-    for flags in [STAND_IN, "--containers stand-in --listen 127.0.0.1:0"]:
+    # In real time only the brokers of a scenario can pause.
+    Path("s.toml").write_text("name = 's'\n")
+    for flags in [STAND_IN, "--containers stand-in --listen 127.0.0.1:0 --scenario s.toml"]:
         said = call(f"tribunal serve {flags} -- pytest --tb=short")
         assert "mysql:8.4 is replaced by the installed MariaDB" in said, said
 

@@ -154,7 +154,7 @@ fn lost_transactions(inside: bool) {
         run.tell(1, (inside && log == BILLS).then_some(lost));
         // The state is stored before the loss, or only after it.
         elect_after(&mut run, log, 2, (inside && log == PRODUCERS).then(|| moved(1)));
-        run.1 = run.1 + Span::from_secs(1);
+        run.1 += Span::from_secs(1);
         run.tell(2, (2..4).filter(|_| log == BILLS).map(|offset| appended(BILLS, offset, 1, 0)));
         run.tell(2, anomaly);
         finish(run, inside, &Promises::default(), Property::TransactionEpochs);

@@ -193,18 +193,14 @@ impl HostEvents {
         let mut all = Vec::from_iter(
             of_incidents.map(|(at, text)| (self.seconds(at), text)).chain(self.logged(period, usual, &is_about)),
         );
-        // A path has the errors of the processes that concern its record.
-        if let Some(path) = &finding.path {
-            let involved = SortedSet::from_iter(
-                path.rows.iter().filter_map(|row| Some(format!("app {}", row.harmed.as_ref()?.process))),
-            );
-            let has_log = path
-                .rows
-                .iter()
-                .filter_map(|row| row.harmed.as_ref())
-                .any(|step| step.peer.is_none() && step.text.starts_with("logs"));
-            all.retain(|(_, text)| !has_log || !involved.iter().any(|name| text.contains(name)));
-        }
+        let in_path =
+            Vec::from_iter(finding.path.iter().flat_map(|path| &path.rows).filter_map(|row| row.harmed.as_ref()));
+        all.retain(|(_, text)| {
+            let without_process = |process| text.strip_prefix(&format!("app {process} "));
+            !in_path.iter().any(|step| {
+                without_process(&step.process).is_some_and(|own| own.starts_with(&format!("{:.60}", step.text)))
+            })
+        });
         let all = all.into_iter();
         finding.steps.extend(
             all.filter(|(_, text)| told.insert(text.clone()))

@@ -127,15 +127,8 @@ pub fn place_of_last_trace(output: &str) -> Option<String> {
         .skip_while(|line| !is_frame(line))
         .take_while(|line| line.starts_with([' ', '\t']) || line.ends_with(')'));
     let mut frames = Vec::from_iter(last.filter(is_frame).map(|line| line.trim().trim_start_matches("at ").to_owned()));
-    // Only Python prints the innermost frame last.
-    if !frames.first()?.starts_with("File") {
-        frames.reverse();
-    }
-    let is_own = |frame: &&String| {
-        !LIBRARY_FOLDERS.iter().chain(&["/src/runtime/"]).any(|folder| frame.contains(folder))
-            && !LIBRARY_PACKAGES.iter().any(|package| frame.starts_with(package))
-    };
-    places(frames.iter().filter(is_own))
+    frames.reverse();
+    place_of_exception(frames)
 }
 
 /// Where the program's own code makes the call that this thread is in. If a library's thread makes it, where that code stands meanwhile.
@@ -229,7 +222,7 @@ mod tests {
                 "a.go:3, called from a.go:9",
             ),
         ] {
-            assert_eq!(super::place_of_last_trace(printed).as_deref(), Some(place));
+            assert_eq!(super::place_of_last_trace(printed), Some(format!("at {place}")));
         }
     }
 }

@@ -165,7 +165,7 @@ fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) 
                 .has_any_failed
                 .then(|| supervisor.programs.last_output(|role| matches!(role, Role::App(_))));
             let place = of_apps.and_then(|printed| tribunal_hosts::stacks::place_of_last_trace(&printed));
-            why.extend(place.map(|place| format!("; the last stack trace is at {place}")));
+            why.extend(place.map(|place| format!("; the last stack trace is {place}")));
             why.extend(headline(&output).map(|line| format!("; its output says: {line}")));
         }
         Ending::NotStarted(why) => _ = supervisor.ending.borrow_mut().error.get_or_insert(why.clone()),

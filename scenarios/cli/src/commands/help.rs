@@ -44,11 +44,7 @@ const SHORT: [(&str, &[&str], &str); 25] = [
         &["orders.toml", "tribunal/ --profile ci --junit junit.xml"],
         "seed seeds profile world deterministic junit",
     ),
-    (
-        "serve",
-        &["--create orders:3:3", "--deterministic -- pytest"],
-        "brokers listen create scenario",
-    ),
+    ("serve", &["--create orders:3:3", "--deterministic -- pytest"], "brokers listen create scenario"),
     ("shrink", &["target/tribunal/latest"], "seed regressions"),
     ("sweep", &["acks.toml"], "seeds png world"),
     ("validate", &["orders.toml"], ""),

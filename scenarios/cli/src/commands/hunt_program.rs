@@ -201,7 +201,13 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         .metadata()
         .and_then(|file| file.modified())
         .is_ok_and(|at| at >= began);
-    if is_human && is_simulated && has_run && record.findings.last().is_some_and(|last| last.reproduced.1 > 1) {
+    // The hunt's report links to this run.
+    if is_human
+        && is_simulated
+        && args.how.no_report
+        && has_run
+        && record.findings.last().is_some_and(|last| last.reproduced.1 > 1)
+    {
         print_line(format!(
             "the run of the last finding, with its output: {}",
             runs_folder(args).join("latest").display()

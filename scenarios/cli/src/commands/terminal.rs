@@ -314,7 +314,8 @@ fn summary_text(summary: &Summary) -> String {
     let runs = if summary.requested == 1 { "run" } else { "runs" };
     let wall = summary.wall.as_secs_f64();
     let text = format!("{} {runs} in {wall:.2}s: {}\n", thousands(summary.requested), counts.join(" · "));
-    match &summary.report {
+    // A run that has not passed has named its own report.
+    match summary.report.as_ref().filter(|_| summary.held == summary.done()) {
         Some(report) => text + &line_of(format!("report: {}", report.display())),
         None => text,
     }

@@ -98,7 +98,7 @@ impl<'c> Runner<'c> {
             Vec::from_iter((0..given.len()).filter(|at| !is_selection(*at)).map(|at| given[at].clone()))
         };
         match self.kind {
-            Kind::Go => self.with([&format!("-run={any}"), "-count=1"], given),
+            Kind::Go => self.with([&format!("-run={any}"), "-count=1"], &without(&|at| given[at] == "-count=1")),
             Kind::GoBinary => self.with([format!("-test.run={any}")], given),
             Kind::Maven => {
                 let selection =

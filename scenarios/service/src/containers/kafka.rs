@@ -196,7 +196,7 @@ impl Engine {
                     .filter_map(|one| if let ResponseBody::ListGroups(all) = one { Some(all.groups) } else { None });
                 let groups_names = Vec::from_iter(groups.flatten().map(|group| group.group_id));
                 if !groups_names.is_empty() {
-                    self.ask_all(2, DeleteGroupsRequest { groups_names, ..Default::default() }).await;
+                    self.ask_all(2, DeleteGroupsRequest { groups_names }).await;
                 }
                 return Ok(());
             }
@@ -279,11 +279,9 @@ impl Engine {
             };
             match (flag, value.split_once('=')) {
                 ("--bootstrap-server" | "--zookeeper", _) => {}
-                ("--config", Some((name, value))) => topic.configs.push(CreatableTopicConfig {
-                    name: name.into(),
-                    value: Some(value.into()),
-                    ..Default::default()
-                }),
+                ("--config", Some((name, value))) => {
+                    topic.configs.push(CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
+                }
                 ("--partitions", _) => topic.num_partitions = value.parse().map_err(|_| unknown())?,
                 ("--replication-factor", _) => topic.replication_factor = value.parse().map_err(|_| unknown())?,
                 ("--topic", _) => topic.name = value.into(),

@@ -154,6 +154,7 @@ impl RecordsToFollow {
             follow::add_reads(&mut path, calls, record);
             (record, steps::steps(&path, calls, &record.identity))
         }));
+        all.retain(|(_, steps)| !steps.is_empty());
         let shapes = Vec::from_iter(
             all.iter().map(|(_, steps)| (steps.len(), SortedSet::from_iter(steps.iter().map(Step::likeness)))),
         );

@@ -136,5 +136,7 @@ fn the_summary_counts_every_verdict() {
     };
     assert_eq!(summary_text(&summary), "12,000 runs in 2.31s: 1,044 passed · 1 failed · 10,955 not run\n");
     let summary = Summary { report: Some(PathBuf::from("target/tribunal/latest/report.html")), ..summary };
+    assert!(summary_text(&summary).ends_with("not run\n"), "the failure has named its report");
+    let summary = Summary { violated: 0, ..summary };
     assert!(summary_text(&summary).ends_with("not run\nreport: target/tribunal/latest/report.html\n"));
 }
