@@ -16,9 +16,16 @@ pub(crate) struct Cleanings {
     before: SortedMap<TopicIdPartition, Before>,
     /// The cleanings that have begun in this step, and those that have ended, with their offsets.
     news: Vec<(TopicIdPartition, Option<Range<i64>>)>,
+    /// The logs that have got a new segment in this step.
+    rolled: Vec<TopicIdPartition>,
+    rolls: SortedMap<TopicIdPartition, Rolls>,
 }
 
+/// The log end and the broker's clock whenever a log has got a new segment.
+type Rolls = Vec<(i64, i64)>;
+
 struct Before {
+    rolls: Rolls,
     segments: Vec<Bytes>,
     stable: i64,
     now_ms: i64,
@@ -58,6 +65,7 @@ impl Cleanings {
     pub(crate) fn observe(&mut self, obs: &Obs) {
         match *obs {
             Obs::BatchCleaned { log, first: true, .. } => self.news.push((log, None)),
+            Obs::SegmentRolled { log } => self.rolled.push(log),
             Obs::LogCleaned { log, from, to } => self.news.push((log, Some(from..to))),
             Obs::Truncated { log, .. } | Obs::LogDeleted { log } => _ = self.before.remove(&log),
             _ => {}
@@ -65,14 +73,19 @@ impl Cleanings {
     }
 
     pub(crate) fn stepped(&mut self, view: &View<'_>, tally: &mut Tally) {
+        while let Some(id) = self.rolled.pop() {
+            self.rolls
+                .entry(id)
+                .or_default()
+                .extend(view.replica(id).map(|replica| (replica.log.end_offset(), view.now_ms)));
+        }
         for (id, offsets) in self.news.drain(..) {
             let Some(replica) = view.replica(id) else { continue };
             match (offsets, self.before.remove(&id)) {
-                (None, _) => self
-                    .before
-                    .extend(view.segments(id, Property::CompactionSpec).map(|segments| {
-                        (id, Before { segments, stable: replica.high_watermark, now_ms: view.now_ms })
-                    })),
+                (None, _) => self.before.extend(view.segments(id, Property::CompactionSpec).map(|segments| {
+                    let rolls = self.rolls.get(&id).cloned().unwrap_or_default();
+                    (id, Before { segments, rolls, stable: replica.high_watermark, now_ms: view.now_ms })
+                })),
                 (Some(offsets), Some(before)) => {
                     let after =
                         view.read(id, ".log.swap").filter(|swap| !swap.is_empty()).or_else(|| view.read(id, ".log"));
@@ -135,9 +148,10 @@ fn compare(
             );
             let is_fair = match (horizon(header), horizon(&kept.header)) {
                 (Some(old), Some(new)) => old == new,
-                // A cleaning reads the clock once, at its start.
+                // A cleaning reads the clock once, at its start. The record's segment was closed by then, whatever its timestamp.
                 (None, Some(new)) => {
-                    let least = record.timestamp.min(before.now_ms).saturating_add(retention_ms)
+                    let closed = before.rolls.iter().find(|(end, _)| end > offset).map_or(i64::MAX, |(_, at)| *at);
+                    let least = record.timestamp.min(before.now_ms).min(closed).saturating_add(retention_ms)
                         - view.skew.unwrap_or_default().as_millis() as i64;
                     new >= least || view.excuses_age(Property::CompactionSpec, least.saturating_sub(new))
                 }
@@ -186,7 +200,7 @@ mod tests {
                 after.remove(&offset);
                 compare(
                     view,
-                    &Before { segments: segments.clone(), stable, now_ms: 1_000 },
+                    &Before { segments: segments.clone(), rolls: Vec::new(), stable, now_ms: 1_000 },
                     &after,
                     0..3,
                     (min_lag_ms, 0),

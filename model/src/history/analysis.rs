@@ -367,6 +367,11 @@ impl<'a> Analysis<'a> {
         self.truth_of(partition)?.only_divergence().filter(|_| self.log_start_by(partition, at) == Some(0))
     }
 
+    /// Whether this had been the end of what is committed by `at`, although a later leader lacks it.
+    pub(super) fn was_committed_end(&self, partition: PartitionRef, end: i64, at: Time) -> bool {
+        self.truth_of(partition).is_some_and(|truth| truth.committed.was_end(end, at))
+    }
+
     /// The end of what was committed by `at`. None without ground truth.
     pub(super) fn committed_by(&self, partition: PartitionRef, at: Time) -> Option<i64> {
         Some(self.truth_of(partition)?.committed.end_by(at))

@@ -89,7 +89,9 @@ pub(super) fn check(
         let first = there(offset, offset + 1).next().filter(|_| offset < known);
         let wrong = match begin {
             Begin::Earliest => there(start, offset).next().map(|(_, left, _)| format!("leaves out offset {left}")),
-            Begin::Latest if offset > committed => Some(format!("{committed} is the end of what is committed")),
+            Begin::Latest if offset > committed && !analysis.was_committed_end(partition, offset, at) => {
+                Some(format!("{committed} is the end of what is committed"))
+            }
             Begin::Latest if offset < known => Some(format!("{known} was committed before it asked")),
             Begin::Latest => None,
             Begin::Stable => first_open(analysis, partition, start..offset, at)

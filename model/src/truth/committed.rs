@@ -23,6 +23,7 @@ pub(crate) struct Committed {
     /// The highest end ever exposed. A re-base does not lower it, so that late acknowledgements can be checked.
     pub(super) highest: i64,
     exposures: Vec<Exposure>,
+    taken_back: Vec<Exposure>,
     /// The highest end exposed in each leader epoch. A short list.
     pub(super) by_epoch: Vec<(i32, i64)>,
     /// Offsets that a re-base took back. Earlier and later reads of them may differ.
@@ -93,7 +94,7 @@ impl Committed {
             self.void.push(lost.clone());
             self.log.truncate(common);
             self.end = common;
-            self.exposures.retain(|exposure| exposure.end <= common);
+            self.taken_back.extend(self.exposures.extract_if(.., |exposure| exposure.end > common));
             self.by_epoch.iter_mut().for_each(|(_, end)| *end = (*end).min(common));
         }
         lost
@@ -138,6 +139,11 @@ impl Committed {
     /// The end of what leaders had exposed by `at`, and in that moment.
     pub(crate) fn end_by(&self, at: Time) -> i64 {
         self.end_of_first(self.exposures.partition_point(|exposure| exposure.at <= at))
+    }
+
+    /// Whether a leader had exposed just this end by `at`, and a re-base has taken it back at some time.
+    pub(crate) fn was_end(&self, end: i64, at: Time) -> bool {
+        self.taken_back.iter().any(|exposure| exposure.end == end && exposure.at <= at)
     }
 
     /// The end of what leaders had exposed before `at`.

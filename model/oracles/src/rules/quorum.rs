@@ -18,6 +18,8 @@ pub(super) struct Quorum {
     hearing: SortedSet<NodeId>,
     /// The pre-votes that have met such a follower, by voter and candidate.
     needless: SortedSet<(NodeId, i32)>,
+    /// The highest high watermark of any node.
+    committed: i64,
     step: Done,
 }
 
@@ -174,8 +176,11 @@ impl Quorum {
             );
         }
         let applied = state.image.offset();
+        self.committed = self.committed.max(mark);
+        // A power loss can leave a snapshot that is ahead of the log, and so of the node's own high watermark.
+        let is_of_snapshot = (own.log_end..self.committed).contains(&applied);
         require!(
-            applied < mark,
+            applied < mark || is_of_snapshot,
             QuorumStateMachineSafety,
             METADATA_LOG,
             "applies offset {applied} before it is committed"
