@@ -47,7 +47,7 @@ fn history(folder: &Path, row: &Value, client: &str, event: &str) -> Vec<Value> 
 fn a_sound_cluster_loses_nothing_and_recovers_by_its_timeouts() {
     let folder = cluster("sound", "sound", "");
     let (rows, _) = drill(&folder, "c.toml --seeds 0..1 --no-remedies", 0);
-    assert_eq!((rows.len(), stopped(&rows)), (16, vec!["broker-maintenance"]));
+    assert_eq!((rows.len(), stopped(&rows)), (17, vec!["broker-maintenance", "disk-stall"]));
     for (name, outage) in [("broker-crash", 7.0..16.0), ("disk-full", 7.0..16.0), ("broker-rolling-restart", 0.0..4.0)]
     {
         assert!(outage.contains(&worst(&rows[name], "write_outage_s")), "{}", rows[name]);

@@ -419,8 +419,10 @@ impl Row {
         let simulated = if matches!(world, Processes | Serve) { "" } else { self.simulated };
         let (brokers, seconds) = (self.brokers.unwrap_or(1), self.seconds.unwrap_or(8));
         let faults = self.faults[..faults].iter().flat_map(|keys| ["[[fault]]\n", keys, "\n"]).collect::<String>();
+        // Otherwise `serve` would choose simulated time for what it cannot do.
+        let time = if world == Serve { "time = 'real'\n" } else { "" };
         format!(
-            "name = 's'\nseeds = '1..2'\nduration = '{seconds}s'\n\
+            "{time}name = 's'\nseeds = '1..2'\nduration = '{seconds}s'\n\
              [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n{simulated}\n\
              settings = {{ 'replica.fetch.backoff.ms' = 100 }}\n\
              [[topic]]\nname = 't'\n{topic}\n\

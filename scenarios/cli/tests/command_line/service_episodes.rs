@@ -95,8 +95,8 @@ fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
         let hunt = ["hunt", "--deterministic", "--scenario=s.toml", "--fail-fast", "--budget=5m", jobs];
         let says = [
             "process killed after the removal at mover's removal",
-            "add `never = [\"restart\"]` to the [[app]] mover",
-            "`never` rules out",
+            "add `skip_faults = [\"restart\"]` to the [[app]] mover",
+            "`skip_faults` rules out",
         ];
         check(&folder, "0", &hunt, 100, &says);
         Vec::from_iter(record(&folder).attempts.into_iter().map(|one| (one.faults, one.outcome)))

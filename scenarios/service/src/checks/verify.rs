@@ -135,7 +135,8 @@ impl Service {
                 settled.first_harmed(&context.scenario.live().deliveries[index].from, &compared[index])
             });
             diagnosis.harmed_at = harmed_at.map(|at| run.elapsed().as_secs_f64() - clock::since(at).as_secs_f64());
-            let now = run.elapsed().as_secs_f64();
+            // The run kills its apps at this very time, which is no part of a record's path.
+            let now = run.elapsed().as_secs_f64() - 1e-6;
             diagnosis.to_follow = match diagnosis.delivery {
                 Some(at) => {
                     settled.of_delivery(&context.scenario.live().deliveries[at], &compared[at], &diagnosis, now)
