@@ -315,6 +315,11 @@ impl ScenarioKeys {
                 resolve_producer(cx, &format!("workload[{index}]"), producer, self.duration);
             }
         }
+        // A batch must fit into a segment, and the simulator's are smaller than Kafka's.
+        let fills_segment = |workload: &Workload| matches!(workload, Workload::Producer(of) if u64::from(of.value_size.max) + 1024 > self.cluster.segment_bytes);
+        if !cx.has("cluster.segment_bytes") && self.workloads.iter().any(fills_segment) {
+            self.cluster.segment_bytes = self.cluster.settings.get("log.segment.bytes").unwrap_or(KAFKA_SEGMENT_BYTES);
+        }
         let ends = self.workloads.iter().map(|workload| match workload {
             Workload::Producer(producer) => producer.start.0.saturating_add(producer.lasts.unwrap_or_default().0),
             Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => 0,

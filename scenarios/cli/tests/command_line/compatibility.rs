@@ -275,7 +275,7 @@ fn new_files_name_the_build() {
     exits(&folder, "run scenario.toml", &[100]);
     serve(&folder, "--data data --record recording").0.interrupt();
     for file in [
-        hunted.split_whitespace().rfind(|word| word.ends_with(".json")).unwrap(),
+        &*hunted.split_whitespace().rfind(|word| word.ends_with(".html")).unwrap().replace(".html", ".json"),
         "target/tribunal/latest/plan.toml",
         "target/tribunal/latest/verdict.json",
         "data/broker-1/meta.properties",

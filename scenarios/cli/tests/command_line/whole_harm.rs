@@ -95,3 +95,13 @@ fn two_commands_share_a_folder() {
         assert_eq!([0; 3].map(start).map(|mut one| one.wait().unwrap().code()), [Some(100); 3], "{line}");
     }
 }
+
+#[test]
+fn a_value_of_several_megabytes_is_written_where_the_settings_allow_it() {
+    let text = format!(
+        "{TOPIC}cluster.settings = {{ 'message.max.bytes' = 3000000 }}
+        workload = [{{ kind = 'producer', topic = 't', at = ['1s'], value_size = 2000000, settings.'max.request.size' = 3000000 }}]"
+    );
+    let ran = words(&with_scenario("large-value", &text), "run s.toml --seed 0 --no-report");
+    assert!(ran.status.success() && out(&ran).contains("acknowledged 1 · lost 0"), "{ran:?}");
+}
