@@ -265,7 +265,15 @@ impl Watchdog {
 
 /// A temporary folder that is also removed if this process dies, once its children have been killed.
 pub fn scratch() -> Result<(TempDir, Watchdog), String> {
-    let made = tempfile::Builder::new().prefix("tribunal-").tempdir().and_then(|folder| {
+    scratch_in(&std::env::temp_dir())
+}
+
+/// The same in another folder than `TMPDIR`.
+///
+/// # Errors
+/// If it cannot be made.
+pub fn scratch_in(parent: &std::path::Path) -> Result<(TempDir, Watchdog), String> {
+    let made = tempfile::Builder::new().prefix("tribunal-").tempdir_in(parent).and_then(|folder| {
         let watchdog = Watchdog::spawn("read _; sleep 1; rm -rf -- \"$0\"", folder.path().as_os_str())?;
         Ok((folder, watchdog))
     });

@@ -30,7 +30,7 @@ use tempfile::TempDir;
 use tokio::net::UnixListener;
 use tokio::sync::mpsc;
 use tribunal_contract::SortedSet;
-use tribunal_hosts::process::{Watchdog, scratch};
+use tribunal_hosts::process::{Watchdog, scratch_in};
 use tribunal_hosts::{Programs, Stream};
 use tribunal_language::internal::{Containers, Image, Live};
 use tribunal_process::TEMPORARY;
@@ -113,7 +113,10 @@ impl StandIn {
                 (Listener::Simulated(programs.listen(ADDRESS)), format!("tcp://{ADDRESS}"), folder, None)
             }
             None => {
-                let own = scratch()?;
+                // The path of a socket has at most about a hundred bytes.
+                let parent = Some(std::env::temp_dir())
+                    .filter(|given| given.as_os_str().len() < 40 && given.is_absolute() && given.is_dir());
+                let own = scratch_in(&parent.unwrap_or_else(|| "/tmp".into()))?;
                 let (folder, socket) = (own.0.path().to_owned(), own.0.path().join("private/docker.sock"));
                 // A database that refuses to run as root must reach its folder, and only this user the socket.
                 let listener = fs::set_permissions(&folder, fs::Permissions::from_mode(0o711))
@@ -121,7 +124,7 @@ impl StandIn {
                     .and_then(|()| UnixListener::bind(&socket))
                     .map_err(|error| {
                         format!(
-                            "cannot listen at {}: {error}; set a shorter TMPDIR, or give --containers docker",
+                            "cannot listen at {}: {error}; set another TMPDIR, or give --containers docker",
                             socket.display()
                         )
                     })?;
