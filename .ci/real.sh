@@ -125,6 +125,10 @@ findings() {
     python3 tests/deterministic/findings.py "$release" "$work/findings" "$@"
 }
 
+paths_of_records() {
+    python3 tests/deterministic/paths.py "$release" "$work/paths" mistakes
+}
+
 # Findings show stacks and the causes of the listed bugs, and the search over releases finds both regressions.
 ways_to_fixes() {
     tests/interop/install.sh postgresql && findings stacks && findings files && findings causes && findings libraries && findings releases

@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | `long-fault` | A fault holds up the command's work. | From 4.5 s after its start to its end | The exit code of a command that was still waiting |
 //! | `lost-member` | A JoinGroup waits 5 s longer than without faults. | Until the lost member's session has ended | The same |
-//! | `set-up` | A test runner reports a failed fixture or hook before the tests, and no other failure. | That trial | The exit code. The hunt reads the report in `test_runners.rs` |
+//! | `set-up` | A test runner reports a failed fixture or hook before the tests, and no other failure. | That trial | The exit code. The hunt reads the report in `test_runners/set_up.rs` |
 //! | `refused-send` | A send is refused for good. | The rest of that trial | The records whose sends have failed |
 //! | `recovery` | An episode has faults or further input. | From their end until the service has caught up | A delay beyond `within` of at most [`Recovery::seconds`]. No loss and no duplicate |
 

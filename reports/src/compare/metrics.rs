@@ -282,7 +282,7 @@ impl Comparison {
         let header = [self.first_column()]
             .into_iter()
             .chain(metrics.iter().map(|metric| metric.name))
-            .chain(has_broken.then_some("did not hold"));
+            .chain(has_broken.then_some("violated"));
         let rows = self.groups.iter().map(|group| {
             let broken = || {
                 Vec::from_iter(group.broken().iter().map(|(property, runs)| format!("{property} ×{runs}"))).join(", ")

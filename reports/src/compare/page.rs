@@ -77,7 +77,7 @@ impl Comparison {
         let header = [self.first_column(), "seed"]
             .into_iter()
             .chain(metrics.iter().map(|metric| metric.name))
-            .chain(["did not hold"]);
+            .chain(["violated"]);
         let rows = self.groups.iter().flat_map(|group| {
             group.runs.iter().map(move |run| {
                 let figures =
@@ -120,6 +120,6 @@ fn numbers(rows: &[Vec<String>]) -> String {
     let header = rows[0]
         .iter()
         .enumerate()
-        .map(|(nth, name)| if nth == 0 || name == "did not hold" { name.clone() } else { format!("#{name}") });
+        .map(|(nth, name)| if nth == 0 || name == "violated" { name.clone() } else { format!("#{name}") });
     table(&Vec::from_iter(Vec::from_iter(header).iter().map(String::as_str)), &rows[1..])
 }

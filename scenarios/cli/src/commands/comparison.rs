@@ -77,6 +77,12 @@ fn of_scenarios(request: &Request<'_>, out: &Path) -> Result<Comparison, Exit> {
     let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64), Wrong> {
         let source = select::files(std::slice::from_ref(path))?.remove(0);
         let mut scenario = Scenario::parse(source.clone()).map_err(LoadError::from)?;
+        if let Some(Sweep { knob, .. }) = &scenario.sweep {
+            let path = path.display();
+            note(format!(
+                "note: {path} runs only at its own value of {knob}; `tribunal sweep {path}` tries the others"
+            ));
+        }
         scenario.sweep =
             Some(Sweep { knob: String::new(), points: vec![SweepPoint { value: scenario.name.clone(), source }] });
         let sweep = SweepRequest { scenario, seeds: request.seeds, jobs, out: out.to_owned() };

@@ -22,7 +22,7 @@ macro_rules! exits {
 }
 
 exits! {
-    AllHeld = 0, "everything held";
+    AllHeld = 0, "everything passed";
     Failed = 1, "the tool failed";
     Usage = 2, "wrong usage, or no command";
     NothingSelected = 4, "nothing was selected";

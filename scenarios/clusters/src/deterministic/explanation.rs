@@ -27,6 +27,11 @@ pub(super) fn span(seconds: f64) -> Span {
     Span(((seconds * 1e9) as u64).max(1))
 }
 
+/// Its time in seconds.
+pub(super) fn first_fault(ran: &Ran) -> Option<f64> {
+    ran.trial.struck.iter().map(|struck| struck.at.as_secs_f64()).reduce(f64::min)
+}
+
 /// From a finding's first step to its first violation.
 fn period(finding: &Finding, trial: &Trial) -> RangeInclusive<f64> {
     let violation =
@@ -149,7 +154,7 @@ impl DeterministicWorld {
 
     /// What the hosts have complained of before the first fault, and in a run without faults up to a time.
     fn usual_complaints(&self, plan: &Plan, bugs: &[Bug], ran: &Ran, until: Option<f64>) -> SortedSet<u64> {
-        let first_fault = ran.trial.struck.iter().map(|struck| struck.at.as_secs_f64()).reduce(f64::min);
+        let first_fault = first_fault(ran);
         let mut usual = ran.events.complaints(&(f64::MIN..=first_fault.unwrap_or(0.0).next_down()));
         if let Some((from, to)) = first_fault.zip(until)
             && !ran.events.complaints(&(from..=to)).is_subset(&usual)

@@ -11,7 +11,7 @@ use tribunal_model::ProgramProperty;
 use tribunal_process::{Following, ProcessStacks};
 use tribunal_service::path::Explanation;
 
-use super::explanation::span;
+use super::explanation::{first_fault, span};
 use super::{DeterministicWorld, Ran};
 
 /// The user's own programs, if the plan checks their records.
@@ -40,7 +40,8 @@ impl DeterministicWorld {
             libraries.map(|(name, version)| format!("{} {version}", name.replace("kafkajs", "KafkaJS"))),
         );
         let usual = if ran.trial.struck.is_empty() { &SortedSet::new() } else { usual };
-        let mut explanation = records.explain(followed.activities, &ran.events, usual, &libraries)?;
+        let mut explanation =
+            records.explain(followed.activities, &ran.events, (usual, first_fault(ran)), &libraries)?;
         let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, bugs, &explanation)).flatten();
         let is_of_program = |name: &String| ProgramProperty::from_name(name).is_some();
         let finding = ran.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;

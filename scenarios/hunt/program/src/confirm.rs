@@ -29,6 +29,8 @@ const VIOLATED: i32 = 100;
 const RUNS: u32 = 5;
 /// A failure that has always reproduced is not repeated beyond this time, nor beyond the budget.
 const REPEAT_FOR: Duration = Duration::from_secs(30);
+/// The run that explains a finding has this time, even if shrinking has left none.
+const EXPLAINS_WITHIN: Duration = Duration::from_secs(60);
 /// The control runs without faults that each repeat adds that has passed.
 const CONTROLS_PER_MISS: u32 = 4;
 /// The most faults that a signature names. Only a trial that could not be shrunk has more.
@@ -169,7 +171,9 @@ impl Hunter<'_> {
         replay.args((!simulated.has_report).then_some("--no-report")).envs(secrets.variables.iter().cloned());
         let mut replay = Process::spawn(replay.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()))?;
         let _end = Watchdog::of_process(&replay)?;
-        let status = replay.wait(&|| self.is_too_late(), Duration::ZERO);
+        let began = Instant::now();
+        let is_late = || self.is_interrupted() || self.is_too_late() && began.elapsed() >= EXPLAINS_WITHIN;
+        let status = replay.wait(&is_late, Duration::ZERO);
         // The next finding replaces the run folder.
         if let Some(folder) =
             simulated.record_folder.as_ref().filter(|_| simulated.has_report && status.code() == Some(VIOLATED))
@@ -189,8 +193,12 @@ impl Hunter<'_> {
     ) -> Result<String, Problem> {
         let signature = blame.signature.clone();
         if lock(self.state).causes.insert(blame.cause.clone(), signature.clone()).is_none() {
-            let began = Instant::now();
+            let (began, is_cut_short) =
+                (Instant::now(), self.shrinks() && self.is_too_late() && blame.faults.len() > 1);
             let finding = self.finding(blame, scenario, trial, reproduced)?;
+            lock(self.state).record.warnings.extend(is_cut_short.then(|| {
+                format!("shrinking has not ended, so {} may have needless faults; raise --budget", finding.scenario)
+            }));
             lock(self.state).saving += began.elapsed();
             let findings = &mut lock(self.state).record.findings;
             match findings.iter_mut().find(|kept| kept.signature == signature) {

@@ -75,6 +75,8 @@ use crate::shrink::Shrinker;
 const FEW_RUNS: f64 = 4.5;
 /// The time past the budget after which even the trials that confirm a failure are cancelled.
 const CONFIRMS_WITHIN: Duration = Duration::from_secs(90);
+/// The same in simulated time if the user has set no budget. A finding with many faults is of little use.
+const CONFIRMS_BY_DEFAULT_WITHIN: Duration = Duration::from_secs(300);
 /// The time past its deadline that a trial with many faults has for its checks and tear-down. A cancelled one has no results.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
 /// A simulated hunt of a slow command raises the default budget as far as this.
@@ -389,8 +391,13 @@ impl Hunter<'_> {
 
     /// Whether not even a failure may be confirmed any more.
     fn is_too_late(&self) -> bool {
-        self.is_interrupted()
-            || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + CONFIRMS_WITHIN)
+        self.is_interrupted() || self.confirms_until().is_some_and(|end| Instant::now() >= end)
+    }
+
+    fn confirms_until(&self) -> Option<Instant> {
+        let is_patient = self.more.has_default_budget && self.options.is_simulated();
+        let within = if is_patient { CONFIRMS_BY_DEFAULT_WITHIN } else { CONFIRMS_WITHIN };
+        self.started.checked_add(self.options.budget?.saturating_add(within))
     }
 
     fn is_interrupted(&self) -> bool {

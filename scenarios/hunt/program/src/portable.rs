@@ -14,7 +14,7 @@ use tribunal_hunt::internal::reduce;
 use tribunal_process::inherited_variables;
 
 use crate::trial::{Course, Trial};
-use crate::{CONFIRMS_WITHIN, Hunter, Problem};
+use crate::{Hunter, Problem};
 
 /// After this time, and that of a few trials, a finding is saved as it is.
 const SEARCHES_FOR: Duration = Duration::from_secs(60);
@@ -197,8 +197,7 @@ impl Hunter<'_> {
         let (seed, until) =
             (self.options.template.scenario.plan.seed, Instant::now() + SEARCHES_FOR + trial.wall * FEW_TRIALS);
         // The saved file is still to be run once.
-        let end =
-            self.options.budget.map(|budget| self.started + (budget + CONFIRMS_WITHIN).saturating_sub(2 * trial.wall));
+        let end = self.confirms_until().map(|end| end.checked_sub(2 * trial.wall).unwrap_or(self.started));
         let until = end.map_or(until, |end| end.min(until));
         let search =
             Search { hunter: self, scenario, symptom: trial.symptom(), course: trial.quickest_course(), seed, until };

@@ -59,11 +59,11 @@ pub(crate) fn hunt(
     record.program_hash = options.program_hash();
     progress(&record, 0, "listing the tests");
     let mut tests = runner.tests(&options.passing_run(runner.listing(), &is_over)?.output, began);
-    tests.stable_sort_by_key(|(name, _)| !name.to_lowercase().contains("kafka"));
+    tests.stable_sort_by_key(|test| !test.name.to_lowercase().contains("kafka"));
     let (mut rest, mut turn, mut problem) = (&tests[..], Turn::default(), None);
     // The tests without requests: all of them, and those since the last one with requests.
     let (mut silent, mut silent_in_a_row) = (0, 0);
-    while let [(name, _), ..] = rest
+    while let [Test { name, .. }, ..] = rest
         && problem.is_none()
         && !is_over()
         && (!options.fail_fast || record.findings.is_empty())
@@ -129,7 +129,7 @@ pub(crate) fn hunt(
 }
 
 fn not_hunted(rest: &[Test]) -> Option<String> {
-    let (first, _) = rest.first()?;
+    let first = &rest.first()?.name;
     Some(format!(
         "the hunt has ended before {}, from {first} on; raise --budget, or select them in the command",
         count(rest.len() as u64, "test")

@@ -36,6 +36,8 @@ pub(super) struct Call {
     pub(super) sent: Vec<u8>,
     pub(super) received: Vec<u8>,
     pub(super) outcome: Outcome,
+    /// Whether it fails in the same way without faults.
+    pub(super) is_usual: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -133,9 +135,22 @@ impl Call {
 
     /// Something that happens to the same process at another time.
     pub(super) fn event(&self, at: f64, kind: Kind) -> Call {
-        let (origin, connection, peer, sent, received) = Default::default();
+        let (origin, connection, peer, sent, received, is_usual) = Default::default();
         let (process, outcome) = (self.process.clone(), Outcome::Done(String::new()));
-        Call { at, ended: at, process, tree: self.tree, origin, connection, peer, kind, sent, received, outcome }
+        Call {
+            at,
+            ended: at,
+            process,
+            tree: self.tree,
+            origin,
+            connection,
+            peer,
+            kind,
+            sent,
+            received,
+            outcome,
+            is_usual,
+        }
     }
 }
 
@@ -174,11 +189,23 @@ pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64)
     let (mut brokers, mut servers) = (SortedMap::<_, BrokerConnection>::new(), SortedMap::<_, ServerConnection>::new());
     let mut pauses = SortedMap::new();
     for one in activities.into_iter().filter(|one| events.seconds(one.at) < until) {
-        let (at, (connection, peer, sent, received)) = (events.seconds(one.at), Default::default());
+        let (at, (connection, peer, sent, received, is_usual)) = (events.seconds(one.at), Default::default());
         let (process, origin) = (one.command.trim_start_matches("app ").into(), (one.call, one.thread));
         let (kind, outcome) = (Kind::Connect, Outcome::Done(String::new()));
-        let call =
-            Call { at, ended: at, process, tree: one.tree, origin, connection, peer, kind, sent, received, outcome };
+        let call = Call {
+            at,
+            ended: at,
+            process,
+            tree: one.tree,
+            origin,
+            connection,
+            peer,
+            kind,
+            sent,
+            received,
+            outcome,
+            is_usual,
+        };
         match one.what {
             Act::Connection(link, transfer) => {
                 let peer = if link.is_to_broker { "Kafka" } else { &link.host }.to_owned();

@@ -138,7 +138,13 @@ pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord) -> Path {
 }
 
 /// Adds the failures of the processes that have had the record. A process for which `is_unfinished` holds counts until its end.
-pub(super) fn add_failures(path: &mut Path, calls: &[Call], since: f64, is_unfinished: impl Fn(&Call) -> bool) {
+/// `since` has the time from which each app's failures can matter.
+pub(super) fn add_failures(
+    path: &mut Path,
+    calls: &[Call],
+    since: &SortedMap<&str, f64>,
+    is_unfinished: impl Fn(&Call) -> bool,
+) {
     let mut periods = SortedMap::<Tree, (f64, f64)>::new();
     for call in path.keys().map(|at| &calls[*at]) {
         let end = if is_unfinished(call) || call.outcome == Outcome::Open { f64::MAX } else { call.ended };
@@ -146,7 +152,8 @@ pub(super) fn add_failures(path: &mut Path, calls: &[Call], since: f64, is_unfin
     }
     let (end, mut have_logged) = (calls.last().map_or(0.0, |last| last.at), SortedSet::new());
     let involved = SortedSet::from_iter(path.keys().map(|at| calls[*at].app()));
-    for (at, call) in calls.iter().enumerate() {
+    for (at, call) in calls.iter().enumerate().filter(|(_, call)| !call.is_usual) {
+        let since = since[call.app()];
         // An app that should have got the record and has not may have been held up by an earlier one.
         let of_absent = (!involved.contains(call.app()) && is_unfinished(call)).then_some((since, f64::MAX));
         let Some((first, last)) = periods.get(&call.tree).copied().or(of_absent) else { continue };

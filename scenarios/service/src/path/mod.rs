@@ -21,7 +21,7 @@ use tribunal_reports::{PathRow, RecordPath};
 use tribunal_world::internal::Remedy;
 
 pub(crate) use self::calls::mentions;
-use self::calls::{Call, Kind, Partition};
+use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;
 use self::steps::Step;
 
@@ -93,17 +93,31 @@ fn add_host_events(calls: &mut Vec<Call>, events: &HostEvents, usual: &SortedSet
     *calls = added;
 }
 
+/// Marks the errors that a server also gives before the first fault, such as to a client's probe for a newer feature.
+fn mark_usual_errors(calls: &mut [Call], first_fault: Option<f64>) {
+    let error_of = |call: &Call| match (&call.kind, &call.outcome) {
+        (Kind::Request(request), Outcome::Failed(error)) if !call.received.is_empty() => {
+            Some((request.name.clone(), error.clone()))
+        }
+        _ => None,
+    };
+    let early = calls.iter().take_while(|call| first_fault.is_some_and(|first| call.at < first));
+    let usual = SortedSet::from_iter(early.filter_map(error_of));
+    calls.iter_mut().for_each(|call| call.is_usual = error_of(call).is_some_and(|error| usual.contains(&error)));
+}
+
 impl RecordsToFollow {
-    /// `usual` has the complaints of a healthy run. `None` if no call concerns the records.
+    /// `usual` has the complaints of a healthy run, and `first_fault` is in seconds. `None` if no call concerns the records.
     pub fn explain(
         &self,
         activities: Vec<Activity>,
         events: &HostEvents,
-        usual: &SortedSet<u64>,
+        (usual, first_fault): (&SortedSet<u64>, Option<f64>),
         libraries: &[String],
     ) -> Option<Explanation> {
         let mut calls = calls::decode(activities, events, self.judged_at);
         add_host_events(&mut calls, events, usual, self.judged_at);
+        mark_usual_errors(&mut calls, first_fault);
         let (other, compared) = self.most_usual(&calls).unzip();
         let compared = compared.unwrap_or_default();
         let paths = self.harmed.iter().map(|record| (record, self.steps_of_harmed(record, &calls, &compared)));
@@ -182,8 +196,21 @@ impl RecordsToFollow {
             .first()
             .map_or(f64::MIN, |usual| usual.call.at)
             .min(own.first().map_or(f64::MAX, |first| first.call.at));
+        // Once it is lost, what an app did long before the record could reach it says nothing.
+        let passed_on =
+            own.iter().rfind(|step| step.call.is_effect() && step.call.is_done() && self.harm == Harm::Lost);
+        let since_for = |app: &str| {
+            let has_failed = |call: &&Call| call.app() == app && call.has_failed() && !call.is_usual;
+            let last_failure = |until| calls.iter().take_while(|call| call.at < until).filter(has_failed).last();
+            passed_on.and_then(|step| last_failure(step.call.at)).map_or(since, |call| call.at.max(since))
+        };
+        let since = SortedMap::from_iter(
+            SortedSet::from_iter(calls.iter().map(Call::app))
+                .into_iter()
+                .map(|app| (app, if own.iter().any(|step| step.call.app() == app) { since } else { since_for(app) })),
+        );
         follow::add_races(&mut path, calls, record);
-        follow::add_failures(&mut path, calls, since, |call| {
+        follow::add_failures(&mut path, calls, &since, |call| {
             compared.is_empty() || unfinished.get(&call.tree).copied().unwrap_or(first_lacking == Some(call.app()))
         });
         steps::steps(&path, calls, &record.identity)

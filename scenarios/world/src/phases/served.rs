@@ -47,6 +47,8 @@ pub(super) struct Served {
     /// Who has added a fault, by its index.
     origins: SortedMap<usize, &'static str>,
     told: lines::Reported,
+    /// The last episode that has begun.
+    episode: u32,
     /// The number of requests that were handed to simulated brokers.
     asked: u32,
     /// Whether the history lacks the program's last requests.

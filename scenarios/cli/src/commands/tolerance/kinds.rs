@@ -29,7 +29,10 @@ pub(super) fn of(scenario: &Scenario) -> Result<Vec<Kind>, String> {
             _ => None,
         });
         let mut own = Vec::from_iter(producers.clone().filter(|producer| producer.topic == topic.name).map(Some));
-        let mut notes = Vec::new();
+        let mut notes = Vec::from_iter(
+            (!scenario.faults.is_empty())
+                .then(|| "the check chooses its own faults; `tribunal run` injects the file's".to_owned()),
+        );
         if own.is_empty() {
             // As in a drill. A deployment has the settings of producers, but not their topics.
             own.push(producers.clone().next());

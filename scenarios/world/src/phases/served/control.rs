@@ -6,7 +6,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
 use tribunal_core::Broker;
-use tribunal_language::internal::{Action, Fault, Plan, Target};
+use tribunal_language::internal::{Action, Fault, Plan, Target, Trigger};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_reports::FaultRecord;
@@ -100,6 +100,9 @@ impl Control<'_, '_> {
     /// Lets the trigger of a fault come true.
     #[doc(hidden)]
     pub fn trigger(&mut self, fault: usize) {
+        if let Trigger::Episode(number) = self.plan().faults[fault].trigger {
+            self.0.served.episode = self.0.served.episode.max(number);
+        }
         let at = self.now() + self.plan().faults[fault].after;
         self.0.faults.plan_fault(&mut self.0.kernel, at, fault, None);
     }

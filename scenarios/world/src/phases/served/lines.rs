@@ -2,8 +2,9 @@
 
 use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_faults::Effect;
-use tribunal_language::internal::{Action, RequestFault, ServiceAction, Target};
+use tribunal_language::internal::{Action, RequestFault, ServiceAction, Target, Trigger};
 use tribunal_reports::FaultRecord;
+use tribunal_reports::words::count;
 
 use crate::Node;
 use crate::build::ADMIN;
@@ -144,9 +145,19 @@ impl Run<'_> {
     /// The other faults, in sentences.
     pub(super) fn without_effect(&self) -> Vec<String> {
         let armed = self.kernel.observer().requests.borrow();
+        let later_episode = |trigger: &Trigger| match *trigger {
+            Trigger::Episode(number) if number > self.served.episode => Some(number),
+            _ => None,
+        };
+        let later = Vec::from_iter(self.whole_plan().faults.iter().filter_map(|fault| later_episode(&fault.trigger)));
+        let of_later = later.iter().min().map(|first| {
+            let faults = count(later.len() as u64, "fault");
+            format!("the run ended before episode {first}, so it never injected the {faults} from there on")
+        });
         let sentences = self.whole_plan().faults.iter().enumerate().filter_map(|(index, fault)| {
             let (name, line, origin) = (fault.action.name(), fault.line, self.origin(index));
             Some(match self.happened(index) {
+                None if later_episode(&fault.trigger).is_some() => return None,
                 None if armed.triggered.contains(&index) => {
                     format!("{}{origin}, matched no request; check its keys", self.describe(index))
                 }
@@ -169,7 +180,7 @@ impl Run<'_> {
                 ),
             })
         });
-        sentences.chain(self.refusals()).collect()
+        sentences.chain(of_later).chain(self.refusals()).collect()
     }
 
     pub(super) fn fault_records(&self) -> Vec<FaultRecord> {

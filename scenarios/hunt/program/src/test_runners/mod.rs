@@ -1,0 +1,235 @@
+//! The commands with which test runners list their tests, and run some of them.
+
+mod listings;
+mod set_up;
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use regex_lite::{Regex, escape};
+use tribunal_contract::SortedSet;
+
+pub(crate) use self::set_up::failed_set_up;
+
+/// The options of the runners and their common plug-ins whose value may be a path.
+const WITH_PATH: &str = "-c -k -m -p -r --basetemp --confcutdir --config --config-file --cov --coverageDirectory --deselect --dir \
+    --exclude --file --globalSetup --globalTeardown --ignore --import --junit-xml --junitxml --outputFile --project --projects \
+    --require --root --rootDir --rootdir --roots --setupFiles --setupFilesAfterEnv --testPathIgnorePatterns --testPathPattern";
+/// With these, a runner of JavaScript selects tests or reports them in its own way.
+const OF_OWN_SELECTION: &str = "-R -f -g -t --fgrep --grep --json --outputFile --reporter --testNamePattern";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Go,
+    /// What `go test -c` writes.
+    GoBinary,
+    Jest,
+    Maven,
+    Mocha,
+    Node,
+    Pytest,
+    Vitest,
+}
+
+/// A command that runs a suite.
+pub(crate) struct Runner {
+    kind: Kind,
+    /// The words up to the place for further options.
+    head: Vec<String>,
+    rest: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Test {
+    /// As a finding shows it.
+    pub(crate) name: String,
+    /// What selects it: names, or for some runners patterns. Node also needs those of its subtests.
+    selectors: SortedSet<String>,
+    /// For a runner that would otherwise load every file.
+    file: Option<String>,
+    /// Whether Maven runs it with Failsafe.
+    is_integration_test: bool,
+}
+
+impl Runner {
+    /// `None` for another command, and for one whose own selection cannot be combined with a second one.
+    pub(crate) fn of(command: &[String]) -> Option<Runner> {
+        Runner::of_script(command, Path::new("package.json")).or_else(|| Runner::named_in(command))
+    }
+
+    fn named_in(command: &[String]) -> Option<Runner> {
+        let has = |flag: &str| command.iter().any(|word| word.split('=').next() == Some(flag));
+        let is_free = !OF_OWN_SELECTION.split(' ').any(has);
+        command.iter().enumerate().find_map(|(at, word)| {
+            let (kind, length) = match word.rsplit('/').next().filter(|_| !word.contains(' '))? {
+                "go" if command.get(at + 1)? == "test" && !has("-run") && !has("-C") => (Kind::Go, 2),
+                "jest" | "jest.js" if is_free => (Kind::Jest, 1),
+                "mocha" | "mocha.js" if is_free => (Kind::Mocha, 1),
+                "mvn" | "mvnw" if ["integration-test", "test", "verify"].into_iter().any(has) => (Kind::Maven, 1),
+                "node" if has("--test") && !has("--test-name-pattern") && !has("--test-reporter") => (Kind::Node, 1),
+                "py.test" | "pytest" => (Kind::Pytest, 1),
+                "vitest" if is_free => (Kind::Vitest, 1),
+                name if at == 0 && name.ends_with(".test") && !has("-test.run") => (Kind::GoBinary, 1),
+                _ => return None,
+            };
+            let (head, rest) = command.split_at(at + length);
+            Some(Runner { kind, head: head.to_vec(), rest: rest.to_vec() })
+        })
+    }
+
+    /// For `npm test` or `npm run NAME`, if the script is one call of a runner.
+    fn of_script(command: &[String], package: &Path) -> Option<Runner> {
+        let (own, passed) = command.split_at(command.iter().position(|word| word == "--").unwrap_or(command.len()));
+        let name = match &own.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+            ["npm", "t" | "test"] => "test",
+            ["npm", "run", name] => name,
+            _ => return None,
+        };
+        let package: serde_json::Value = serde_json::from_slice(&std::fs::read(package).ok()?).ok()?;
+        let script = package["scripts"][name].as_str().filter(|script| !script.contains(['&', ';', '|', '>']))?;
+        let rest = passed.get(1..).unwrap_or_default().to_vec();
+        let inner = Runner::named_in(&Vec::from_iter(script.split_whitespace().map(String::from).chain(rest.clone())))?;
+        // Node takes no option after a file.
+        (inner.kind != Kind::Node || inner.rest.iter().all(|word| word.starts_with('-'))).then(|| Runner {
+            kind: inner.kind,
+            head: [own, &["--".to_owned()]].concat(),
+            rest,
+        })
+    }
+
+    fn with(&self, first: impl IntoIterator<Item = impl Into<String>>, last: &[impl AsRef<str>]) -> Vec<String> {
+        let last = last.iter().map(|word| word.as_ref().to_owned());
+        self.head.iter().cloned().chain(first.into_iter().map(Into::into)).chain(last).collect()
+    }
+
+    /// The command after which [`Runner::tests`] knows them. Maven and Node must run the suite for that.
+    pub(crate) fn listing(&self) -> Vec<String> {
+        // Jest and Vitest report the tests that they skip.
+        const NO_TEST: &str = "--testNamePattern=(?!)";
+        match self.kind {
+            Kind::Go => self.with(["-list=.", "-count=1"], &self.rest),
+            Kind::GoBinary => self.with(["-test.list=."], &self.rest),
+            Kind::Jest => self.with(&self.rest, &["--json", NO_TEST]),
+            Kind::Maven => self.with(&self.rest, &[""; 0]),
+            Kind::Mocha => self.with(&self.rest, &["--dry-run", "--reporter=json"]),
+            Kind::Node => self.with(["--test-reporter=tap"], &self.rest),
+            Kind::Pytest => self.with(&self.rest, &["--collect-only", "--verbosity=-1"]),
+            Kind::Vitest => self.with(&self.rest, &["--reporter=json", NO_TEST]),
+        }
+    }
+
+    /// The tests, given the output of the listing and the time at which it began.
+    pub(crate) fn tests(&self, output: &str, began: SystemTime) -> Vec<Test> {
+        listings::tests(self.kind, output, began)
+    }
+
+    /// The command that runs only these tests.
+    pub(crate) fn only(&self, tests: &[Test]) -> Vec<String> {
+        let selectors = |is_chosen: &dyn Fn(&Test) -> bool| {
+            let all = tests.iter().filter(|test| is_chosen(test)).flat_map(|test| test.selectors.iter().cloned());
+            Vec::from_iter(SortedSet::from_iter(all))
+        };
+        let (all, given) = (selectors(&|_| true), &self.rest);
+        let any = format!("^({})$", all.join("|"));
+        let without = |is_selection: &dyn Fn(usize) -> bool| {
+            Vec::from_iter((0..given.len()).filter(|at| !is_selection(*at)).map(|at| given[at].clone()))
+        };
+        let is_path = |at: usize| {
+            given[at].split("::").next().is_some_and(|path| Path::new(path).exists())
+                && (at == 0 || WITH_PATH.split_whitespace().all(|option| option != given[at - 1]))
+        };
+        let in_files = |option: &str| {
+            let files = SortedSet::from_iter(tests.iter().filter_map(|test| test.file.clone()));
+            // Jest takes a path as a pattern.
+            let files = files.into_iter().map(|file| match self.kind {
+                Kind::Jest if file.contains(['(', '[', '+', '$']) => escape(&file),
+                _ => file,
+            });
+            self.with(without(&is_path), &Vec::from_iter([format!("{option}={any}")].into_iter().chain(files)))
+        };
+        match self.kind {
+            Kind::Go => self.with([&format!("-run={any}"), "-count=1"], &without(&|at| given[at] == "-count=1")),
+            Kind::GoBinary => self.with([format!("-test.run={any}")], given),
+            Kind::Jest | Kind::Vitest => in_files("--testNamePattern"),
+            Kind::Maven => {
+                let named = |key: &str, is_integration_test| {
+                    let names = selectors(&|test| test.is_integration_test == is_integration_test).join(",");
+                    format!("-D{key}={}", if names.is_empty() { "none" } else { &names })
+                };
+                let mut selection = vec![named("test", false), "-Dsurefire.failIfNoSpecifiedTests=false".to_owned()];
+                if given.iter().any(|word| ["integration-test", "verify"].contains(&word.as_str())) {
+                    selection.push(named("it.test", true));
+                    // The name has changed with Failsafe 3.
+                    selection.extend(["failsafe", "it"].map(|of| format!("-D{of}.failIfNoSpecifiedTests=false")));
+                }
+                let is_selection = |at: usize| ["-Dit.test=", "-Dtest="].iter().any(|key| given[at].starts_with(key));
+                self.with(without(&is_selection), &selection)
+            }
+            // Its other files may have the hooks of the whole suite.
+            Kind::Mocha => self.with(given, &[format!("--grep={any}")]),
+            Kind::Node => self.with([format!("--test-name-pattern={any}")], given),
+            Kind::Pytest => self.with(without(&is_path), &all),
+        }
+    }
+}
+
+fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("the pattern is valid")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(command: &str) -> Vec<String> {
+        command.split(' ').map(String::from).collect()
+    }
+
+    fn first_alone(command: &str, listed: &str) -> Option<String> {
+        let runner = Runner::of(&words(command))?;
+        Some(runner.only(&runner.tests(listed, SystemTime::now())[..1]).join(" "))
+    }
+
+    #[test]
+    fn a_test_is_selected_without_losing_the_users_options() {
+        let pytest = first_alone(
+            "python -m pytest -x src --cov src",
+            "src/t.py::test_a[x y]\nsrc/t.py::test_b\n\n2 tests collected",
+        );
+        assert_eq!(pytest.unwrap(), "python -m pytest -x --cov src src/t.py::test_a[x y]");
+        assert_eq!(
+            first_alone("go test ./...", "TestA\nTestAB\nok  \tx").unwrap(),
+            "go test -run=^(TestA)$ -count=1 ./..."
+        );
+        let node = first_alone("node --test", "# Subtest: a.b\n    # Subtest: inner\n# Subtest: c\n");
+        assert_eq!(node.unwrap(), r"node --test-name-pattern=^(a\.b|inner)$ --test");
+        let of_jest = r#"{ set-up
+{"testResults":[{"name":"t/a.js","assertionResults":[{"ancestorTitles":["x (y)"],"title":"z"}]}]}"#;
+        assert_eq!(
+            first_alone("npx jest --rootDir src src", of_jest).unwrap(),
+            r"npx jest --rootDir src --testNamePattern=^( ?x \(y\)( >)? z)$ t/a.js"
+        );
+        let of_mocha = "{\n  \"tests\": [{\"fullTitle\": \"x z\", \"file\": \"a.js\"}]\n}done";
+        assert_eq!(first_alone("mocha src", of_mocha).unwrap(), "mocha src --grep=^(x z)$");
+        for own_selection in ["go test -run TestA/x", "jest -t x"] {
+            assert_eq!(first_alone(own_selection, "TestA"), None);
+        }
+    }
+
+    #[test]
+    fn a_script_of_npm_gets_the_options_only_if_it_is_one_runner() {
+        let package = tempfile::NamedTempFile::new().unwrap();
+        let scripts = r#"{"scripts":{"test":"CI=1 vitest run","both":"tsc && jest","own":"node --test t"}}"#;
+        std::fs::write(&package, scripts).unwrap();
+        let listing = |command| Some(Runner::of_script(&words(command), package.path())?.listing().join(" "));
+        assert_eq!(listing("npm test -- -u").unwrap(), "npm test -- -u --reporter=json --testNamePattern=(?!)");
+        assert_eq!(["npm run both", "npm run own", "npm test -- -t x"].map(listing), [None, None, None]);
+    }
+
+    #[test]
+    fn maven_runs_an_integration_test_without_the_unit_tests() {
+        let test = Test { selectors: ["a.BIT#c".to_owned()].into(), is_integration_test: true, ..Test::default() };
+        let only = Runner::of(&words("mvn -o verify -Dit.test=*IT")).unwrap().only(&[test]).join(" ");
+        assert!(only.starts_with("mvn -o verify -Dtest=none -D") && only.contains(" -Dit.test=a.BIT#c "), "{only}");
+    }
+}
