@@ -88,9 +88,12 @@ fn cause(lines: &[&str]) -> Option<usize> {
             && (has(line, &["Error: ", "Exception: "]) || line.ends_with("Error") || line.ends_with("Exception"))
     };
     let error = |line: &&str| has(line, &["ERROR", "FATAL", "error: "]);
+    // Jest words the message of any library in its own way, below the name of the test.
+    let follows_test = |pair: &[&str]| begins(pair[0], &["● "]) && !pair[0].ends_with("● Console");
     lines
         .iter()
         .position(assertion)
+        .or_else(|| lines.windows(2).position(follows_test).map(|at| at + 1))
         .or_else(|| lines.iter().rposition(exception))
         .or_else(|| lines.iter().rposition(error))
 }
@@ -125,6 +128,7 @@ mod tests {
             assert_eq!((headline(&quoted), quoted.lines().count()), (Some(cause), LINES));
             assert!(quoted.ends_with("1 failed"));
         }
+        assert_eq!(headline("  ● Console\n log\n  ● orders › arrive\n  assert.equal(a, b)\nTime: 1 s"), Some("assert.equal(a, b)"));
         assert_eq!(headline(&excerpt(&format!("{noise}lost 3"))), Some("lost 3"));
     }
 }
