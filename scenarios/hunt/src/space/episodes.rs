@@ -43,7 +43,6 @@ const AT_THE_START: Choices = &[
     ("log.flush.offset.checkpoint.interval.ms", &["1000"]),
     ("log.index.size.max.bytes", &["1024"]),
     ("log.roll.ms", &["3000"]),
-    ("log.segment.delete.delay.ms", &["0"]),
     ("max.incremental.fetch.session.cache.slots", &["0", "8"]),
     ("metadata.log.max.record.bytes.between.snapshots", &["2048"]),
     ("num.network.threads", &["2"]),

@@ -96,6 +96,8 @@ fn cluster(scenario: &mut Scenario, can: Capabilities) {
     (cluster.offsets_retention, cluster.offsets_segment_bytes) = (usual.offsets_retention, usual.offsets_segment_bytes);
     cluster.link_spread = usual.link_spread;
     cluster.settings.0.remove("log.cleaner.dedupe.buffer.size");
+    // Kafka relies on this delay. Without it, the flush after a roll meets a deleted segment, and the broker exits (KAFKA-6624).
+    cluster.settings.0.remove("log.segment.delete.delay.ms");
     if !can.has(Feature::Repeatable) {
         // A busy machine would exceed shorter timeouts.
         (cluster.session_timeout, cluster.heartbeat_interval) = (usual.session_timeout, usual.heartbeat_interval);
