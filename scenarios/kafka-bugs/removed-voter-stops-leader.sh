@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Shows without Tribunal that removing a slow voter stops the active controller: removed-voter-stops-leader.sh KAFKA_HOME
-# It needs a JDK and the ports 19091 to 19093. It exits with 1 if the active controller has stopped.
+# Shows without Tribunal that removing a slow voter stops the active controller: removed-voter-stops-leader.sh KAFKA_HOME [leader]
+# With `leader`, it removes the active controller instead while that voter is slow, and shows that it keeps leading.
+# It needs a JDK and the ports 19091 to 19093. It exits with 1 if it has shown the defect.
 set -euo pipefail
 java=(java -XX:TieredStopAtLevel=1 -Dorg.apache.logging.log4j.level=INFO -cp "$(realpath "${1:?give the folder of a Kafka release}")/libs/*")
 cd "$(mktemp -d)"
@@ -22,6 +23,14 @@ class Remove { public static void main(String[] args) throws Exception {
     try (var admin = Admin.create(java.util.Map.<String, Object>of("bootstrap.controllers", args[0]))) {
         var quorum = admin.describeMetadataQuorum().quorumInfo().get();
         var slow = quorum.voters().stream().filter(one -> one.replicaId() != quorum.leaderId()).findFirst().get();
+        if (args.length > 4) {
+            var leader = quorum.voters().stream().filter(one -> one.replicaId() == quorum.leaderId()).findFirst().get();
+            new ProcessBuilder("sh", "-c", "kill -STOP $0; sleep 2.4; kill -CONT $0", args[slow.replicaId()]).start();
+            Thread.sleep(100);
+            admin.removeRaftVoter(leader.replicaId(), leader.replicaDirectoryId());
+            Thread.sleep(30000);
+            return;
+        }
         System.out.println("controller " + quorum.leaderId() + " leads, and " + slow.replicaId() + " pauses while it is removed");
         var endpoints = java.util.Set.copyOf(quorum.nodes().get(slow.replicaId()).endpoints());
         for (int pause : new int[] {2500, 1900, 2800, 2200, 1600}) {
@@ -37,6 +46,12 @@ class Remove { public static void main(String[] args) throws Exception {
 } }
 END
 while [[ $(grep -l 'Kafka Server started' ./?.log | wc -l) != 3 ]] && ((SECONDS < 180)); do sleep 1; done
-"${java[@]}" Remove.java "$servers" "${controllers[@]}" 2>remove.log | grep leads
+"${java[@]}" Remove.java "$servers" "${controllers[@]}" "${@:2}" 2>remove.log | grep leads || true
 echo "the logs are in $PWD"
+if [[ $# -gt 1 ]]; then
+    leader=$(grep -ho '"leaderId":[0-9]*' data-?/*/quorum-state | sort -u | cut -d: -f2)
+    voters=$(grep -h 'Latest set of voters' ./?.log | tail -1 | grep -o '[0-9]=VoterNode' | cut -c1 | paste -sd' ')
+    echo "after 30 s controller $leader leads, and the voters are $voters"
+    [[ $voters == *"$leader"* ]] || exit 1
+fi
 if grep -A 2 'Encountered fatal fault' ./?.log; then exit 1; fi

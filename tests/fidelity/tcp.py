@@ -1,5 +1,6 @@
-"""Runs the same programs in the simulator and between network namespaces: tcp.py TRIBUNAL WORK. It needs root, iproute2 and nftables.
+"""Runs the same programs in the simulator and between network namespaces: tcp.py TRIBUNAL WORK [CASE…].
 
+It needs root, iproute2, nftables, and an idle computer, because a late probe on Linux can fall on the other side of a fault's end.
 One side is measured, and the other meets the faults. Their results must agree, and their times within a factor of two.
 """
 
@@ -13,7 +14,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-TRIBUNAL, WORK = (Path(one).resolve() for one in sys.argv[1:])
+TRIBUNAL, WORK = (Path(one).resolve() for one in sys.argv[1:3])
 PEER = [sys.executable, "-S", str(Path(__file__).with_name("peer.py").resolve())]
 ACTS_AT, END, SLACK = 2, 12, 0.3
 NETS = {"client": "192.0.2", "server": "198.51.100"}
@@ -139,6 +140,7 @@ def main():
         for order, stage, fault in itertools.product(itertools.permutations(NETS), STAGES, FAULTS)
         if order[0] == "client" or stage not in STAGES[:2]
     }
+    cases = {name: cases[name] for name in sys.argv[3:] or cases}
     on_linux, wrong = {}, 0
     with ThreadPoolExecutor(64) as pool:
         for name, case in cases.items():

@@ -128,7 +128,10 @@ mod tests {
             assert_eq!((headline(&quoted), quoted.lines().count()), (Some(cause), LINES));
             assert!(quoted.ends_with("1 failed"));
         }
-        assert_eq!(headline("  ● Console\n log\n  ● orders › arrive\n  assert.equal(a, b)\nTime: 1 s"), Some("assert.equal(a, b)"));
+        assert_eq!(
+            headline("  ● Console\n log\n  ● orders › arrive\n  assert.equal(a, b)\nTime: 1 s"),
+            Some("assert.equal(a, b)")
+        );
         assert_eq!(headline(&excerpt(&format!("{noise}lost 3"))), Some("lost 3"));
     }
 }

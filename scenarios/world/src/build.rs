@@ -20,7 +20,7 @@ use crate::apps::{AdminAppConfig, ConsumerAppConfig, MemberAppConfig, ProducerAp
 pub(super) use self::clients::clients;
 pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober, transfer_time};
-pub use self::settings::{apply_settings, broker_settings, conditions, note_on_changed_defaults};
+pub use self::settings::{apply_settings, broker_settings, conditions, note_on_changed_defaults, note_on_own_brokers};
 pub(super) use self::settings::{
     bandwidth, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
 };

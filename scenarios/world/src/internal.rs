@@ -5,7 +5,7 @@
 
 pub use crate::build::{
     apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic,
-    note_on_changed_defaults, producers,
+    note_on_changed_defaults, note_on_own_brokers, producers,
 };
 pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;

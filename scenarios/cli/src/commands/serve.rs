@@ -183,7 +183,11 @@ fn in_process(
         blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
         Some(blank)
     });
-    script.iter_mut().for_each(|script| script.adopt(&config.settings));
+    if let Some(script) = &mut script {
+        script.adopt(&config.settings);
+        let changed = tribunal_world::internal::note_on_own_brokers(&script.plan, &config.settings);
+        changed.iter().for_each(|changed| note(format!("note: {changed}")));
+    }
     if let Some(script) = script.as_mut().filter(|_| args.scenario.is_some() && args.record_values != RecordValues::All)
     {
         script.reads_requests = false;

@@ -60,17 +60,9 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
         Some(_) => (loses_power && !can.has(Feature::Internals))
             .then_some("a power loss here also takes records that were synced for flush.ms; --world sim keeps them"),
     };
-    let own = broker_settings(plan);
-    let values =
-        settings::BROKER.iter().filter(|known| known.default.is_some()).filter_map(|known| match known.support {
-            Support::Field(get, _) => Some((known.name, get(&own)?)),
-            _ => None,
-        });
     // Brokers in child processes report their own, and programs get those of `serve`.
-    let is_ours = plan.live.commands().is_empty()
-        && can.has(Feature::Internals)
-        && plan.cluster.defaults == Some(Defaults::Kafka);
-    let changed = is_ours.then(|| note_on_changed_defaults(plan, values)).flatten();
+    let is_ours = plan.live.commands().is_empty() && can.has(Feature::Internals) && can.has(Feature::Repeatable);
+    let changed = is_ours.then(|| note_on_own_brokers(plan, &broker_settings(plan))).flatten();
     ignored.into_iter().chain(on_kafka).chain(changed).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
 }
 
@@ -86,6 +78,18 @@ pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n 
     let changed = Vec::from_iter(changed.map(|(name, value)| format!("{name}={value}")));
     (plan.cluster.defaults == Some(Defaults::Kafka) && !changed.is_empty())
         .then(|| format!("these broker settings differ from Kafka's defaults: {}", changed.join(", ")))
+}
+
+/// The same for Tribunal's brokers with these settings.
+#[doc(hidden)]
+pub fn note_on_own_brokers(plan: &Plan, own: &BrokerConfig) -> Option<String> {
+    let kafka = BrokerConfig::new(0, Vec::new());
+    let values = settings::BROKER.iter().filter_map(|known| match known.support {
+        // Kafka states some defaults in another unit, under another name.
+        Support::Field(get, _) if known.default.is_some() || get(own) != get(&kafka) => Some((known.name, get(own)?)),
+        _ => None,
+    });
+    note_on_changed_defaults(plan, values)
 }
 
 /// A note for each altered broker setting that topics override.
