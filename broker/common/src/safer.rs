@@ -29,8 +29,8 @@ crate::named! {
             "a broker found damage below its recovery point: Kafka could have started with the damaged log";
         DamagedCheckpoint = "An offset or leader-epoch checkpoint is garbage",
             "a broker rebuilt a damaged checkpoint file: Kafka would have refused to start";
-        SegmentGap = "A compacted log has a gap between segments",
-            "a broker truncated a compacted log at a gap between segments: Kafka would not have noticed the missing records";
+        SegmentGap = "A log has a gap between segments",
+            "a broker truncated a log at a gap between segments: Kafka would not have noticed the missing records";
         MarkerKept = "A replica is out of the ISR during compaction",
             "compaction kept a transaction marker while a replica was out of the ISR: Kafka could have removed it before the replica had it";
         ContradictoryOffsets = "Record offsets contradict their batch header",

@@ -163,7 +163,7 @@ impl Recovery<'_> {
                 continue;
             }
             if i > first && !self.config.meets(expected, base, self.holes_to) {
-                self.safer.add_if(SaferPath::SegmentGap, self.config.gaps);
+                self.safer.add_if(SaferPath::SegmentGap, expected < base);
                 let why = Unsound::Place { expected, found: base };
                 self.report.loss = Some(Loss::new(expected, base, 0, why));
                 self.remove_from(i, disk)?;
