@@ -74,6 +74,7 @@ def compose():
 os.environ["PATH"] = f"{HERE.parents[1]}/target/interop/suites/bin:{os.environ['PATH']}"
 for part in sys.argv[3:]:
     shutil.rmtree(WORK / part, ignore_errors=True)
-    os.chdir(shutil.copytree(HERE / part, WORK / part))
+    # The suites share an init script.
+    os.chdir(shutil.copytree(HERE, WORK / part) / part)
     suite(*SUITES[part]) if part in SUITES else {"compose": compose, "images": images}[part]()
     print(f"PASS {part}", flush=True)
