@@ -53,7 +53,7 @@ impl Failure {
 
     /// Writes the run's folder, including the scenario.
     pub(super) fn write(&mut self, bugs: &[Bug], out: &Path, report: bool, world: &dyn World) -> Result<(), RunError> {
-        let folder = run_into_folder(&self.plan, bugs, out, report, world)?;
+        let (folder, _lock) = run_into_folder(&self.plan, bugs, out, report, world)?;
         folder.write_text("scenario.toml", &self.scenario.to_toml())?;
         self.folder = Some(folder.path().to_owned());
         Ok(())
@@ -85,23 +85,23 @@ impl Failure {
     }
 }
 
-/// Runs a plan, and writes its folder below `out`.
+/// Runs a plan, and writes its folder below `out`. Other hunts leave the folder alone until the second result is dropped.
 pub(crate) fn run_into_folder(
     plan: &Arc<Plan>,
     bugs: &[Bug],
     out: &Path,
     report: bool,
     world: &dyn World,
-) -> Result<RunFolder, RunError> {
+) -> Result<(RunFolder, Option<std::fs::File>), RunError> {
     let path = RunFolder::path_of(out, &plan.scenario, plan.seed);
-    let _beside_other_hunts = RunFolder::wait_for(path.parent().unwrap_or(out))?;
+    let lock = RunFolder::wait_for(path.parent().unwrap_or(out))?;
     // The request names the plan in this folder, so an earlier one there would count as its input, and be kept.
     RunFolder::create(&path)?;
     let name = path.join("plan.toml").display().to_string();
     let request = RunRequest { subject: Subject::Plan(plan.clone(), name), recorded: None, required: false };
     let options = RunOptions { bugs: bugs.to_vec(), report, ..RunOptions::quiet(out.to_owned()) };
     execute(&[request], &options, world, &mut IntoFolder)?;
-    Ok(RunFolder::open(&path)?)
+    Ok((RunFolder::open(&path)?, lock))
 }
 
 /// Asks for findings and remedies, which a hunt reads from the folder.

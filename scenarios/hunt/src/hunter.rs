@@ -328,7 +328,7 @@ impl<'h> Hunter<'h> {
         let trial = run_caught(self.world, &plan, &How { bugs, explain, coverage: true, ..How::default() });
         if trial.is_err() && self.files.is_empty() {
             // The error names this file.
-            let folder = RunFolder::create(&RunFolder::path_of(&self.options.out, &plan.scenario, plan.seed))?;
+            let folder = RunFolder::claim(&RunFolder::path_of(&self.options.out, &plan.scenario, plan.seed))?;
             folder.write_text(
                 "scenario.toml",
                 &Scenario { seeds: Seeds { start: plan.seed, end: plan.seed + 1 }, ..(*draft.scenario).clone() }

@@ -33,7 +33,7 @@ impl Shrunk {
         world: &dyn World,
         is_stopped: &dyn Fn() -> bool,
     ) -> Result<RunFolder, RunError> {
-        let folder = run_into_folder(&Arc::new(self.plan.clone()), bugs, out, false, world)?;
+        let (folder, _lock) = run_into_folder(&Arc::new(self.plan.clone()), bugs, out, false, world)?;
         let mut answer = folder.read_answer()?;
         answer.reruns = reruns::measure(self, bugs, max_runs.saturating_sub(self.runs), world, is_stopped)?;
         let property = self.violation.property.name().to_owned();

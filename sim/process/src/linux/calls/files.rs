@@ -258,7 +258,7 @@ impl Processes {
             self.objects[object].references += 1;
             return self.open_existing(object, flags);
         }
-        if matches!(&given[..], b"/proc" | b"/proc/") && flags & O_DIRECTORY != 0 {
+        if matches!(&given[..], b"/proc" | b"/proc/") {
             let running = self.processes.iter().filter(|(_, process)| process.status.is_none()).map(|(id, _)| *id);
             address = self.page.put(0, &self.files.generate_list("proc", running)?);
         }
