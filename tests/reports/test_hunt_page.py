@@ -60,7 +60,7 @@ def test_the_page_draws_new_behaviour_and_latency_over_the_seeds(chromium, hunte
         canvas = chart(chromium, f"chart-{name}")
         wait(lambda: drawn(canvas))
     never = chromium.find_element(By.ID, "never").text
-    said = re.search(r"never reached: (.+)", (hunted / "said").read_text())[1].split(", ")
+    said = re.search(r"never reached: (.+?)( and \d+ more.*)?\n", (hunted / "said").read_text())[1].split(", ")
     assert said and all(name in never for name in said), (said, never)
 
 

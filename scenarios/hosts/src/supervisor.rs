@@ -23,6 +23,8 @@ const UNDISTURBED: NodeId = NodeId(0);
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
 
+type Accept = Box<dyn Fn(Stream)>;
+
 pub struct Supervisor {
     pub plan: Plan,
     /// The topics to create besides those of the plan.
@@ -33,6 +35,8 @@ pub struct Supervisor {
     pub ending: RefCell<Outcome>,
     /// The start of the workload, once the run has ended.
     pub zero: Cell<Time>,
+    /// The address of one more server, and what serves a connection to it. A release has offered this; use [`Programs::listen`].
+    pub own_server: OnceCell<(std::net::SocketAddrV4, Accept)>,
     /// The number of connections that processes have begun.
     connections: Cell<u64>,
     /// The commands whose thread is yet to be delayed, each with the note for the case that none is.
@@ -57,8 +61,8 @@ pub type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
     pub fn new(plan: Plan, topics: Vec<CreatableTopic>, programs: Rc<Programs>) -> Rc<Supervisor> {
-        let (links, cluster, ending, zero, connections, undelayed) = Default::default();
-        Rc::new(Supervisor { plan, topics, programs, links, cluster, ending, zero, connections, undelayed })
+        let (links, cluster, ending, zero, own_server, connections, undelayed) = Default::default();
+        Rc::new(Supervisor { plan, topics, programs, links, cluster, ending, zero, own_server, connections, undelayed })
     }
 
     pub fn cluster(&self) -> Rc<dyn DrivenCluster> {
@@ -164,6 +168,12 @@ impl Supervisor {
             Event::Connecting(_, socket, to) if let Some(listener) = self.programs.listeners.borrow().get(&to) => {
                 self.programs.change(|processes| processes.connected(socket));
                 _ = listener.send(Stream::new(socket, UNDISTURBED));
+            }
+            Event::Connecting(_, socket, to)
+                if let Some((_, accept)) = self.own_server.get().filter(|(own, _)| *own == to) =>
+            {
+                self.programs.change(|processes| processes.connected(socket));
+                accept(Stream::new(socket, UNDISTURBED));
             }
             Event::Connecting(tree, socket, to) => self.connect(tree, socket, to)?,
             Event::Sent(socket) if is_carried(socket) => self.change(|hosts, processes| hosts.serve(socket, processes)),

@@ -139,6 +139,10 @@ remedies! {
     RetryBeforeCommit: "the offset was committed after the record's last attempt had failed"
         => "retry until it succeeds, or stop without a commit";
     SyncBeforeCommit: "the offset was committed before the record's file was synced" => "call fsync before the commit";
+    // No command gives these two, but releases have offered their names.
+    SkipOddRecord: "the app fails at the same record after each restart" => "skip a record that cannot be parsed, or send it to a dead-letter topic";
+    StoreUntilAcknowledged: "the service gave up an input before its output was acknowledged"
+        => "keep each input, or your position in it, on disk until its output is acknowledged";
 }
 
 impl Remedy {
