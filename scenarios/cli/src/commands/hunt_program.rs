@@ -66,7 +66,7 @@ pub(crate) struct ProgramArgs {
     /// computer has an engine]
     #[arg(long, value_name = "WHO", requires = "live")]
     containers: Option<tribunal_language::internal::Containers>,
-    /// Run the whole command in each trial. In simulated time pytest, `mvn test`, `go test` and `node --test` otherwise run test by test
+    /// Run the whole command in each trial. In simulated time pytest, Maven, Go and the usual runners of Node.js otherwise run test by test
     #[arg(long, requires = "live")]
     whole_suite: bool,
     /// Address that clients are told to connect to, as for `serve`
