@@ -46,7 +46,7 @@ class Remove { public static void main(String[] args) throws Exception {
 } }
 END
 while [[ $(grep -l 'Kafka Server started' ./?.log | wc -l) != 3 ]] && ((SECONDS < 180)); do sleep 1; done
-"${java[@]}" Remove.java "$servers" "${controllers[@]}" "${@:2}" 2>remove.log | grep leads || true
+"${java[@]}" Remove.java "$servers" "${controllers[@]}" "${@:2}" 2>remove.log | sed -n /leads/p
 echo "the logs are in $PWD"
 if [[ $# -gt 1 ]]; then
     leader=$(grep -ho '"leaderId":[0-9]*' data-?/*/quorum-state | sort -u | cut -d: -f2)
