@@ -83,6 +83,7 @@ pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n 
 /// The same for Tribunal's brokers with these settings.
 #[doc(hidden)]
 pub fn note_on_own_brokers(plan: &Plan, own: &BrokerConfig) -> Option<String> {
+    (plan.cluster.defaults == Some(Defaults::Kafka)).then_some(())?;
     let kafka = BrokerConfig::new(0, Vec::new());
     let values = settings::BROKER.iter().filter_map(|known| match known.support {
         // Kafka states some defaults in another unit, under another name.
