@@ -54,9 +54,7 @@ pub fn step_summary(record: &HuntRecord) -> String {
     let behaviours = count(record.marks.len() as u64, "distinct behaviour");
     let mut text = format!("### Hunt: {}, {behaviours}, ", count(record.runs_done(), "seed"));
     text += &match failures.len() {
-        0 if record.shards.values().any(|shard| shard.inconclusive > 0) => {
-            "no verdict: some runs were inconclusive\n".to_owned()
-        }
+        0 if record.shards.values().any(|shard| shard.inconclusive > 0) => "inconclusive\n".to_owned(),
         0 => "nothing found\n".to_owned(),
         1 => "1 failure\n".to_owned(),
         n => format!("{n} distinct failures\n"),

@@ -283,7 +283,7 @@ impl ProgramHunt {
     pub fn summary(&self) -> String {
         use Outcome::*;
         let found = match self.findings.len() {
-            0 if self.problem.is_some() => "no verdict".to_owned(),
+            0 if self.problem.is_some() => "inconclusive".to_owned(),
             0 if self.coverage.is_low() => "most faults untried, nothing found".to_owned(),
             0 => "nothing found".to_owned(),
             1 => "1 finding".to_owned(),

@@ -72,6 +72,25 @@ pub fn shown_note(note: &str) -> String {
         .map_or_else(|| note.to_owned(), |name| format!("ran on {}", describe_world(name, false)))
 }
 
+/// A note without the figures and details that differ from seed to seed. A line number is none of those.
+#[doc(hidden)]
+pub fn kind_of_note(note: &str) -> String {
+    let head = note.split(':').next().unwrap_or(note);
+    head.chars().filter(|c| head.contains(" line ") || c.is_alphabetic()).collect()
+}
+
+/// The notes of several named things, each once. A note that only some of them have begins with their names.
+#[doc(hidden)]
+pub fn merged_notes(all: &[(String, Vec<String>)]) -> Vec<String> {
+    let mut seen = tribunal_contract::SortedSet::new();
+    let distinct = all.iter().flat_map(|(_, notes)| notes).filter(|note| seen.insert(*note));
+    let named = |note: &String| match Vec::from_iter(all.iter().filter(|(_, notes)| notes.contains(note))) {
+        owners if owners.len() == all.len() => note.clone(),
+        owners => format!("{}: {}", list(owners.iter().map(|(name, _)| name)), shown_note(note)),
+    };
+    distinct.map(named).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -48,7 +48,7 @@ impl HuntPage<'_> {
     fn write(self, record: &Path) -> Result<PathBuf, ReportError> {
         let (word, class) = match (self.findings.is_empty(), self.problem) {
             (false, _) => ("FOUND", " bad"),
-            (true, Some(_)) => ("NO VERDICT", " warn"),
+            (true, Some(_)) => ("INCONCLUSIVE", " warn"),
             (true, None) => ("NOTHING FOUND", ""),
         };
         let head = format!(

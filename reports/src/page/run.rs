@@ -110,7 +110,7 @@ fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
     let verdict = &data.verdict;
     let (word, class) = match verdict.verdict.as_str() {
         "held" => ("PASS", ""),
-        "inconclusive" => ("LIMIT", " warn"),
+        "inconclusive" => ("INCONCLUSIVE", " warn"),
         _ => ("FAIL", " bad"),
     };
     let mut out =

@@ -36,8 +36,8 @@ pub(crate) struct Base {
 impl Base {
     /// With `is_whole`, a large cluster or load is not reduced.
     pub(crate) fn of(source: Source, origin: Origin, is_whole: bool) -> Result<Base, Diagnostics> {
-        // A drill brings its own load, so the file needs no workload.
-        let scenario = Scenario::parse_for_apps(source.clone())?;
+        // A drill brings its own load, so the file needs no workload. It may have programs, which the draft leaves out.
+        let scenario = Scenario::parse_for_apps(source.clone().for_simulated_processes())?;
         let mut base = Base {
             name: scenario.name.clone(),
             draft: Draft::of(&source),
@@ -146,6 +146,9 @@ impl Base {
         removed.extend(["must", "sometimes", "at_most"].into_iter().filter(|key| draft.expect.remove(key).is_some()));
         if !removed.is_empty() {
             notes.push(format!("left out, because a drill has its own faults: {}", removed.join(", ")));
+        }
+        if !scenario.live.commands().is_empty() {
+            notes.push("a drill starts none of the file's programs; `tribunal hunt` tests them".to_owned());
         }
         if OBJECTIVES.iter().any(|key| draft.expect.contains_key(key)) {
             notes.push("the objectives do not apply to the failures of two or more replicas".to_owned());

@@ -111,7 +111,7 @@ impl Report<'_> {
             Outcome::Held if !self.risks.is_empty() => "AT RISK",
             Outcome::Held if !self.by_design.is_empty() => "AS DESIGNED",
             Outcome::Held => "PASS",
-            Outcome::Inconclusive => "NO RESULT",
+            Outcome::Inconclusive => "INCONCLUSIVE",
             Outcome::Violated => "FAIL",
         }
     }
@@ -339,8 +339,10 @@ impl Report<'_> {
         });
         let [risks, by_design] =
             [&self.risks, &self.by_design].map(|all| Vec::from_iter(all.iter().map(|risk| self.risk_json(risk))));
+        // Scripts read the released word.
+        let verdict = if self.outcome() == Outcome::Inconclusive { "NO RESULT" } else { self.verdict() };
         let whole = json!({
-            "type": "drill", "name": drill.name(), "exit": code(self.outcome()), "verdict": self.verdict(),
+            "type": "drill", "name": drill.name(), "exit": code(self.outcome()), "verdict": verdict,
             "summary": self.summary()[0], "risks": risks, "by_design": by_design, "not_shown": self.not_shown,
             "not_simulated": risks::not_simulated(drill), "sound_changes": self.sound_steps(),
             "shorter_waits": self.shorter_waits.as_ref().map(|remedy| self.remedy_json(remedy)),

@@ -136,9 +136,24 @@ pub(crate) struct SeedArgs {
     pub(crate) seeds: Option<Seeds>,
 }
 
+/// `--seed` in a command that works on a range of seeds.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct OneSeed {
+    /// This seed only, decimal or hexadecimal with 0x
+    #[arg(long = "seed", id = "seed", value_name = "S", value_parser = parse_one_seed, conflicts_with = "seeds", help_heading = "Selection")]
+    pub(crate) range: Option<Seeds>,
+}
+
+fn parse_one_seed(text: &str) -> Result<Seeds, String> {
+    let start = parse_seed(text)?;
+    let end = start.checked_add(1).ok_or("only `run`, `replay` and `shrink` take the greatest seed")?;
+    Ok(Seeds { start, end })
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
-    /// A run's folder, such as target/tribunal/latest, a plan or scenario file, or the folder of a recording
+    /// A run's folder, a plan or scenario file, or the folder of a recording
+    #[arg(default_value = LATEST_RUN)]
     pub(crate) what: PathBuf,
     /// The seed, for a scenario file
     #[arg(long, value_name = "S", value_parser = parse_seed, help_heading = "Selection")]
@@ -246,8 +261,8 @@ pub(crate) struct OutputArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// Scenario files with your topics and producers, configuration files, or built-in names [default: all built-in configurations
-    /// but the nightly ones]
+    /// Scenario files with your topics and producers, a deployment's files, configuration files, or built-in names [default: all
+    /// built-in configurations but the nightly ones]
     #[arg(conflicts_with_all = ["chart_version", "strimzi_version"])]
     pub(crate) configurations: Vec<PathBuf>,
     /// The files that describe your cluster, or their folder, as for `new --from`
@@ -316,16 +331,18 @@ pub(crate) struct ValidateArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
-    /// A run's folder, such as target/tribunal/latest; a hunt's hunt.json, or its folder; with --compare, several runs, folders
-    /// of runs, or scenario files
-    #[arg(required = true)]
+    /// A run's folder; a hunt's hunt.json, or its folder; with --compare, several runs, folders of runs, or scenario files
+    #[arg(default_value = LATEST_RUN)]
     pub(crate) runs: Vec<PathBuf>,
     /// Put the runs side by side on one page
-    #[arg(long)]
+    #[arg(long, requires = "runs")]
     pub(crate) compare: bool,
     /// These seeds of each compared scenario file, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, requires = "compare")]
     pub(crate) seeds: Option<Seeds>,
+    /// This seed only of each compared scenario file
+    #[arg(long, value_name = "S", value_parser = parse_one_seed, requires = "compare", conflicts_with = "seeds")]
+    pub(crate) seed: Option<Seeds>,
     /// Also write plots as PNG, beside the SVG
     #[arg(long, help_heading = "Output")]
     pub(crate) png: bool,
@@ -338,7 +355,8 @@ pub(crate) struct ReportArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExportArgs {
-    /// A run's folder, such as target/tribunal/latest
+    /// A run's folder
+    #[arg(default_value = LATEST_RUN)]
     pub(crate) run: PathBuf,
     /// The format
     #[arg(long = "as", value_enum, value_name = "FORMAT")]
@@ -375,6 +393,8 @@ pub(crate) struct SweepArgs {
     /// These seeds for each value, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
+    #[command(flatten)]
+    pub(crate) seed: OneSeed,
     /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
@@ -517,3 +537,4 @@ pub(crate) fn distinct<B: Copy + PartialEq>(bugs: &[B]) -> Vec<B> {
 }
 
 pub(super) const DEFAULT_OUT: &str = "target/tribunal";
+pub(super) const LATEST_RUN: &str = "target/tribunal/latest";

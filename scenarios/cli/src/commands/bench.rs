@@ -54,7 +54,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
             BenchError::Violated(_) => Exit::Violation,
         }
     };
-    super::progress::stage(format!("measuring {:?}", args.what));
+    super::progress::stage(format!("measuring {:?}", args.what).to_lowercase());
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
         Benched::Check if !bugs.is_empty() => {
@@ -95,7 +95,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     };
     let options = BenchOptions { rounds: args.rounds, references: !args.no_references, bugs: &[] };
     for &bench in benches {
-        super::progress::stage(format!("measuring {bench:?}"));
+        super::progress::stage(format!("measuring {bench:?}").to_lowercase());
         if std::io::stderr().is_terminal() {
             eprintln!("measuring: {bench:?}, {} rounds …", args.rounds);
         }

@@ -33,8 +33,10 @@ pub(crate) struct BisectArgs {
     #[arg(value_name = "NAME:RELEASES", value_parser = parse_releases)]
     releases: Releases,
     /// A release fails if one of these seeds does [default: 16, from the file's first]
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     seeds: Option<Seeds>,
+    #[command(flatten)]
+    seed: super::args::OneSeed,
     /// The property that must be violated [default: that of the worst harm at the newest release]
     #[arg(long, value_name = "NAME")]
     property: Option<String>,
@@ -203,7 +205,7 @@ pub(super) fn bisect(args: &BisectArgs) -> Exit {
         Err(wrong) => return complain(&wrong, HUMAN),
     };
     let start = request.subject.plan().seed;
-    let seeds = args.seeds.unwrap_or(Seeds { start, end: start.saturating_add(16) });
+    let seeds = args.seeds.or(args.seed.range).unwrap_or(Seeds { start, end: start.saturating_add(16) });
     Search { args, request, seeds, property: args.property.clone(), failed: 0, untried: BTreeMap::new() }
         .run()
         .map_err(|why| say_error(why, HUMAN))

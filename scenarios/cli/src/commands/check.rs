@@ -231,7 +231,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
             (
                 Exit::Inconclusive,
                 format!(
-                    "LIMIT {name}: {covered}; all of them held\n  of about {} distinct states ({how}); all would take about {}\n{excused}",
+                    "INCONCLUSIVE {name}: {covered}; all of them held\n  of about {} distinct states ({how}); all would take about {}\n{excused}",
                     thousands(states as u64),
                     duration(states / rate)
                 ),

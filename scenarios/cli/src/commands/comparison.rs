@@ -7,13 +7,15 @@ use tribunal_hunt::internal::SweepRequest;
 use tribunal_language::files::LoadError;
 use tribunal_language::internal::{Scenario, Seeds, Sweep, SweepPoint};
 use tribunal_reports::compare::{Comparison, Group};
+use tribunal_reports::words::{merged_notes, shown_note};
 use tribunal_reports::{ReportError, ReportOptions};
+use tribunal_world::internal::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
 use super::output::{line_of, note};
 use super::report::say_written;
 use super::select::{self, Wrong};
-use super::{Exit, complain, print, progress, recording, say_error};
+use super::{Exit, complain, print, progress, recording, say_error, terminal, worlds};
 
 /// More different settings are only on the page.
 const SHOWN_SETTINGS: usize = 8;
@@ -26,14 +28,17 @@ pub(super) struct Request<'r> {
     pub(super) out: Option<&'r Path>,
     pub(super) options: ReportOptions,
     pub(super) output: OutputArgs,
+    /// Runs the scenario files.
+    pub(super) world: &'r dyn World,
     /// Whether the standard output has only the path of the page, for scripts.
     pub(super) prints_only_path: bool,
 }
 
 pub(super) fn compare(request: &Request<'_>) -> Exit {
     let out = request.out.map_or_else(|| Path::new(DEFAULT_OUT).join("compare"), Path::to_owned);
+    let mut notes = Vec::new();
     let comparison = match request.paths.iter().all(|path| is_scenario(path)) {
-        true => of_scenarios(request, &out),
+        true => of_scenarios(request, &out, &mut notes),
         false if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) => {
             let why = "compare either scenario files, with --seeds if you like, or folders of runs";
             Err(complain(&Wrong::Usage(why.to_owned()), request.output))
@@ -41,12 +46,17 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
         false => Result::<Vec<_>, _>::from_iter(request.paths.iter().map(|run| recording::as_run(run, request.output)))
             .and_then(|runs| Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))),
     };
+    let notes = merged_notes(&notes);
+    let aside = notes.iter().map(|text| format!("note: {}", shown_note(text)));
     let written = comparison.and_then(|comparison| {
         match request.output.message_format {
-            MessageFormat::Json => {}
-            MessageFormat::Human if request.prints_only_path => comparison.conclusions().iter().for_each(note),
+            MessageFormat::Json => aside.for_each(note),
+            MessageFormat::Human if request.prints_only_path => {
+                comparison.conclusions().into_iter().chain(aside).for_each(note);
+            }
             MessageFormat::Human => {
-                print(&(line_of(&comparison.title) + &settings(&comparison) + &figures(&comparison)))
+                let answer = String::from_iter(comparison.conclusions().iter().map(line_of));
+                print(&(answer + &settings(&comparison) + &figures(&comparison) + &terminal::notes(&notes)));
             }
         }
         comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))
@@ -71,11 +81,11 @@ fn is_scenario(path: &Path) -> bool {
         || !path.exists() && select::files(&[path.to_owned()]).is_ok()
 }
 
-/// Runs the seeds of each file. The mistakes of all files are reported before anything runs.
-fn of_scenarios(request: &Request<'_>, out: &Path) -> Result<Comparison, Exit> {
+/// Runs the seeds of each file, and adds its name and notes to `notes`. The mistakes of all files are reported before anything runs.
+fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<String>)>) -> Result<Comparison, Exit> {
     let jobs = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64), Wrong> {
-        let source = select::files(std::slice::from_ref(path))?.remove(0);
+        let source = worlds::for_world(select::files(std::slice::from_ref(path))?.remove(0));
         let mut scenario = Scenario::parse(source.clone()).map_err(LoadError::from)?;
         if let Some(Sweep { knob, .. }) = &scenario.sweep {
             let path = path.display();
@@ -94,10 +104,11 @@ fn of_scenarios(request: &Request<'_>, out: &Path) -> Result<Comparison, Exit> {
     let (bar, mut groups) =
         (progress::bar(sweeps.iter().map(|(_, runs)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
     for ((sweep, _), path) in sweeps.iter().zip(request.paths) {
-        let outcome = sweep.run(&tribunal_world::KernelWorld, &|| bar.inc(1)).map_err(|error| {
+        let (outcome, own) = sweep.run_with_notes(request.world, &|| bar.inc(1)).map_err(|error| {
             say_error(error, request.output);
             Exit::Failed
         })?;
+        notes.push((path.display().to_string(), own));
         groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
     }
     bar.finish_and_clear();
@@ -111,9 +122,9 @@ fn settings(comparison: &Comparison) -> String {
     shown.chain(more.map(|more| line_of(format!("  and {more} more, on the page")))).collect()
 }
 
-/// The conclusions, and a table with a line for each group.
+/// A table with a line for each group.
 pub(super) fn figures(comparison: &Comparison) -> String {
-    let mut text = String::from_iter(comparison.conclusions().iter().map(|sentence| line_of(format!("  {sentence}"))));
+    let mut text = String::new();
     let seeds = comparison.groups.first().map_or(0, |group| group.runs.len());
     if seeds > 1 && comparison.groups.iter().all(|group| group.runs.len() == seeds) {
         text += &format!("  median (range) of {seeds} seeds\n");

@@ -32,11 +32,7 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
         let (name, text) = match shipped {
             Some((file, text)) if !wanted.is_file() => ((*file).to_owned(), (*text).to_owned()),
             _ => match std::fs::read_to_string(wanted) {
-                Ok(_)
-                    if wanted.extension().is_some_and(|ending| {
-                        ["yml", "yaml", "properties", "json"].iter().any(|own| ending == *own)
-                    }) =>
-                {
+                Ok(_) if super::select::is_of_deployment(wanted) => {
                     return Err(Wrong::Usage(format!(
                         "{name} is no scenario file; give the files of a deployment with --from"
                     )));

@@ -13,7 +13,7 @@ use tribunal_reports::cases::{Case, Suite};
 use tribunal_reports::words::count;
 use tribunal_world::internal::{RunError, RunRequest, Subject};
 
-use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
+use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, parse_count};
 use super::hunt_args::MachineArgs;
 use super::select::{self, Wrong};
 use super::worlds::{Chosen, WorldArgs};
@@ -24,7 +24,7 @@ const MAX_SEEDS: u64 = 1_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct DrillArgs {
-    /// A scenario file with your cluster, topics, clients and objectives; its own faults are left out
+    /// A scenario file with your cluster, topics, clients and objectives, or a deployment's files; a scenario's own faults are left out
     #[arg(required_unless_present = "from", conflicts_with_all = ["from", "chart_version", "strimzi_version"])]
     scenario: Option<PathBuf>,
     /// The files that describe your cluster, or their folder, as for `new --from`
@@ -39,6 +39,8 @@ pub(crate) struct DrillArgs {
     /// These seeds for each failure, the end not included [default: 0..3; 0..1 on Apache Kafka and other brokers in child processes]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     seeds: Option<Seeds>,
+    #[command(flatten)]
+    seed: OneSeed,
     /// Keep every topic, partition and rate, however long that takes
     #[arg(long, help_heading = "Running")]
     whole: bool,
@@ -65,7 +67,10 @@ pub(crate) struct DrillArgs {
 }
 
 pub(super) fn drill(args: &DrillArgs, chosen: &Chosen<'_>) -> Exit {
-    let seeds = args.seeds.unwrap_or(Seeds { start: 0, end: if chosen.brokers().is_some() { 1 } else { 3 } });
+    let seeds = args
+        .seeds
+        .or(args.seed.range)
+        .unwrap_or(Seeds { start: 0, end: if chosen.brokers().is_some() { 1 } else { 3 } });
     match prepare(args, seeds, chosen) {
         Ok((drill, remarks)) => run(args, &drill, &remarks, seeds, chosen).unwrap_or_else(|error| {
             say_error(error, args.output);

@@ -23,7 +23,7 @@ const SHORT: [(&str, &[&str], &str); 25] = [
     ("completions", &["bash"], ""),
     ("demo", &[""], "planted-bug seed"),
     ("diff", &["runs/first runs/second"], "context"),
-    ("drill", &["--from compose.yml", "orders.toml"], "from only world junit"),
+    ("drill", &["--from compose.yml", "orders.toml"], "from only world deterministic junit"),
     ("explain", &["lost-write"], ""),
     ("export", &["target/tribunal/latest --as csv"], "as out"),
     (
@@ -113,6 +113,15 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn every_command_with_seeds_takes_one_seed() {
+        for command in super::command().get_subcommands() {
+            let has = |flag| command.get_arguments().any(|arg| arg.get_long() == Some(flag));
+            assert!(has("seed") || !has("seeds"), "{}", command.get_name());
+        }
+    }
+
     #[test]
     fn every_command_is_listed_once() {
         let mut cli = super::command();

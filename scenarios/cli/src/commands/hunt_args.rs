@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 
-use super::args::{HowArgs, OutputArgs, parse_count};
+use super::args::{HowArgs, LATEST_RUN, OneSeed, OutputArgs, parse_count};
 use super::clients::ClientArgs;
 use super::hunt_program::ProgramArgs;
 use super::worlds::{RepeatArgs, WorldArgs};
@@ -23,6 +23,8 @@ pub(crate) struct HuntArgs {
     /// These seeds, the end not included [default: from a number taken from the clock]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
+    #[command(flatten)]
+    pub(crate) seed: OneSeed,
     /// One shard of the seeds or of a program's faults, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
     #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "divisible", help_heading = "Selection")]
     pub(crate) partition: Option<Part>,
@@ -81,7 +83,8 @@ pub(crate) struct MachineArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ShrinkArgs {
-    /// A run's folder, such as target/tribunal/latest, or a plan or scenario file
+    /// A run's folder, or a plan or scenario file
+    #[arg(default_value = LATEST_RUN)]
     pub(crate) what: PathBuf,
     /// The seed, for a scenario file
     #[arg(long, value_name = "S", value_parser = parse_seed, help_heading = "Selection")]

@@ -86,7 +86,7 @@ pub(super) fn summary(record: &HuntRecord, single_faults: Option<String>) -> Str
     let rate = runs as f64 / wall.max(0.001);
     let inconclusive: u64 = record.shards.values().map(|shard| shard.inconclusive).sum();
     let mut failures = match record.failures.len() {
-        0 if runs == 0 || inconclusive > 0 => "no verdict".to_owned(),
+        0 if runs == 0 || inconclusive > 0 => "inconclusive".to_owned(),
         0 => "nothing found".to_owned(),
         1 => format!("1 failure in {}", count(failed, "seed")),
         n => format!("{n} distinct failures in {}", count(failed, "seed")),

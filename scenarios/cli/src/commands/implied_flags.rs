@@ -13,6 +13,7 @@ use tribunal_language::plan::is_plan;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 
+use super::args::LATEST_RUN;
 use super::output::note;
 use super::worlds::{DETERMINISTIC, SIMULATORS};
 use super::{clients, help, select};
@@ -60,10 +61,12 @@ impl Outline {
             .map_or(Capabilities::IN_PROCESS, |brokers| brokers.capabilities())
     }
 
-    fn can_fail_a_program(&self) -> bool {
-        self.has("serve", "command")
+    /// Whether a program can fail in it. Random faults ask for a search of the file's own faults instead.
+    fn is_hunted_as_program(&self) -> bool {
+        let can_fail = self.has("serve", "command")
             || self.has("app", "verify")
-            || self.has_programs() && self.table.contains_key("delivery")
+            || self.has_programs() && self.table.contains_key("delivery");
+        can_fail && !self.has("fault", "random")
     }
 
     /// Whether it has something that `serve` can do with these brokers only in simulated time.
@@ -114,11 +117,65 @@ fn agreed<'f>(files: &'f [Outline], key: &str, default: &'f str) -> Result<Optio
     }
 }
 
+fn is_valid(words: &[OsString]) -> bool {
+    help::command().try_get_matches_from(words).is_ok()
+}
+
+/// Puts `--from` before a deployment's files, and `--scenario` before the file of `serve`, if the flag is left out.
+fn with_flag_of_file(words: Vec<OsString>) -> Vec<OsString> {
+    let (flag, needs_flag): (_, fn(&Path) -> bool) = match words.get(1).and_then(|command| command.to_str()) {
+        Some("check") => ("--from", select::is_of_deployment),
+        Some("drill") => ("--from", |path| !path.is_dir() && path.extension().is_some_and(|ending| ending != "toml")),
+        Some("serve") => ("--scenario", |path| path.extension().is_some_and(|ending| ending == "toml")),
+        _ => return words,
+    };
+    let own = words.iter().take_while(|word| *word != "--");
+    if own.clone().any(|word| word.as_encoded_bytes().starts_with(flag.as_bytes())) {
+        return words;
+    }
+    let is_file = |word: &OsString| !word.as_encoded_bytes().starts_with(b"-") && needs_flag(Path::new(word));
+    let with_flag = |(at, _)| [&words[..at], &[flag.into()], &words[at..]].concat();
+    // Before the value of another flag, it makes the line wrong.
+    let mut tried = own.enumerate().skip(2).filter(|(_, word)| is_file(word)).map(with_flag);
+    tried.find(|tried| is_valid(tried)).unwrap_or_else(|| words.clone())
+}
+
+/// Names the command that takes what this one is about to refuse.
+fn suggest_command(words: &[OsString], given: &ArgMatches) {
+    let paths = Vec::from_iter(["files", "paths"].into_iter().flat_map(|id| values(given, id)).map(PathBuf::from));
+    let is_toml = |path: &Path| std::fs::read_to_string(path).is_ok_and(|text| text.parse::<toml::Table>().is_ok());
+    if let Some(path) = paths.iter().find(|path| select::is_of_deployment(path) && path.is_file() && !is_toml(path)) {
+        let path = path.display();
+        note(format!(
+            "note: {path} is no scenario; `drill` and `check` take a deployment's files, and `new NAME --from` makes a scenario of them"
+        ));
+    } else if words[1] == "run"
+        && let Some([_, first]) = words.windows(2).find(|pair| pair[0] == "--")
+        && select::files(&[first.into()]).is_err()
+    {
+        note(
+            "note: `run` takes no command; `tribunal serve -- COMMAND` runs one, and `tribunal hunt -- COMMAND` adds faults",
+        );
+    }
+}
+
 /// The command line with the flags that its files imply. One that is wrong stays wrong.
-pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String> {
+pub(super) fn complete(words: Vec<OsString>) -> Result<Vec<OsString>, String> {
+    let mut words = with_flag_of_file(words);
     let parsed = help::command().ignore_errors(true).try_get_matches_from(&words).ok();
     let Some((command, given)) = parsed.as_ref().and_then(ArgMatches::subcommand) else { return Ok(words) };
     let has = |id| !values(given, id).is_empty();
+    let takes_latest =
+        ["export", "replay", "report", "shrink"].contains(&command) && !["run", "runs", "what"].into_iter().any(has);
+    if takes_latest && !Path::new(LATEST_RUN).exists() && is_valid(&words) {
+        return Err(format!(
+            "no run has been made from this folder, so there is no {LATEST_RUN}: name a run's folder or a file"
+        ));
+    }
+    let has_seeds = has("seeds") || has("seed");
+    if ["compare", "hunt", "run", "sweep", "validate"].contains(&command) {
+        suggest_command(&words, given);
+    }
     // A trial of a hunt has all of its flags.
     let files = if has("observed") { Vec::new() } else { files_of(given) };
     let note_unused = |key: &str, used: &str, why: &str| {
@@ -132,6 +189,10 @@ pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String
         [("time", "simulated"), ("world", "sim")]
             .iter()
             .for_each(|(key, usual)| note_unused(key, usual, &format!("`{command}` follows only its flags")));
+        let has_processes = |file: &Outline| file.has_programs() || !clients::drivers_of(&file.table).is_empty();
+        if command == "compare" && !has("world") && !has("deterministic") && files.iter().any(has_processes) {
+            words.insert(2, DETERMINISTIC.into());
+        }
         return Ok(words);
     }
     let mut added = Vec::new();
@@ -156,12 +217,8 @@ pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String
     let mut is_served = has("scenario") && command != "drill";
     let is_real = time == Some("real") || time.is_none() && !CAN_SIMULATE_PROGRAMS && !has("deterministic");
     let other_command = match (command, &files[..]) {
-        // Seeds and random faults ask for a search of the file's own faults.
-        ("hunt", [file])
-            if has("command") || file.can_fail_a_program() && !has("seeds") && !file.has("fault", "random") =>
-        {
-            Some(("hunt", file))
-        }
+        // Seeds ask for a search of the file's own faults.
+        ("hunt", [file]) if has("command") || file.is_hunted_as_program() && !has_seeds => Some(("hunt", file)),
         ("run", [file]) if has_programs && is_real => Some(("serve", file)),
         _ => None,
     };
@@ -178,8 +235,9 @@ pub(super) fn complete(mut words: Vec<OsString>) -> Result<Vec<OsString>, String
     }
     for file in files.iter().filter(|file| command == "hunt" && !is_served && file.has_programs()) {
         let name = file.source.name();
+        let flag = if !has_seeds && file.is_hunted_as_program() { "" } else { "--scenario " };
         note(format!(
-            "note: this runs {name} at many seeds, with only its own faults; `tribunal hunt --scenario {name}` adds faults"
+            "note: this runs {name} at many seeds, with only its own faults; `tribunal hunt {flag}{name}` adds faults"
         ));
     }
     let real = brokers.as_ref().map(Brokers::capabilities);

@@ -103,6 +103,9 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         print(&format!("{}\nExit code 2: no command was given.\n", welcome::PAGE));
         return Exit::Usage.into();
     };
+    if let Command::Hunt(args) = &mut command {
+        args.seeds = args.seeds.or(args.seed.range);
+    }
     let chosen = match worlds.choose(&mut command) {
         Ok(chosen) => chosen,
         Err(why) => {

@@ -20,13 +20,14 @@ struct Written<'p> {
 pub(super) fn report(args: &ReportArgs) -> Exit {
     let options = ReportOptions { png: args.png };
     if args.compare {
-        let (paths, seeds, out, output) = (&args.runs[..], args.seeds, args.out.as_deref(), args.output);
+        let (paths, seeds, out, output) = (&args.runs[..], args.seeds.or(args.seed), args.out.as_deref(), args.output);
         return comparison::compare(&comparison::Request {
             paths,
             seeds,
             out,
             options,
             output,
+            world: &tribunal_world::KernelWorld,
             prints_only_path: true,
         });
     }

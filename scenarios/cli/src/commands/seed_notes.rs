@@ -2,6 +2,7 @@
 
 use tribunal_contract::SortedMap;
 use tribunal_reports::thousands;
+use tribunal_reports::words::kind_of_note;
 use tribunal_world::run::RunOutcome;
 
 #[derive(Debug, Default)]
@@ -23,7 +24,7 @@ impl SeedNotes {
     pub(super) fn add(&mut self, run: &RunOutcome) {
         self.runs += 1;
         let mut own = SortedMap::new();
-        run.notes.iter().for_each(|note| _ = own.entry(kind_of(note)).or_insert(note));
+        run.notes.iter().for_each(|note| _ = own.entry(kind_of_note(note)).or_insert(note));
         for (kind, note) in own {
             let kind = self.kinds.entry(kind).or_insert_with(|| Kind {
                 first: note.clone(),
@@ -44,10 +45,4 @@ impl SeedNotes {
         });
         lines.collect()
     }
-}
-
-/// A note without the figures and details that differ from seed to seed. A line number is none of those.
-fn kind_of(note: &str) -> String {
-    let head = note.split(':').next().unwrap_or(note);
-    head.chars().filter(|c| head.contains(" line ") || c.is_alphabetic()).collect()
 }

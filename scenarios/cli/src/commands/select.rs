@@ -18,7 +18,7 @@ use tribunal_sim::trace::Trace;
 use tribunal_world::Script;
 use tribunal_world::internal::{RunRequest, Subject};
 
-use super::args::{DEFAULT_OUT, SeedArgs};
+use super::args::{LATEST_RUN, SeedArgs};
 use super::worlds;
 
 /// Why a selection is wrong.
@@ -191,6 +191,11 @@ pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<Source>, Wrong> {
     Ok(all)
 }
 
+/// Whether its name is that of a file which only the import reads.
+pub(super) fn is_of_deployment(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ["yml", "yaml", "properties", "json"].iter().any(|own| ending == *own))
+}
+
 /// The folders of built-in files whose names may be given.
 const KINDS: [&str; 3] = ["catalog", "regressions", "sweeps"];
 
@@ -202,12 +207,13 @@ fn built_in() -> impl Iterator<Item = Source> {
 fn or_did_they_mean(path: &Path, mut error: files::FileError) -> files::FileError {
     let name = path.to_str().unwrap_or_default();
     let with_ending = format!("{name}.toml");
-    let newest = Path::new(DEFAULT_OUT).join("latest");
+    let newest = Path::new(LATEST_RUN);
     let named: Vec<Source> = built_in().collect();
     let names = named.iter().filter_map(|source| Path::new(source.name()).file_stem()?.to_str());
     error.why += &match nearest(name.trim_end_matches(".toml"), names) {
         _ if Path::new(&with_ending).is_file() => format!("; did you mean {with_ending}?"),
         _ if name == "latest" && newest.exists() => format!("; did you mean {}?", newest.display()),
+        _ if parse_seed(name).is_ok() => format!("; a seed goes with its scenario, as in `FILE --seed {name}`"),
         Some(meant) => format!("; did you mean {meant}?"),
         None if name.contains(['/', '.']) => String::new(),
         None => ", and no built-in scenario; `tribunal list scenarios` lists those".to_owned(),

@@ -136,7 +136,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     let shrunk = match shrunk {
         Ok(Some(shrunk)) => shrunk,
         Ok(None) => {
-            say_error("the run holds: there is nothing to shrink", output);
+            say_error("the run passes: there is nothing to shrink", output);
             return Exit::NotReproduced;
         }
         Err(error) => {

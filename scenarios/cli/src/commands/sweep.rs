@@ -50,7 +50,7 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
         let request = SweepRequest {
             out: base.join(&scenario.name),
             jobs: args.jobs.unwrap_or_else(|| std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN)),
-            seeds: args.seeds,
+            seeds: args.seeds.or(args.seed.range),
             scenario,
         };
         if let Err(error) = request.runs() {
@@ -91,7 +91,10 @@ fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, sel
             scenario.seeds = Seeds { end: scenario.seeds.start + 1, ..scenario.seeds };
         }
         if scenario.sweep.is_none() {
-            let why = format!("{}: there is no [sweep] in it, so there is nothing to sweep", scenario.path);
+            let why = format!(
+                "{}: there is no [sweep] in it; add one with a `knob` and its `values`, or give two files to `tribunal compare`",
+                scenario.path
+            );
             return Err(select::Wrong::Usage(why));
         }
         all.push(scenario);
@@ -105,18 +108,7 @@ fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Ex
     bar.finish_and_clear();
     let page = outcome.comparison.write(&request.out, ReportOptions { png: args.png })?;
     match args.output.message_format {
-        MessageFormat::Human => {
-            let timeouts = tribunal_world::internal::short_timeouts(&tribunal_language::internal::Plan::generate(
-                &request.scenario,
-                0,
-            ));
-            print(
-                &(shown(&outcome)
-                    + &super::terminal::notes(
-                        notes.iter().chain(timeouts.iter().filter(|note| !notes.contains(note))),
-                    )),
-            );
-        }
+        MessageFormat::Human => print(&(shown(&outcome) + &super::terminal::notes(&notes))),
         MessageFormat::Json => {
             outcome.comparison.groups.iter().for_each(|group| record(&outcome, group));
             notes
@@ -154,6 +146,7 @@ fn shown(outcome: &SweepOutcome) -> String {
     let comparison = &outcome.comparison;
     let title = [&comparison.title[..], &comparison.about].join(": ");
     let mut text = tribunal_language::text::message(title.trim_end_matches(": ")) + "\n";
+    text.extend(comparison.conclusions().iter().map(|sentence| line_of(format!("  {sentence}"))));
     text += &super::comparison::figures(comparison);
     for (value, seed, what) in &outcome.violated {
         text += &line_of(format!("  FAIL {} = {value}, seed {seed:#x}: {what}", comparison.knob));

@@ -61,7 +61,7 @@ impl TerminalReporter {
     fn paint(&self, word: &str) -> String {
         let code = match word {
             "PASS" => "32",
-            "LIMIT" => "33",
+            "INCONCLUSIVE" => "33",
             "FAIL" => "31",
             _ => return word.to_owned(),
         };
@@ -173,7 +173,7 @@ impl Drop for TerminalReporter {
 fn word(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Held => "PASS",
-        Verdict::Inconclusive => "LIMIT",
+        Verdict::Inconclusive => "INCONCLUSIVE",
         Verdict::NotDeterministic | Verdict::NotReproduced | Verdict::Violated => "FAIL",
     }
 }

@@ -21,7 +21,7 @@ fn a_limit_exits_120_and_reports_the_coverage() {
     let said = out(&done);
     assert!(said.contains("replica: cannot finish: it has 1,748,026 distinct states"), "{said}");
     assert!(
-        said.contains("LIMIT replica: ") && said.contains("distinct states (known); all would take about"),
+        said.contains("INCONCLUSIVE replica: ") && said.contains("distinct states (known); all would take about"),
         "{said}"
     );
     let mine =

@@ -86,7 +86,7 @@ fn a_violation_is_a_failed_case_with_its_replay_command() {
 fn an_unfinished_check_is_no_pass() {
     let (code, _, xml) = in_ci(&scratch("ci-check"), "check", &["producer", "--limit", "10"]);
     assert_eq!(code, 120);
-    assert!(xml.contains(r#"<testcase name="producer""#) && xml.contains("LIMIT"), "{xml}");
+    assert!(xml.contains(r#"<testcase name="producer""#) && xml.contains("INCONCLUSIVE"), "{xml}");
 }
 
 #[test]

@@ -155,7 +155,8 @@ fn whatever_a_drill_changes_is_noted() {
 fn bad_input_says_what_to_do() {
     let folder = cluster("bad", "no-spare-replica", "");
     for (line, code, says) in [
-        ("drill compose.yml", 2, "with --from"),
+        ("drill .", 2, "with --from"),
+        ("drill missing.yml", 96, "missing.yml"),
         ("drill --from missing.yml", 96, "missing.yml"),
         ("drill c.toml --seeds 0..5000", 2, "narrow --seeds"),
         ("drill c.toml --only zone-loss", 4, "no racks"),

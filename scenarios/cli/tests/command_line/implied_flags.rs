@@ -44,3 +44,39 @@ fn a_program_needs_no_flag_in_any_command() {
             .contains("`tribunal hunt --scenario s.toml` adds faults")
     );
 }
+
+#[test]
+fn other_commands_take_a_file_with_programs() {
+    let folder = with_scenario("programs-elsewhere", &format!("{PLAIN}serve.command = ['false']"));
+    let drilled = words(&folder, "drill s.toml --only slow-link --seed 0 --no-remedies");
+    assert!(drilled.status.success() && out(&drilled).contains("starts none of the file's programs"), "{drilled:?}");
+    fs::write(folder.join("plain.toml"), PLAIN.replace("'s'", "'plain'")).unwrap();
+    let compared = words(&folder, "compare plain.toml s.toml --seed 0");
+    assert!(compared.status.success() && out(&compared).contains("program"), "{compared:?}");
+}
+
+#[test]
+fn a_file_needs_no_flag_that_its_kind_implies() {
+    let folder = with_scenario("implied-files", "name = 's'\ntopic = [{ name = 't' }]");
+    fs::write(folder.join("server.properties"), "node.id=1\nprocess.roles=broker,controller\n").unwrap();
+    let checked = words(&folder, "check --junit j.json server.properties --limit 100");
+    assert_eq!(out(&checked), out(&words(&folder, "check --from server.properties --limit 100")));
+    assert!(folder.join("j.json").is_file() && out(&checked).contains("1 replica"), "{checked:?}");
+    let served = words(&folder, "serve --deterministic s.toml --no-report -- false");
+    assert!(out(&served).contains("] s seed 0x0"), "{served:?}");
+    assert!(err(&words(&folder, "run server.properties")).contains("`drill` and `check` take a deployment's files"));
+    assert!(err(&words(&folder, "run -- pytest")).contains("`tribunal serve -- COMMAND`"));
+}
+
+#[test]
+fn a_command_without_a_run_takes_the_latest() {
+    let folder = with_scenario("latest-run", PLAIN);
+    assert!(err(&words(&folder, "replay --sed 3 s.toml")).contains("unexpected argument '--sed'"));
+    assert!(err(&words(&folder, "replay 0x3")).contains("FILE --seed 0x3"));
+    assert!(words(&folder, "run s.toml --seed 3 --no-report").status.success());
+    let replayed = out(&words(&folder, "replay --no-report"));
+    assert!(replayed.contains("] s seed 0x3 ") && replayed.contains("identical"), "{replayed}");
+    assert!(out(&words(&folder, "export --as jsonl")).starts_with("target/tribunal/"));
+    assert_eq!(words(&folder, "report --compare").status.code(), Some(2));
+    assert!(out(&words(&folder, "hunt s.toml --seed 3 --no-report")).starts_with("hunting seeds 0x3..0x4"));
+}

@@ -101,7 +101,7 @@ const SLIPS: &[(&str, i32, &str)] = &[
     ("run mine.toml --profile CI", 2, "possible values: default, ci"),
     ("run mine.toml --bug KAFKA15583", 2, "did you mean KAFKA-15583?"),
     ("run mine.toml --message-format yaml", 2, "possible values: human, json"),
-    ("replay", 2, "<WHAT>"),
+    ("replay", 2, "no run has been made from this folder"),
     ("replay mine.toml", 2, "a scenario file needs --seed, such as --seed 0"),
     ("replay target/tribunal/latest", 96, "target/tribunal/latest: no such file"),
     ("replay mine.toml --seed 1 --drop-fault 9", 2, "there is no fault 9: the plan has 1"),

@@ -21,11 +21,28 @@ fn scenarios_are_compared_by_their_settings_and_beyond_chance() {
     let done = tribunal(&folder, &["compare", "slow.toml", "fast.toml", "same.toml"]);
     let said = out(&done);
     assert!(said.contains("cluster.session_timeout: 5s → 1s → 5s"), "{said}{}", err(&done));
-    let fast = said.lines().find(|line| line.contains("fast against slow: ")).unwrap();
+    let fast = said.lines().next().unwrap();
+    assert!(fast.starts_with("fast against slow: "), "{said}");
     assert!(fast.contains("failover is") && fast.contains(" s shorter"), "{fast}");
     assert!(said.contains("same against slow: nothing differs beyond chance."), "{said}");
     let chart = fs::read_to_string(folder.join("target/tribunal/compare/charts/availability.svg")).unwrap();
     assert!(chart.contains("<polygon") && chart.contains("crash"), "it has the spread and the fault");
+}
+
+#[test]
+fn comparisons_and_sweeps_name_a_fault_that_did_not_happen() {
+    let folder = scratch("compared-notes");
+    let late = SLOW.replace("at = \"2s\"", "when = { acknowledged = \"orders/0\", at_least = 1000 }");
+    fs::write(folder.join("slow.toml"), SLOW).unwrap();
+    fs::write(folder.join("late.toml"), &late).unwrap();
+    let said = out(&tribunal(&folder, &["compare", "slow.toml", "late.toml", "--seed", "1"]));
+    assert!(said.lines().any(|line| line.starts_with("  note: late.toml: ") && line.contains("line 6")), "{said}");
+    fs::write(folder.join("late.toml"), late + "sweep = { knob = 'cluster.session_timeout', values = ['2s', '3s'] }")
+        .unwrap();
+    let said = out(&tribunal(&folder, &["sweep", "late.toml", "--seed", "1"]));
+    assert_eq!(said.matches("line 6").count(), 1, "{said}");
+    let said = out(&tribunal(&folder, &["compare", "slow.toml", "slow.toml", "--seed", "1"]));
+    assert!(said.contains("  note: outages and stalls are measured with shortened timeouts"), "{said}");
 }
 
 #[test]

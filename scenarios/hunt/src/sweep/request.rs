@@ -9,6 +9,7 @@ use tribunal_contract::SortedMap;
 use tribunal_language::internal::{Diagnostics, Scenario, Seeds, Sweep};
 use tribunal_reports::RunFolder;
 use tribunal_reports::compare::{Comparison, Group};
+use tribunal_reports::words::{kind_of_note, merged_notes};
 use tribunal_world::internal::{
     Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute,
 };
@@ -40,7 +41,7 @@ impl SweepRequest {
         self.run_with_notes(world, done).map(|(outcome, _)| outcome)
     }
 
-    /// The same, with the notes of the first run of each point that has a client library.
+    /// The same, with the notes of the runs. Of those that differ only in their figures, a point keeps the first.
     ///
     /// # Errors
     /// As for [`SweepRequest::run`].
@@ -78,12 +79,11 @@ impl SweepRequest {
             summary: Summary { requested: runs.len() as u64, ..Summary::default() },
             violated: Vec::new(),
         };
-        let mut notes = Vec::new();
+        let mut notes = Vec::from_iter(sweep.points.iter().map(|point| (point.value.clone(), Vec::<String>::new())));
         for ((point, seed), result) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
             let (run, group) = result?;
-            if seed == seeds[0] && points[point].workloads.iter().any(|workload| workload.driver().is_some()) {
-                notes.extend(Vec::from_iter(run.notes.iter().filter(|note| !notes.contains(*note)).cloned()));
-            }
+            let known = Vec::from_iter(notes[point].1.iter().map(|note| kind_of_note(note)));
+            notes[point].1.extend(run.notes.iter().filter(|note| !known.contains(&kind_of_note(note))).cloned());
             outcome.summary.count(run.verdict);
             if run.verdict == Verdict::Violated {
                 let what: Vec<&str> = run.violations.iter().map(|violation| violation.property.name()).collect();
@@ -91,7 +91,7 @@ impl SweepRequest {
             }
             outcome.comparison.groups[point].merge(group);
         }
-        Ok((outcome, notes))
+        Ok((outcome, merged_notes(&notes)))
     }
 
     /// The number of runs.
@@ -116,7 +116,7 @@ impl SweepRequest {
         sweep.points.iter().map(|point| Scenario::parse(point.source.clone()).map(Arc::new).map_err(wrong)).collect()
     }
 
-    /// Executes a run, takes its figures, and removes its folder.
+    /// Executes a run, takes its figures and notes, and removes its folder.
     fn one(
         &self,
         value: &str,
@@ -131,10 +131,12 @@ impl SweepRequest {
         let options = RunOptions::quiet(out.join(format!("{seed:#x}")));
         let mut kept = Kept::default();
         execute(&[request], &options, world, &mut kept)?;
-        let run = kept.runs.pop().ok_or_else(|| RunError::new("a run was not reported".to_owned()))?;
+        let mut run = kept.runs.pop().ok_or_else(|| RunError::new("a run was not reported".to_owned()))?;
         let mut group = Group::new(value.to_owned());
         if let Some(folder) = &run.folder {
-            group.add_folder(&RunFolder::open(folder)?)?;
+            let folder = RunFolder::open(folder)?;
+            group.add_folder(&folder)?;
+            run.notes.splice(..0, folder.read_answer()?.cautions);
         }
         remove(&options.out)?;
         Ok((run, group))

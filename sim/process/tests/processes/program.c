@@ -1,6 +1,7 @@
 // What a shell cannot do. The first argument picks the behaviour.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
+#include <dirent.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
@@ -149,6 +150,11 @@ int main(int argc, char **argv) {
     } else if (!strcmp(argv[1], "stat-nothing")) {
         struct stat status;
         if (syscall(SYS_newfstatat, 0, NULL, &status, 0)) printf("%m\n");
+    } else if (!strcmp(argv[1], "processes")) {
+        // As in Go, without O_DIRECTORY.
+        DIR *folder = fdopendir(open("/proc", O_RDONLY));
+        for (struct dirent *entry; (entry = readdir(folder));)
+            if (atoi(entry->d_name)) puts(entry->d_name);
     } else if (!strcmp(argv[1], "ptrace")) {
         syscall(SYS_ptrace, PTRACE_TRACEME, 0, 0, 0);
     }

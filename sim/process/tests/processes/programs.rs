@@ -19,6 +19,13 @@ fn another_seed_reorders_threads() {
 }
 
 #[test]
+fn proc_lists_only_simulated_processes() {
+    let output = output_of("echo $$; exec $PROGRAM processes");
+    let (own, listed) = output.split_once('\n').unwrap();
+    assert_eq!(listed.trim_end(), own);
+}
+
+#[test]
 fn sleeps_take_simulated_time() {
     assert_eq!(output_of("sleep 86400; date +%s; timeout 5 sleep infinity; date +%s"), "86400\n86405\n");
 }

@@ -15,7 +15,7 @@ use tribunal_world::capabilities::Capabilities;
 use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, Verdict, World, execute};
 
 use self::rows::{Agreement, Row, Run};
-use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, SeedArgs, parse_count};
+use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, parse_count};
 use super::output::print_line;
 use super::select::Wrong;
 use super::worlds::{Chosen, WorldArgs, runs_in_real_time};
@@ -33,6 +33,8 @@ pub(crate) struct CompareArgs {
     /// The seeds of each scenario in each world, the end not included [default: 0..3; without --world, the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     seeds: Option<Seeds>,
+    #[command(flatten)]
+    seed: OneSeed,
     /// Without --world: also write plots as PNG, beside the SVG
     #[arg(long, conflicts_with = "world", help_heading = "Output")]
     png: bool,
@@ -88,9 +90,11 @@ struct Summary {
 }
 
 pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chosen<'_>) -> Exit {
+    let is_simulator = [SIM, tribunal_clusters::deterministic::DeterministicWorld::NAME].contains(&chosen.name());
     // The flags of a comparison of worlds would do nothing there.
-    if !args.world.is_given() && args.paths.len() > 1 && !args.strict && args.tolerance == TOLERANCE {
-        let (paths, seeds, out, output) = (&args.paths[..], args.seeds, args.out.as_deref(), args.output);
+    if (is_simulator || !args.world.is_given()) && args.paths.len() > 1 && !args.strict && args.tolerance == TOLERANCE {
+        let (paths, seeds, out, output) =
+            (&args.paths[..], args.seeds.or(args.seed.range), args.out.as_deref(), args.output);
         let options = ReportOptions { png: args.png };
         return comparison::compare(&comparison::Request {
             paths,
@@ -98,10 +102,10 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
             out,
             options,
             output,
+            world: chosen.deterministic().map_or(&tribunal_world::KernelWorld, |world| world),
             prints_only_path: false,
         });
     }
-    let is_simulator = [SIM, tribunal_clusters::deterministic::DeterministicWorld::NAME].contains(&chosen.name());
     let Some((sim, other)) = sim.zip(chosen.world()).filter(|_| !is_simulator) else {
         say_error(
             "name the world to compare with Tribunal's brokers in simulated time, such as --world kafka:4.1.1, or a second scenario",
@@ -147,7 +151,7 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
 
 /// The runs, with those of each file together.
 fn requests(args: &CompareArgs) -> Result<Vec<RunRequest>, Wrong> {
-    let seeds = args.seeds.unwrap_or(Seeds { start: 0, end: 3 });
+    let seeds = args.seeds.or(args.seed.range).unwrap_or(Seeds { start: 0, end: 3 });
     if seeds.count() > MAX_SEEDS {
         return Err(Wrong::Usage(format!("a comparison takes at most {MAX_SEEDS} seeds: narrow --seeds")));
     }
@@ -208,7 +212,7 @@ impl Comparison<'_> {
         let word = match self.outcome {
             Outcome::Same => "SAME",
             Outcome::Different => "DIFFERENT",
-            Outcome::Inconclusive => "LIMIT",
+            Outcome::Inconclusive => "INCONCLUSIVE",
             Outcome::Skipped => "SKIPPED",
         };
         print_line(format!("{word} {}   {}", self.scenario, count(self.seeds as u64, "seed")));

@@ -69,7 +69,7 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
     let plan: Arc<_> = Arc::new(shrunk.plan);
     let without = run_caught(world, &plan, &How::default())?;
     let [violations, ..] = tribunal_world::internal::judge(&plan.expect, without.violations);
-    print(if violations.is_empty() { "Without the bug the same plan holds.\n" } else { "" });
+    print(if violations.is_empty() { "Without the bug the same plan passes.\n" } else { "" });
     Ok(if identical && violations.is_empty() { Exit::AllHeld } else { Exit::NotReproduced })
 }
 

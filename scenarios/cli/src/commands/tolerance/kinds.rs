@@ -13,8 +13,8 @@ pub(super) struct Kind {
     pub(super) notes: Vec<String>,
 }
 
-/// An error says why the scenario cannot be checked.
-pub(super) fn of(scenario: &Scenario) -> Result<Vec<Kind>, String> {
+/// An error says why the scenario cannot be checked. The fault of a scenario that is not written by the user is only an example.
+pub(super) fn of(scenario: &Scenario, is_written: bool) -> Result<Vec<Kind>, String> {
     let mut kinds: Vec<Kind> = Vec::new();
     for topic in &scenario.topics {
         if topic.replication > u32::from(Settings::MOST_REPLICAS) {
@@ -30,9 +30,12 @@ pub(super) fn of(scenario: &Scenario) -> Result<Vec<Kind>, String> {
         });
         let mut own = Vec::from_iter(producers.clone().filter(|producer| producer.topic == topic.name).map(Some));
         let mut notes = Vec::from_iter(
-            (!scenario.faults.is_empty())
+            (is_written && !scenario.faults.is_empty())
                 .then(|| "the check chooses its own faults; `tribunal run` injects the file's".to_owned()),
         );
+        if !scenario.live.commands().is_empty() {
+            notes.push("the check starts none of the file's programs; `tribunal hunt` tests them".to_owned());
+        }
         if own.is_empty() {
             // As in a drill. A deployment has the settings of producers, but not their topics.
             own.push(producers.clone().next());

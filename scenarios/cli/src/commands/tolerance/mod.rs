@@ -49,10 +49,14 @@ struct HarmResult {
 
 impl Subject {
     pub(super) fn of(source: Source) -> Result<Subject, Wrong> {
+        Subject::read(source, true)
+    }
+
+    fn read(source: Source, is_written: bool) -> Result<Subject, Wrong> {
         let path = source.name().to_owned();
         // Only the settings matter, so the file may have apps, and needs no workload.
         let scenario = Scenario::parse_for_apps(source.for_simulated_processes()).map_err(LoadError::from)?;
-        let kinds = kinds::of(&scenario).map_err(|why| FileError { path, why })?;
+        let kinds = kinds::of(&scenario, is_written).map_err(|why| FileError { path, why })?;
         Ok(Subject { name: scenario.name, kinds })
     }
 
@@ -60,7 +64,7 @@ impl Subject {
         let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
         let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
         remarks.lines().for_each(super::note);
-        Subject::of(Source::new("the imported scenario", text))
+        Subject::read(Source::new("the imported scenario", text), false)
     }
 
     /// Checks and prints each kind.

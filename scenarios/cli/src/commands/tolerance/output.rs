@@ -45,7 +45,7 @@ impl Checked<'_> {
         let (exit, word, verdict) = match fewest {
             Some(fewest) if fewest <= tolerated => (Exit::Violation, "FAIL", format!("{} can do harm", faults(fewest))),
             _ if answers().any(|answer| answer.is_cut_short && answer.needs_faults <= tolerated) => {
-                (Exit::Inconclusive, "LIMIT", format!("the search with {} was cut short", faults(tolerated)))
+                (Exit::Inconclusive, "INCONCLUSIVE", format!("the search with {} was cut short", faults(tolerated)))
             }
             _ => {
                 let harmless = answers().map(|answer| answer.needs_faults.saturating_sub(1)).min().unwrap_or(0);
