@@ -91,7 +91,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     }
     if setup.workloads.is_empty() && cx.clients == Clients::Workloads && cx.diagnostics.0.is_empty() {
         let message = "there is no [[workload]]: nothing would happen, and nothing could break";
-        cx.error(0..0, message, "only `serve --scenario` needs none, which `validate --live` checks for");
+        cx.error(0..0, message, "add one; only `serve`, `drill`, `check` and `hunt -- COMMAND` need none");
     }
     for (index, workload) in setup.workloads.iter().enumerate() {
         let path = format!("workload[{index}]");

@@ -54,6 +54,11 @@ impl Outline {
             .any(|key| self.table.contains_key(*key))
     }
 
+    /// Whether it leaves the clients to its command, such as `serve` or `drill`.
+    pub(super) fn has_no_clients(&self) -> bool {
+        !self.table.is_empty() && !self.table.contains_key("workload") && !self.has_programs() && !is_plan(&self.source)
+    }
+
     /// What its brokers can do in real time.
     pub(super) fn real_brokers(&self) -> Capabilities {
         self.states("world")

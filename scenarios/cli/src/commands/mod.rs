@@ -255,9 +255,16 @@ fn validate(args: &ValidateArgs) -> Exit {
             () if is_real => served(outline.real_brokers()),
             () if is_plan(&source) => simulated(),
             () if outline.has_programs() => served(Capabilities::ANY_DETERMINISTIC).and_then(|_| simulated()),
-            () if outline.has_tables_of_programs() => served(Capabilities::ANY_DETERMINISTIC),
+            () if outline.has_tables_of_programs() || outline.has_no_clients() => {
+                served(Capabilities::ANY_DETERMINISTIC)
+            }
             () => simulated(),
         };
+        if checked.is_ok() && !args.live && outline.has_no_clients() {
+            note(format!(
+                "note: {name} has no [[workload]] and no program, so `run` refuses it; it suits `serve`, `drill`, `check` and `hunt -- COMMAND`"
+            ));
+        }
         match (checked, args.output.message_format) {
             (Ok(content), MessageFormat::Human) => print_line(format!("PASS {name}: {content}")),
             (Ok(_), MessageFormat::Json) => json::print(&json::Valid { r#type: "valid", file: &name }),

@@ -163,8 +163,9 @@ fn a_scenario_for_real_clients_is_checked_as_such() {
     let folder = scratch("live");
     let text = "name = \"a\"\n[[topic]]\nname = \"t\"\n[[fault]]\nat = \"1s\"\npause = { broker = \"coordinator:g\" }\nfor = \"1s\"\n";
     fs::write(folder.join("a.toml"), text).unwrap();
-    let simulated = tribunal(&folder, &["validate", "a.toml"]);
-    assert_eq!(simulated.status.code(), Some(96));
+    let either = tribunal(&folder, &["validate", "a.toml"]);
+    assert!(either.status.success() && err(&either).contains("`run` refuses it"), "{either:?}");
+    assert_eq!(tribunal(&folder, &["run", "a.toml"]).status.code(), Some(96));
     let live = tribunal(&folder, &["validate", "--live", "a.toml"]);
     assert_eq!(
         (live.status.code(), out(&live)),

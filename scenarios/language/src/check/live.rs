@@ -11,7 +11,7 @@ const MAX_INPUTS: u32 = 100_000;
 pub(crate) fn check(cx: &mut Context, live: &Live) {
     for table in ["serve", "app[0]", "delivery[0]", "image[0]", "registry_outage[0]", "schema[0]"] {
         if cx.has(table) && cx.clients != Clients::Real {
-            let label = "give the file to `tribunal run` or `tribunal hunt`; if it names no program, use `tribunal serve FILE -- COMMAND`";
+            let label = "give the file to `tribunal run`, `hunt` or `compare`; if it names no program, use `tribunal serve FILE -- COMMAND`";
             cx.error_at(table, "this table needs a run with programs", label);
         }
     }
