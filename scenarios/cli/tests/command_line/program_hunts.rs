@@ -135,7 +135,7 @@ fn many_faults_are_shrunk_to_the_one_that_loses() {
     let scenario = r#"name = "relay"
         cluster = { brokers = 1, session_timeout = "9s" }
         topic = [{ name = "in" }, { name = "orders" }]
-        app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" many_faults_are_shrunk'] }]
+        app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" --ignored many_faults_are_shrunk'] }]
         workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
         delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "2s" }]"#;
     fs::write(folder.join("s.toml"), scenario).unwrap();
