@@ -72,8 +72,10 @@ class TestTemplate:
     def test_shard_reports_findings_alone(self, service, tmp_path):
         assert run(service("hunt"), tmp_path, LOSSY) == 100
         assert failures(tmp_path / "target/tribunal/part-2.xml") > 0
-        # The saved regression runs with the next change.
-        assert run(service("scenarios"), tmp_path, SAFE) == 100
+        # The saved regression runs with the next change, and fails until its scenario is fixed.
+        assert run(service("scenarios"), tmp_path, LOSSY) == 100
+        assert failures(tmp_path / "target/tribunal/junit.xml") == 2
+        assert run(service("scenarios"), tmp_path, SAFE) == 0
 
 
 @pytest.mark.parametrize(("scenario", "status"), [(SAFE, 0), (LOSSY, 100)], ids=["safe", "lossy"])
