@@ -7,7 +7,7 @@ use serde_json::Value;
 use tribunal_language::internal::{Plan, Scenario, Source};
 
 use crate::answers::{first_run, with_scenario, words};
-use crate::support::lines;
+use crate::support::{lines, out};
 
 const KAFKA: &str = "name = 's'
 cluster = { defaults = 'kafka', fault_atlas = false, offsets_partitions = 1 }
@@ -110,6 +110,26 @@ fn a_fault_that_hits_nothing_gets_a_note() {
         assert_eq!(notes.matches(said).count(), 1, "{notes}");
     }
     assert!(!notes.contains("line 8"), "{notes}");
+}
+
+#[test]
+fn a_fault_without_a_target_is_no_step_of_a_finding() {
+    let missed = [
+        "full_disk = { broker = 'leader:t/0' }",
+        "stall_disk = { broker = 'leader:t/0' }",
+        "partition = { isolate = 'leader:t/0' }",
+        "crash = { broker = 'leader:t/0', power = 'lost' }",
+    ];
+    for action in missed {
+        let faults = format!(
+            "fault = [{{ at = '2s', crash = {{ broker = 'leader:t/0', disk = 'wiped' }}, restart_after = '6s' }},
+            {{ at = '6s', {action}, for = '1s' }}]"
+        );
+        let folder = with_scenario("settled-missed", &format!("{ONE_REPLICA}{faults}"));
+        let said = out(&words(&folder, "run s.toml --seed 0 --no-report"));
+        assert!(said.contains("(s.toml:5)") && said.contains("line 6 was not injected"), "{said}");
+        assert!(!said.contains("(s.toml:6)"), "{said}");
+    }
 }
 
 #[test]

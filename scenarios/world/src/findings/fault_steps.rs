@@ -177,9 +177,6 @@ impl Facts<'_> {
 
     /// A network partition, from the side that loses most links.
     fn split(&self, fault: &Happened, one: &Scoped<'_>) -> String {
-        if fault.links.is_empty() {
-            return "a network partition has no link to cut".to_owned();
-        }
         let apart =
             |node: &NodeId| Vec::from_iter(fault.links.iter().filter(|(from, _)| from == node).map(|(_, to)| *to));
         let others = fault.nodes.iter().rev().map(apart).max_by_key(Vec::len).unwrap_or_default();

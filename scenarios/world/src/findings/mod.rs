@@ -34,6 +34,7 @@ use self::harm::Class;
 pub(crate) use self::harm::LOSSES;
 pub(crate) use self::stall_causes::saturation_note;
 use crate::checks::client_errors::LibraryMessages;
+use crate::faults::deviations::without_target;
 use crate::faults::fault_log::Happened;
 use crate::internal::{Violation, counts};
 use crate::recording::explain::{LOST_FILE, REFUSED};
@@ -232,7 +233,9 @@ impl<'r> Facts<'r> {
     fn possible_causes(&self, one: &Scoped<'_>, pivot: Time) -> Vec<usize> {
         let is_candidate = |place: &usize| {
             let fault = &self.faults[*place];
-            fault.began <= one.to && !fault.is_left_out() && self.concerns(one, fault)
+            let has_missed =
+                fault.nodes.is_empty() && without_target(&self.plan.faults[fault.fault].action, fault).is_some();
+            fault.began <= one.to && !fault.is_left_out() && !has_missed && self.concerns(one, fault)
         };
         let mut earlier: Vec<usize> = (0..self.faults.len()).filter(is_candidate).collect();
         let end = |place: &usize| self.faults[*place].ended.unwrap_or(self.faults[*place].began);
