@@ -14,7 +14,7 @@ use crate::voters::{VoterSet, majority};
 /// One member of the controller quorum, voter or observer, with its copy of the metadata log.
 ///
 /// [`Quorum::open`] opens it and [`Quorum::start`] starts it on `Event::Start`. From then on the caller passes it the
-/// events that concern it. It sends everything through [`Io`].
+/// events that concern it. It sends everything through [`DynIo`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quorum {
     pub(crate) log: MetadataLog,

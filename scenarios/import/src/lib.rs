@@ -1,6 +1,6 @@
 //! `tribunal new --from`: a scenario from the files that describe a user's cluster.
 //!
-//! One reader per format fills a [`Deployment`]. Then `clusters` chooses a cluster, `topology` maps its nodes to
+//! One reader per format fills a `Deployment`. Then `clusters` chooses a cluster, `topology` maps its nodes to
 //! simulated brokers, and `write` makes the text. Each step adds a remark for whatever it assumes, changes or skips.
 //! Only checked values of settings with an effect are copied into a cluster, so no password or address is.
 //! The API is for Tribunal's own crates.

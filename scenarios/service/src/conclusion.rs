@@ -20,7 +20,7 @@ use crate::verdict::Verdict;
 const VIEWPOINT: &str = "a program's sends and polls are read off its requests, so records that it never sent are missing. Clients \
                          with one client id count as one";
 
-/// The result of a [`super::LiveRun`].
+/// The result of a [`crate::real_time::LiveRun`].
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Conclusion {
