@@ -137,8 +137,8 @@ def releases(args):
     said += call(args, args.tribunal, "bisect", scenario, "java:4.1.1..4.4.0")
     assert "the first release that fails is java:4.2.0" in said, said
     print(said)
-    # A jar that is replaced in place is noticed.
-    for release, code in [("4.4.0", VIOLATED), ("4.1.1", 0)]:
+    # A jar that is replaced in place is noticed. The search has put these two releases in the cache.
+    for release, code in [("4.4.0", VIOLATED), ("4.1.2", 0)]:
         shutil.copy(next(CACHE.glob(f"client-java-{release}-*/kafka-clients-*.jar")), args.work / "mine.jar")
         run(args, scenario.read_text(), "--client", "java:./mine.jar", codes=[code])
 
