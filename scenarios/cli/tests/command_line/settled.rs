@@ -120,12 +120,17 @@ fn a_fault_without_a_target_is_no_step_of_a_finding() {
         "partition = { isolate = 'leader:t/0' }",
         "crash = { broker = 'leader:t/0', power = 'lost' }",
     ];
-    for action in missed {
-        let faults = format!(
-            "fault = [{{ at = '2s', crash = {{ broker = 'leader:t/0', disk = 'wiped' }}, restart_after = '6s' }},
+    let with_fault = |action| {
+        format!(
+            "{ONE_REPLICA}fault = [{{ at = '2s', crash = {{ broker = 'leader:t/0', disk = 'wiped' }}, restart_after = '6s' }},
             {{ at = '6s', {action}, for = '1s' }}]"
-        );
-        let folder = with_scenario("settled-missed", &format!("{ONE_REPLICA}{faults}"));
+        )
+    };
+    // The only broker is a target, but it has no link to another one.
+    let alone = with_fault("partition = { isolate = 'broker 1' }")
+        .replace("brokers = 2, dedicated_controllers = 1", "brokers = 1");
+    for scenario in missed.map(with_fault).into_iter().chain([alone]) {
+        let folder = with_scenario("settled-missed", &scenario);
         let said = out(&words(&folder, "run s.toml --seed 0 --no-report"));
         assert!(said.contains("(s.toml:5)") && said.contains("line 6 was not injected"), "{said}");
         assert!(!said.contains("(s.toml:6)"), "{said}");

@@ -233,6 +233,7 @@ impl<'r> Facts<'r> {
     fn possible_causes(&self, one: &Scoped<'_>, pivot: Time) -> Vec<usize> {
         let is_candidate = |place: &usize| {
             let fault = &self.faults[*place];
+            // A fault with nodes may still do harm: the host of an app that is down can lose power.
             let has_missed =
                 fault.nodes.is_empty() && without_target(&self.plan.faults[fault.fault].action, fault).is_some();
             fault.began <= one.to && !fault.is_left_out() && !has_missed && self.concerns(one, fault)
@@ -276,6 +277,7 @@ impl<'r> Facts<'r> {
             | Action::Shutdown { .. } => {
                 fault.nodes.iter().any(|node| self.events.is_up(*node, just_before(fault.began)))
             }
+            Action::Partition { .. } => !fault.links.is_empty(),
             Action::Reset(_) | Action::SlowLink { .. } => {
                 fault.nodes.len() > 1 && fault.meant.iter().all(|side| !side.is_empty())
             }
