@@ -18,8 +18,8 @@ ONE_SEED = "--seed=1"
 
 def build(copy, packages):
     """Builds the copy. Returns the trials by name: the judge, the package whose mutants it tries or None, command and folder."""
-    subprocess.run(["cargo", "build", "--quiet", "--locked", "--release"], cwd=copy, check=True)
-    tribunal, options = str(copy / "target/release/tribunal"), ["--jobs=1", "--no-report", "--check-refinement"]
+    subprocess.run(["cargo", "build", "--quiet", "--locked", "--profile=test"], cwd=copy, check=True)
+    tribunal, options = str(copy / "target/debug/tribunal"), ["--jobs=1", "--no-report", "--check-refinement"]
     trials = {
         path.stem: ("catalog", None, [tribunal, "run", str(path), *options, ONE_SEED], None)
         for path in sorted(copy.glob("scenarios/catalog/*.toml"))
@@ -30,7 +30,7 @@ def build(copy, packages):
         built = json.loads(line)
         if built.get("executable") and built["profile"]["test"]:
             folder = Path(built["manifest_path"]).parent
-            tests = [built["executable"], "--include-ignored", "--skip=a_long_hunt"]
+            tests = [built["executable"], "--include-ignored"]
             trials[f"{folder.name}/{built['target']['name']}"] = ("tests", f"tribunal-{folder.name}", tests, folder)
     return trials
 

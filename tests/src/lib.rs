@@ -5,7 +5,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the catalog, and determinism | `tests/acceptance/catalog.rs`, `tests/acceptance/determinism.rs` |
+//! | the steps of a commit, and determinism | `tests/acceptance/commit_steps.rs`, `tests/acceptance/determinism.rs` |
 //! | a test with an application and properties of its own | `tests/acceptance/own_application.rs` |
 //! | one test body for simulator and real brokers | `src/round_trip.rs`, `tests/acceptance/round_trip.rs` |
 //! | two schema registries at a time | `tests/acceptance/registry.rs` |
@@ -30,7 +30,7 @@ use tribunal_common::Bug;
 ///
 /// # Panics
 /// If one of them has mistakes.
-pub fn catalog() -> Vec<Arc<Scenario>> {
+fn catalog() -> Vec<Arc<Scenario>> {
     let parse = |source| Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}"));
     files::catalog().map(|source| Arc::new(parse(source))).collect()
 }

@@ -1,7 +1,7 @@
 //! Acceptance tests. They share one executable, because each links the whole simulator.
 
 mod async_application;
-mod catalog;
+mod commit_steps;
 mod determinism;
 mod flush;
 mod map;

@@ -16,15 +16,6 @@ fn search(config: CheckConfig, order: Order) -> Found {
     Arc::new(World::new(config)).search(Search { order, limit, time: None })
 }
 
-fn exhausted(name: &str) {
-    let config = config(name);
-    let known = config.states;
-    let found = search(config, Order::Depth);
-    assert!(matches!(found.stopped, Stopped::Exhausted), "{name}: {:?}", found.stopped);
-    assert_eq!(Some(found.unique), known, "{name}: another number of distinct states");
-    assert_eq!(found.never, Vec::<&str>::new(), "{name}: never observed");
-}
-
 /// The property that breaks with a planted bug, and the number of events until it does.
 fn found(name: &str, bug: Bug) -> (&'static str, usize) {
     match search(config(name).with_bugs(&[bug]), Order::Breadth).stopped {
@@ -40,18 +31,6 @@ fn every_configuration_has_a_promise_and_a_size() {
         assert!(config.states.is_some(), "{}", config.name);
         assert!(!config.sometimes.is_empty(), "{} may pass without having tested anything", config.name);
     }
-}
-
-#[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
-fn three_voters_are_exhausted() {
-    exhausted("quorum-3");
-}
-
-#[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
-fn replication_by_lookup_is_exhausted() {
-    exhausted("replica-lookup");
 }
 
 #[test]

@@ -31,13 +31,13 @@ fn tutorial_examples_run_as_shown() {
 }
 
 #[test]
-#[ignore = "needs Java and Maven"]
+#[ignore = "it needs Java and Maven; `.ci/nightly documentation` runs it"]
 fn tutorial_runs_on_kafka_as_shown() {
     run_blocks("docs/start.md", "tutorial-on-kafka", runs_kafka);
 }
 
 #[test]
-#[ignore = "slow; `cargo xtask pages` runs it"]
+#[ignore = "it takes minutes; `.ci/nightly documentation` runs it"]
 fn how_to_examples_run_as_shown() {
     for page in ["scenarios", "plots", "checking", "drills", "reference/patterns"] {
         run_examples(&format!("docs/{page}.md"));

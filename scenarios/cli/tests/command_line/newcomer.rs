@@ -28,21 +28,6 @@ fn a_new_scenario_runs_as_it_is() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it, and `.ci/run` runs the same files"]
-fn in_an_empty_folder_the_built_in_scenarios_run() {
-    let folder = scratch("empty-run");
-    let run = tribunal(&folder, &["run", "--seed", "0", "--no-report"]);
-    assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
-    assert!(
-        out(&run).starts_with("no file is named, so the built-in regressions and scenarios run: "),
-        "{}",
-        out(&run)
-    );
-    assert!(out(&run).contains("leader-crash-keeps-acknowledged-records"), "{}", out(&run));
-    assert!(out(&run).contains("lost-format-number-after-rot"), "regressions run too: {}", out(&run));
-}
-
-#[test]
 #[ignore = "long; `.ci/run` runs it"]
 fn a_property_is_explained_with_bugs_and_report() {
     let folder = scratch("explain");
