@@ -123,19 +123,19 @@ found() {
     printf '%-20s %s seed %s, trace %s, replayed\n' "$bug" "$(field scenario <<<"$line")" "$(field seed <<<"$line")" "$hash"
 }
 
+planted_bugs() {
+    "$release" list bugs --message-format json | grep -v '"checker-bug"' | field name
+}
+
 # Calls a function for each planted bug, also after a failure.
 for_each_bug() {
     local bugs bug status=0
-    bugs=$("$release" list bugs --message-format json | grep -v '"checker-bug"' | field name)
+    bugs=$(planted_bugs)
     [[ -n $bugs ]] || { echo "this build lists no planted bugs" && return 1; }
     for bug in $bugs; do
         "$1" "$bug" || status=1
     done
     return "$status"
-}
-
-planted_bugs() {
-    for_each_bug found
 }
 
 pinned_property() {
@@ -172,11 +172,4 @@ pinned_bugs() {
 despite_excuses() {
     tests/interop/install.sh python_clients &&
         python3 "$PINNED/excuses.py" "$release" "$work/excuses" "$@" --python "$(realpath -m "$target/interop/python/bin")/python3"
-}
-
-excused_defects() {
-    local seed
-    seed=$(date -u +%Y%m%d)
-    despite_excuses harms --seed "$seed" && despite_excuses planted --seed "$seed" --trials 12 &&
-        despite_excuses kafka --seed "$seed" --trials 6 && despite_excuses libraries --seed "$seed" --trials 4
 }

@@ -1,6 +1,6 @@
 # The model checker: exhaustive searches of its configurations, and counterexamples that the kernel repeats.
 
-# Requires that these configurations hold and have the number of states in their files. Without names, all but the large ones.
+# Requires that these configurations hold and have the number of states in their files.
 configurations() {
     "$release" check "$@" --out "$work/checks" --message-format json >"$work/checks.jsonl" || { cat "$work/checks.jsonl"; return 1; }
     if grep -v '"result":"held"' "$work/checks.jsonl"; then return 1; fi
@@ -46,10 +46,4 @@ reassignment-new-epoch KAFKA-7164
 delete-records KAFKA-9491
 min-insync-change stale-eligible-leader
 END
-}
-
-# Eight usual configurations are answered within their limits, and the counterexamples of three also show on Apache Kafka.
-usual_configurations() {
-    tests/accuracy/tolerance.py "$release" "$work/tolerance" &&
-        tests/accuracy/tolerance.py "$release" "$work/tolerance" --world kafka:4.1.1 one-of-three unclean acks-1
 }

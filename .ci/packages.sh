@@ -2,7 +2,7 @@
 # Installs each package into an empty directory outside the checkout, and runs a fault scenario there.
 #   .ci/packages.sh DIST [CHECK…]       the files that `cargo xtask dist` wrote to DIST, with no Rust on PATH
 #   .ci/packages.sh --source [CHECK…]   the crates and `pip install .`, which compile the committed sources
-# A check is a function below. The directories stay if one fails.
+# A check is a function below. The directories stay if one fails. INSTALL_ROOT names a folder that keeps the binary of `cargo_install`.
 set -euo pipefail
 repo=$(cd "$(dirname "$0")/.." && pwd)
 readonly repo examples=$repo/packaging/examples
@@ -121,8 +121,9 @@ check_cargo_package() {
 }
 
 check_cargo_install() {
-    cargo install --debug --locked --root prefix --git "file://$repo" --rev "$(git -C "$repo" rev-parse HEAD)" tribunal
-    first_verdict prefix/bin/tribunal
+    local root=${INSTALL_ROOT:-prefix}
+    cargo install --debug --locked --root "$root" --git "file://$repo" --rev "$(git -C "$repo" rev-parse HEAD)" tribunal
+    first_verdict "$root/bin/tribunal"
 }
 
 check_dev_dependency() {

@@ -16,6 +16,15 @@ fetch() {
     tests/interop/install.sh && tests/interop/install.sh postgresql suite_clients && bash tests/reports/install.sh "$work/venv"
 }
 
+# Installs a version of a subcommand of Cargo. A debug build takes a third of the time.
+cargo_tool() {
+    cargo "$1" --version 2>/dev/null | grep -q " $2$" || cargo install --quiet --locked --debug "cargo-$1@$2"
+}
+
+nightly_runner() {
+    "${LINTERS_HOME:-${CARGO_TARGET_DIR:-target}/linters}/python/bin/python" -B -m pytest -q -p no:cacheprovider tests/nightly
+}
+
 release_build() {
     cargo build --release --locked
 }

@@ -10,6 +10,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 TRIBUNAL, OUT, *CLUSTERS = sys.argv[1:]
 ANSWERS = json.loads(Path(__file__).with_name("drill-answers.json").read_text())
 
@@ -38,7 +42,7 @@ def text(figures: dict[str, Any]) -> str:
 
 
 different = []
-for name in CLUSTERS or ANSWERS:
+for name in CLUSTERS or todays(ANSWERS):
     simulated, real = drill(name, "sim"), drill(name, "kafka:4.1.1", "--deterministic")
     for failure in simulated | real:
         ours, kafkas = simulated.get(failure, {}), real.get(failure, {})

@@ -12,6 +12,10 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 SCENARIO = """\
 name = "{name}"
 duration = "{seconds}s"
@@ -130,7 +134,7 @@ def main() -> int:
         fitted.write_text(tribunal("calibrate", write(args.out, "healthy", ""), "--world", args.world))
     print(fitted.read_text(), "\nKafka / simulated (error) of outage or stall (s), p50 (ms) and p99 (ms)", flush=True)
     missed = False
-    for name in args.only:
+    for name in todays(args.only):
         scenario, runs = write(args.out, name, fitted.read_text().split("[cluster]")[-1]), []
         for seed in range(args.runs):
             for world, folder in [(args.world, args.out / "real"), ("sim", args.out / "sim")]:

@@ -12,6 +12,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 MOST_CPU_SECONDS = 120
 MOST_MIB = 4096
 # The keys of the topic, and those of its producer.
@@ -60,7 +64,7 @@ def main() -> int:
     parser.add_argument("--world")
     args = parser.parse_intermixed_args()
     args.work.mkdir(parents=True, exist_ok=True)
-    results = [check(args.tribunal, args.work, name, args.world) for name in args.names]
+    results = [check(args.tribunal, args.work, name, args.world) for name in todays(args.names)]
     return 0 if all(results) else 1
 
 

@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 from hosts import ENVIRONMENT, KAFKA, REPO, VIOLATED, run, run_part
+from rotation import todays
 
 CACHE = Path(os.environ.get("TRIBUNAL_CACHE", Path.home() / ".cache/tribunal"))
 # Each program writes a file in `store`, again and again if it has the argument "write". Otherwise it then stands in `reserve`.
@@ -112,7 +113,7 @@ app = [{{ name = 'db', server = 'postgres' }}]\nserve = {{ command = {["bash", "
 
 
 def causes(args):
-    for name in args.names or CAUSES:
+    for name in args.names or todays(CAUSES):
         release, *texts = CAUSES[name]
         said = run(args, (REPO / f"scenarios/kafka-bugs/{name}.toml").read_text(), "--world", f"kafka:{release}", codes=[VIOLATED])
         print(said, flush=True)
@@ -124,17 +125,21 @@ def libraries(args):
     lines = (REPO / "scenarios/client-bugs/README.md").read_text().splitlines()
     commands = [line.split()[1:] for line in lines if line.startswith("tribunal run ")]
     assert commands
-    for number in map(int, args.names or range(1, len(commands) + 1)):
+    for number in map(int, args.names or todays(range(1, len(commands) + 1))):
         said = call(args, args.tribunal, *commands[number - 1], "--no-report", "--out", args.work, code=VIOLATED, cwd=REPO)
         assert f"library bug {number} " in said, said
 
 
-def releases(args):
+def kafka_releases(args):
     scenario = REPO / "scenarios/kafka-bugs/recovery-empties-segment.toml"
     said = call(args, args.tribunal, "bisect", scenario, "kafka:3.9.1..4.1.1", "--seeds", "0..2")
     assert "the first release that fails is kafka:4.0.0" in said, said
+    print(said)
+
+
+def client_releases(args):
     scenario = REPO / "scenarios/client-bugs/java-commits-ahead-of-application.toml"
-    said += call(args, args.tribunal, "bisect", scenario, "java:4.1.1..4.4.0")
+    said = call(args, args.tribunal, "bisect", scenario, "java:4.1.1..4.4.0")
     assert "the first release that fails is java:4.2.0" in said, said
     print(said)
     # A jar that is replaced in place is noticed. The search has put these two releases in the cache.
@@ -144,4 +149,4 @@ def releases(args):
 
 
 if __name__ == "__main__":
-    run_part([stacks, files, causes, libraries, releases], __doc__)
+    run_part([stacks, files, causes, libraries, kafka_releases, client_releases], __doc__)

@@ -17,6 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runn
 
 from checkpoints import require_same_trial
 from measured import run_command
+from rotation import todays
 
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parents[1]
@@ -176,7 +177,7 @@ def parallel(args):
 def examples(args):
     """The shop and Debezium hold, and each seed repeats."""
     shutil.copytree(REPO / "scenarios/examples/shop", args.work, dirs_exist_ok=True)
-    for name, seed in itertools.product(args.names or ["shop", "debezium"], range(args.seeds)):
+    for seed, name in todays(itertools.product(range(args.seeds), args.names or ["shop", "debezium"])):
         said = run(args, (args.work / f"{name}.toml").read_text(), "--check-determinism", *(KAFKA if args.kafka else []), seed=seed)
         assert "app db lost power" in said, said
         print(next(line for line in said.splitlines() if line.startswith("PASS")), flush=True)

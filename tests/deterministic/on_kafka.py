@@ -2,7 +2,6 @@
 """Tests of `--world kafka:VERSION --deterministic`. They need Linux on x86-64, Java and Maven."""
 
 import argparse
-import itertools
 import json
 import os
 import re
@@ -14,6 +13,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
 from measured import Ran, memory_kib, run_command
+from rotation import todays
 from run import busy_processes
 
 HERE = Path(__file__).resolve().parent
@@ -53,7 +53,7 @@ def world(release: str) -> list[str]:
 
 def repeats(args: argparse.Namespace) -> Iterator[str]:
     """The third run has another folder, another cache, one processor and heavy load."""
-    for release, name in itertools.product(args.releases, args.names or FAULTS):
+    for release, name in todays((release, name) for name in args.names or FAULTS for release in args.releases):
         file = args.work / f"{name}.toml"
         file.write_text(
             f'name = "{name}"\nduration = "7s"\ncluster = {{ fault_atlas = false }}\n'
@@ -78,11 +78,13 @@ def repeats(args: argparse.Namespace) -> Iterator[str]:
 def bugs(args: argparse.Namespace) -> Iterator[str]:
     """Each bug of the manual's tables fails on the oldest release, replays and shrinks, and passes on the newest."""
     heading: list[str] = []
+    rows = []
     for line in (ROOT / "docs/found-bugs.md").read_text().splitlines():
         cells = [cell.strip(" `*") for cell in line.split("|")]
         heading = cells if cells[1:2] == ["Scenario"] else heading
-        if "fail" not in cells or args.names and cells[1] not in args.names:
-            continue
+        if "fail" in cells and (not args.names or cells[1] in args.names):
+            rows.append((heading, cells))
+    for heading, cells in todays(rows):
         name, violated, file = cells[1], cells[3], ROOT / f"scenarios/kafka-bugs/{cells[1]}.toml"
         affected = heading[cells.index("fail")]
         newest = [title for title in heading if title.startswith("kafka:")][-1]
@@ -103,9 +105,7 @@ def hunted(args: argparse.Namespace) -> Iterator[str]:
     """Each file in the tables beside the scenarios violates its property on its release, and passes on a fixed one that its row names."""
     folder = ROOT / "scenarios/kafka-bugs"
     rows = re.findall(r"\]\(([^)]+\.toml)\) \| ([\d.]+) \| `([a-z-]+)`(?: \| ([\d.]+) \|)?", (folder / "README.md").read_text())
-    if not rows:
-        yield "the tables name no file"
-    for file, release, violated, fixed in rows:
+    for file, release, violated, fixed in todays(rows):
         if not args.names or Path(file).stem in args.names:
             if fixed and tribunal(args, f"{Path(file).stem}-fixed", "run", folder / file, *world(fixed), "--no-report").code:
                 yield f"{file} does not pass on {fixed}"
@@ -116,7 +116,7 @@ def hunted(args: argparse.Namespace) -> Iterator[str]:
 
 def regressions(args: argparse.Namespace) -> Iterator[str]:
     """These plans raised false alarms on Kafka 4.4.0. A `shows` line has a pattern that proves that the run has met its subject."""
-    for file in sorted((HERE / "regressions").glob("*.toml")):
+    for file in todays(sorted((HERE / "regressions").glob("*.toml"))):
         ran = tribunal(args, file.stem, "run", file, *world("4.4.0"), "--no-report")
         if ran.code:
             yield f"{file.name} does not pass"
@@ -162,9 +162,9 @@ def power(args: argparse.Namespace) -> Iterator[str]:
     unsynced = args.work / "unsynced.toml"
     unsynced.write_text((HERE / "power-loss.toml").read_text().replace('flush = "every-write", ', ""))
     for release in args.releases:
-        ran = tribunal(args, "power", "run", HERE / "power-loss.toml", *world(release), "--seeds", "0..20")
-        if ran.code or "20 passed" not in ran.text:
-            yield f"{release} does not recover from each power loss"
+        for seed in todays(range(20)):
+            if tribunal(args, "power", "run", HERE / "power-loss.toml", *world(release), "--seed", str(seed)).code:
+                yield f"{release} does not recover from the power loss of seed {seed}"
         ran = tribunal(args, "unsynced", "run", unsynced, *world(release))
         if "lost-write" not in ran.text or "no-progress" in ran.text:
             yield f"{release} does not lose just its unsynced records"

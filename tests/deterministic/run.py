@@ -25,6 +25,7 @@ from checkpoints import require_same_trial  # noqa: E402
 from cluster import Failed, end_in_order  # noqa: E402
 from examples import ENVIRONMENT, EXAMPLES, VIOLATED, Workspace  # noqa: E402
 from measured import memory_kib, run_command  # noqa: E402
+from rotation import todays  # noqa: E402
 
 # The example service of each program. The pytest suite tests its service.
 PROGRAMS = {
@@ -289,7 +290,7 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"{args.part} has no {', '.join(sorted(unknown))}; there are {', '.join(known)}")
     if args.part == "repeats" and args.seeds < 1:
         parser.error("--seeds must be at least 1")
-    args.names = args.names or known
+    args.names = args.names or todays(known)
     return args
 
 

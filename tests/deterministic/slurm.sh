@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Hunts under a Slurm with one node, and kills a task of each hunt: slurm.sh TRIBUNAL WORK
+# Hunts under a Slurm with one node, on Kafka or in a service, and kills a task: slurm.sh TRIBUNAL WORK kafka|service
 # It needs root, Debian's slurmctld, slurmd, slurm-client and munge, and Kafka 4.1.1 in the cache. Its network has only loopback.
 set -euo pipefail
-[[ ${3:-} == inside ]] || exec unshare --net bash "$0" "$1" "$2" inside
+[[ ${4:-} == inside ]] || exec unshare --net bash "$0" "$1" "$2" "$3" inside
 tribunal=$(realpath "$1") repository=$(realpath "$(dirname "$0")/../..")
 mkdir -p "$2"
 cd "$(mktemp -d -p "$2")"
@@ -47,8 +47,11 @@ hunt_with_a_kill() {
     grep -qF "$(grep -m1 "$finding" "$record")" "$name/hunt.json"
 }
 
-hunt_with_a_kill kafka offset-lookup --world kafka:4.1.1 --seeds 0..22 --no-shrink "$repository/scenarios/kafka-bugs/empty-segment-hides-timestamps.toml"
-[[ $(grep -c '"operations"' kafka/hunt.json) -eq 22 ]]
-cp "$repository"/scenarios/examples/python/billing.* .
-hunt_with_a_kill service '' --scenario billing.toml --budget 60s
+if [[ $3 == kafka ]]; then
+    hunt_with_a_kill kafka offset-lookup --world kafka:4.1.1 --seeds 0..22 --no-shrink "$repository/scenarios/kafka-bugs/empty-segment-hides-timestamps.toml"
+    [[ $(grep -c '"operations"' kafka/hunt.json) -eq 22 ]]
+else
+    cp "$repository"/scenarios/examples/python/billing.* .
+    hunt_with_a_kill service '' --scenario billing.toml --budget 60s
+fi
 echo "slurm: passed"

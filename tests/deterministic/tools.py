@@ -10,6 +10,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 POM = """<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId><version>1</version>
 <properties><maven.compiler.source>17</maven.compiler.source><maven.compiler.target>17</maven.compiler.target></properties>
 <dependencies><dependency><groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version></dependency></dependencies>
@@ -57,5 +61,5 @@ def repeats(tribunal, folder):
 
 
 if __name__ == "__main__":
-    failed = [name for name in sys.argv[3:] or TOOLS if not repeats(Path(sys.argv[1]).resolve(), Path(sys.argv[2], name))]
+    failed = [name for name in sys.argv[3:] or todays(TOOLS) if not repeats(Path(sys.argv[1]).resolve(), Path(sys.argv[2], name))]
     sys.exit(f"failed: {', '.join(failed)}" if failed else 0)

@@ -10,6 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
 
 from measured import Ran, run_command
+from rotation import todays
 
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parents[1]
@@ -115,10 +116,9 @@ def hunt(client: str, seeds: int, text: str, is_affected: bool) -> bool:
 
 
 def hunts() -> Iterator[tuple[str, int, str, bool]]:
-    for affected, fixed, seeds, text in KNOWN_BUGS:
-        if affected.startswith(tuple(CLIENTS)):
-            yield affected, seeds, text, True
-            yield fixed, seeds, text, False
+    for affected, fixed, seeds, text in todays(bug for bug in KNOWN_BUGS if bug[0].startswith(tuple(CLIENTS))):
+        yield affected, seeds, text, True
+        yield fixed, seeds, text, False
 
 
 def check(name, arguments, code, *texts):
@@ -211,5 +211,5 @@ parts = {
 }
 part, jobs = parts[sys.argv[3]]
 with ThreadPoolExecutor(jobs) as pool:
-    results = list(pool.map(lambda case: (hunt if part is hunts else check)(*case), part()))
+    results = list(pool.map(lambda case: hunt(*case), part()) if part is hunts else pool.map(lambda case: check(*case), todays(part())))
 sys.exit(not results or not all(results))

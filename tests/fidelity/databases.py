@@ -13,6 +13,10 @@ import sys
 import time
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 SEEDS, LAST_FAULT = range(50), 16
 SERVERS = {
     "postgres": [],
@@ -113,17 +117,17 @@ def run(tribunal, folder, text, seed):
 
 
 def main(tribunal, work, *servers):
-    wrong = []
+    wrong, seeds = [], todays(SEEDS)
     for server in servers or SERVERS:
         explained = 0
-        for seed in SEEDS:
+        for seed in seeds:
             folder, text = Path(work, f"{server}-{seed}"), scenario(server, seed)
             why = run(tribunal, folder, text, seed)
             if why and server in EXITS and EXITS[server] in (folder / "target/tribunal/latest/output.jsonl").read_text():
                 explained += 1
                 why = run(tribunal, folder / "without-failed-sync", text.replace('"sync"', '"append"'), seed)
             wrong += [why] if why else []
-        print(f"{server}: {explained} of {len(SEEDS)} runs fail after a restart from the pages of a failed sync", flush=True)
+        print(f"{server}: {explained} of {len(seeds)} runs fail after a restart from the pages of a failed sync", flush=True)
     return "\n".join(wrong) or None
 
 

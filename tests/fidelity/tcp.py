@@ -14,6 +14,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 TRIBUNAL, WORK = (Path(one).resolve() for one in sys.argv[1:3])
 PEER = [sys.executable, "-S", str(Path(__file__).with_name("peer.py").resolve())]
 ACTS_AT, END, SLACK = 2, 12, 0.3
@@ -140,7 +144,7 @@ def main():
         for order, stage, fault in itertools.product(itertools.permutations(NETS), STAGES, FAULTS)
         if order[0] == "client" or stage not in STAGES[:2]
     }
-    cases = {name: cases[name] for name in sys.argv[3:] or cases}
+    cases = {name: cases[name] for name in sys.argv[3:] or todays(cases)}
     on_linux, wrong = {}, 0
     with ThreadPoolExecutor(64) as pool:
         for name, case in cases.items():

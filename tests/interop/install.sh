@@ -170,6 +170,14 @@ slurm() {
         iproute2 munge slurm-client slurmctld slurmd >/dev/null
 }
 
+# One of the open-source programs.
+rsyslog() {
+    dpkg-query -s rsyslog-kafka &>/dev/null && return
+    need apt-get "install rsyslog with its Kafka module by hand"
+    apt-get -qq -o DPkg::Lock::Timeout=120 update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends rsyslog-kafka >/dev/null
+}
+
 # For comparing the simulated disk and TCP with those of Linux.
 linux_tools() {
     command -v ip nft mkfs.ext4 mkfs.xfs | wc -l | grep -qx 4 && return

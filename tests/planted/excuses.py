@@ -24,6 +24,10 @@ from typing import Any
 import tomllib
 from causes import ROOT, ROWS, SETTINGS, Cause
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runner"))
+
+from rotation import todays
+
 VIOLATED = 100
 # The seconds by which a plan is moved or lengthened: those of a cause, and time for the cluster to recover.
 ROOM = 12
@@ -307,7 +311,7 @@ def main() -> int:
     if len(bugs) < max(1, len(args.names)):
         parser.error(f"the {args.bugs} bugs are: {', '.join(bug.file.stem for bug in kinds[args.bugs]())}")
     tried: set[str] = set()
-    for bug in bugs:
+    for bug in todays(bugs):
         for why in check(args, bug, tried):
             wrong.append(why)
     if args.bugs == "harms" and not args.trials:

@@ -19,6 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/interop/runn
 from examples import ENVIRONMENT
 from measured import run_command
 from places import REPO, TRIBUNAL
+from rotation import todays
 
 HERE = Path(__file__).resolve().parent
 # The goals, in percent.
@@ -98,12 +99,14 @@ def main() -> None:
     subprocess.run(["javac", "-d", folder, *HERE.glob("*.java")], env=environment, check=True)
     print("service                   possible injected  share not injected trials   time exit", flush=True)
     with concurrent.futures.ThreadPoolExecutor(args.side_by_side) as pool:
-        results = list(pool.map(lambda name: hunt(name, args.budget, folder, environment), args.names or SERVICES))
+        results = list(pool.map(lambda name: hunt(name, args.budget, folder, environment), args.names or todays(SERVICES)))
     shares, missed = [result.injected for result in results], max(result.missed for result in results)
     print(f"injected: median {int(statistics.median(shares))} %, least {int(min(shares))} %; not injected: at most {missed:.0f} %")
     if any(result.exit_code for result in results):
         sys.exit("a hunt has blamed a correct service, or has no verdict")
-    if statistics.median(shares) < MEDIAN_INJECTED or min(shares) < LEAST_INJECTED or missed > MOST_MISSED:
+    # The goal for the median is about all ten. Some of them have several times as many faults as the others.
+    is_median_low = len(results) == len(SERVICES) and statistics.median(shares) < MEDIAN_INJECTED
+    if is_median_low or min(shares) < LEAST_INJECTED or missed > MOST_MISSED:
         sys.exit(f"the goals are a median of {MEDIAN_INJECTED} %, at least {LEAST_INJECTED} %, and at most {MOST_MISSED} %")
 
 

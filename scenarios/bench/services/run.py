@@ -19,10 +19,12 @@ import tomllib
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tests/interop/runner"))
 
 from measured import cpu_seconds, run_command
+from rotation import todays
 
 HERE = Path(__file__).resolve().parent
 BUGS = [bug for file in ("bugs.toml", "more-bugs.toml") for bug in tomllib.loads((HERE / file).read_text())["bug"]]
-AIM = 0.9
+# docs/reference/performance.md lists these as missed. Every other bug must be found.
+MISSED = {"expired-lease", "long-poll", "no-catch-up", "silent-listener", "token-expires-in-retry", "unconfirmed-send"}
 CPU_SECONDS = 60
 
 
@@ -47,7 +49,7 @@ def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
     is_right = bool(causes) and min(failed_at, seconds) <= CPU_SECONDS if bug else ran.code == 0
     result = "; ".join(causes) or record["problem"] or next(line for line in log.read_text().splitlines() if line.startswith("HUNT"))
     times = f"{min(failed_at, seconds):3.0f} of {seconds:3.0f} CPU s"
-    print(f"{'ok' if is_right else 'WRONG':5} {service:8} {bug:22} {times}  {result}", flush=True)
+    print(f"{'ok' if is_right else 'missed' if bug in MISSED else 'WRONG':6} {service:8} {bug:22} {times}  {result}", flush=True)
     return is_right
 
 
@@ -66,9 +68,10 @@ def main() -> int:
         hunts = sorted({(bug["service"], "") for bug in BUGS})
     else:
         hunts = [(bug["service"], bug["name"]) for bug in BUGS if bug.get("held_out", False) == (args.part == "held-out")]
-    results = [hunt(args, *one) for one in hunts if not args.names or set(one) & set(args.names)]
-    print(f"{sum(results)} of {len(results)}")
-    return 0 if results and sum(results) >= len(results) * (1 if args.part == "correct" else AIM) else 1
+    results = {one: hunt(args, *one) for one in todays(one for one in hunts if not args.names or set(one) & set(args.names))}
+    wrong = [bug or service for (service, bug), is_right in results.items() if not is_right and bug not in MISSED]
+    print(f"{sum(results.values())} of {len(results)}" + f"; FAILED: {', '.join(wrong)}" * bool(wrong))
+    return bool(wrong)
 
 
 if __name__ == "__main__":

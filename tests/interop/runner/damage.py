@@ -10,6 +10,7 @@ import time
 from cluster import READY, Failed, Kafka, Tribunals
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+from rotation import todays
 
 TOPIC, RECORDS = "orders", 4
 # All records are there; the partition is empty; the process ends.
@@ -105,7 +106,7 @@ def judge(folder):
         fill(cluster)
         shutil.copytree(cluster.folder / "data1", cluster.folder / "whole")
     wrong = []
-    for file, damage, *expected in TABLE:
+    for file, damage, *expected in todays(TABLE):
         found = [damaged(cluster, file, damage) for cluster in (ours, kafka)]
         print(f"{file}, {damage}: ours {found[0]}, Kafka {found[1]}", flush=True)
         if found != expected:

@@ -14,6 +14,7 @@ from clients import BY_NAME
 from cluster import Failed, Tribunal
 from places import DEBUG, HERE, TRIBUNAL
 from program import Program, acknowledgements
+from rotation import todays
 
 # Each must end with partitions that take writes, because real brokers are not healed at the end.
 SCENARIOS = [
@@ -104,4 +105,5 @@ def trial(name, values, folder):
 
 def judge(folder):
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        list(pool.map(trial, SCENARIOS, itertools.cycle(["hash", "all", "none"]), [folder / name for name in SCENARIOS]))
+        rows = todays(zip(SCENARIOS, itertools.cycle(["hash", "all", "none"])))
+        list(pool.map(lambda row: trial(*row, folder / row[0]), rows))

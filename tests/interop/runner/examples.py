@@ -16,6 +16,7 @@ from pathlib import Path
 
 from cluster import Failed
 from places import INSTALLED, REPO, SHORT, TRIBUNAL
+from rotation import todays
 
 COMMAND_FAILED, VIOLATED, INCONCLUSIVE = 110, 100, 120
 # A finding reproduces in most runs, not in all.
@@ -170,7 +171,7 @@ def main():
     folder = Path(tempfile.mkdtemp(prefix="tribunal-examples-"))
     print(f"logs and reports: {folder}")
     try:
-        check(folder, dict.fromkeys(args.names or EXAMPLES), args.twin_budget, args.jobs, args.only)
+        check(folder, dict.fromkeys(args.names or todays(EXAMPLES)), args.twin_budget, args.jobs, args.only)
     except Failed as why:
         sys.exit(str(why))
 

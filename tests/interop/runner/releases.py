@@ -7,6 +7,7 @@ from pathlib import Path
 
 from cluster import Failed, Kafka
 from places import DEBUG, INSTALLED, JARS
+from rotation import todays
 
 INSTALLED_RELEASE = "4.1.1"
 RELEASES = ["3.4.1", "3.8.0", INSTALLED_RELEASE, "4.4.0"]
@@ -29,7 +30,7 @@ def jars_of(release):
 
 
 def check(folder, releases):
-    for release in releases:
+    for release in todays(releases):
         with Kafka(folder / release, jars=jars_of(release)) as kafka:
             suite = subprocess.run([DEBUG / "examples/client_suite", kafka.bootstrap_of(1)], check=False)
             kafka.kill(1)

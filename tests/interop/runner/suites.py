@@ -12,6 +12,7 @@ import tomllib
 
 from cluster import Failed, Tribunal
 from places import HERE, INSTALLED
+from rotation import todays
 
 # A test of librdkafka, in seconds. The longest one, 0113, waits for more than ten minutes, so it starts first.
 LIMIT = 900
@@ -62,7 +63,7 @@ def librdkafka(folder, wanted, left_out):
         config = folder / "test.conf"
         config.write_text(f"bootstrap.servers={cluster.bootstrap}\ntest.timeout.multiplier=3\ntest.topic.random=true\n")
         names = [name for name in with_brokers() if name not in left_out and (not wanted or name in wanted)]
-        names = [part for name in names for part in in_parts(name) if part not in left_out]
+        names = todays(part for name in names for part in in_parts(name) if part not in left_out)
         names.sort(key=lambda name: name != "0113")
         with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
             return dict(zip(names, pool.map(lambda name: run_librdkafka(name, config, folder), names)))

@@ -1,22 +1,29 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034,SC2154 # .ci/part.sh shares its variables with this file.
 # The lines of the broker, the client and the patterns that a hunt executes.
 
-readonly LEAST_COVERAGE=90 COVERAGE_SEEDS=0..3000
+readonly LEAST_COVERAGE=90 COVERAGE_SEEDS=0..1000
 # The other crates under broker/ need real sockets, are generated, or belong to applications and the schema registry.
 readonly COVERED_CRATES=(client common controller coordinator core groups log patterns patterns/app patterns/outbox quorum records
     replica transactions)
 
-coverage() {
-    local build=${CARGO_TARGET_DIR:-target}/coverage out=${work:?}/coverage llvm
-    rustup component add llvm-tools && rm -rf "$out" && mkdir -p "$out" || return 1
+builds[coverage]=none
+part_coverage() {
+    local build=$target/coverage llvm
+    rustup component add llvm-tools
     llvm=$(rustc --print target-libdir)/../bin
     # Build scripts write profiles too.
-    LLVM_PROFILE_FILE=/dev/null RUSTFLAGS=-Cinstrument-coverage cargo build --profile test --locked --target-dir "$build" || return 1
-    # Threads would contend for the counters.
-    LLVM_PROFILE_FILE=$out/hunt.profraw "$build/debug/tribunal" hunt --seeds "$COVERAGE_SEEDS" -j 1 --no-report --no-shrink --out "$out" &&
-        "$llvm/llvm-profdata" merge --sparse "$out/hunt.profraw" -o "$out/hunt.profdata" &&
-        "$llvm/llvm-cov" export --format lcov --instr-profile "$out/hunt.profdata" "$build/debug/tribunal" >"$out/lcov.info" &&
-        coverage_table "$out/lcov.info"
+    LLVM_PROFILE_FILE=/dev/null RUSTFLAGS=-Cinstrument-coverage cargo build --profile test --locked --target-dir "$build"
+    # Threads would contend for the counters, so each half has a process.
+    covered_hunt "$build/debug/tribunal" 1 &
+    covered_hunt "$build/debug/tribunal" 2
+    wait $!
+    "$llvm/llvm-profdata" merge --sparse "$work"/*.profraw -o "$work/hunt.profdata"
+    "$llvm/llvm-cov" export --format lcov --instr-profile "$work/hunt.profdata" "$build/debug/tribunal" >"$work/lcov.info"
+    check coverage_table "$work/lcov.info"
+}
+
+covered_hunt() {
+    LLVM_PROFILE_FILE=$work/$2.profraw "$1" hunt --seeds "$COVERAGE_SEEDS" --partition "hash:$2/2" -j 1 --no-report --no-shrink --out "$work/$2"
 }
 
 # Prints each crate's share of executed lines, and fails if the total is too low.

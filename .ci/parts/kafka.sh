@@ -1,0 +1,90 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # .ci/part.sh shares its variables with this file.
+# The parts of .ci/nightly that run Apache Kafka and client libraries, or compare the simulator with real systems.
+
+# In real time: the cells of the tables in docs/found-bugs.md, the scenarios of real-catalog.txt, the example adapter and an upgrade.
+part_real_table() {
+    local cells others
+    mapfile -t cells < <(
+        tr -d '`*' <docs/found-bugs.md | awk -F ' *[|] *' '
+            $2 == "Scenario" { for (i = 3; i < NF; i++) world[i] = $i }
+            { for (i = 3; i < NF; i++) if ($i == "pass" || $i == "fail") print $2, world[i], $i }'
+    )
+    mapfile -t others < <(awk '{ print $1, "kafka:4.1.1 pass"; print $1, "processes pass" }' .ci/real-catalog.txt)
+    rows 2 each_of_todays real_verdict "${cells[@]}"
+    rows 2 each_of_todays real_verdict "${others[@]}"
+    rows 1 each_of_todays real_verdict "rolling-restart-loses-nothing kafka:3.8.0..4.1.1 pass" \
+        "records-that-wait-for-metadata-keep-their-order adapter:scenarios/examples/kfake/adapter.toml pass"
+}
+
+# Simulated outages and latencies are within the tolerances of docs/reference/accuracy.md. It needs an idle machine.
+part_accuracy() {
+    rows 1 python3 tests/accuracy/run.py "$release" "$work/accuracy"
+}
+
+# Drills give the same answer on Apache Kafka: the deciding failure of each known cluster, and each failure of three clusters.
+part_drills() {
+    local cluster
+    rows 1 python3 tests/accuracy/drill.py "$release" "$work/deciding-rows"
+    for cluster in no-spare-replica sound two-zones; do
+        "$release" drill "tests/accuracy/clusters/$cluster.toml" --no-remedies --out "$work/$cluster" || [[ $? -eq 100 ]]
+    done
+    rows 1 each_of_todays same_on_kafka "$work"/{no-spare-replica,sound,two-zones}/*.toml
+}
+
+# Verdicts, losses and failed operations must agree. Times may differ by half.
+same_on_kafka() {
+    "$release" compare "$1" --world kafka:4.1.1 --deterministic --tolerance 50 --out "$work/compare"
+}
+
+# Operators' actions take effect on Apache Kafka in real time: each scenario passes, and prints what its `shows` lines say.
+part_operations() {
+    rows 1 each_of_todays operation tests/operations/*.toml
+}
+
+operation() {
+    operations_of "" "$1"
+}
+
+builds[fidelity]="release tests"
+# The simulated disk, TCP and settings agree with the real ones, and databases keep what they have committed. It needs root.
+part_fidelity() {
+    tests/interop/install.sh python_clients apache_kafka postgresql
+    tests/interop/install.sh other_databases
+    tests/interop/install.sh linux_tools suite_clients
+    check cargo test --workspace --locked --test processes -- --ignored power_losses
+    rows 30 python3 tests/fidelity/tcp.py "$release" "$work/tcp"
+    check "$target/interop/python/bin/python" tests/fidelity/settings.py "$release" "$work/settings"
+    rows 3 "$target/interop/suites/bin/python" tests/fidelity/databases.py "$release" "$work/databases"
+}
+
+# In simulated time Kafka repeats with the JDK of JAVA_HOME, recovers from power losses, and raises no old false alarm.
+part_simulated_kafka() {
+    rows 1 on_kafka repeats --releases 3.6.1 4.1.1 4.4.0
+    rows 2 on_kafka power
+    rows 1 on_kafka regressions
+    rows 1 each_of_todays on_kafka checkpoints share_consumer
+}
+
+# The listed bugs of Kafka show on their releases and not on fixed ones, and their findings show the cause.
+part_kafka_bugs() {
+    rows 1 on_kafka bugs
+    rows 3 on_kafka hunted
+    rows 1 findings causes
+}
+
+on_kafka() {
+    python3 tests/deterministic/on_kafka.py "$release" "$work/on-kafka" "$@"
+}
+
+# The listed bugs of client libraries show and are named. Default hunts find known ones, and not at the versions that fix them.
+part_library_bugs() {
+    rows 2 drivers bugs
+    rows 4 findings libraries
+    rows 1 drivers hunts
+}
+
+# Each driver runs every kind of workload, and passes scenarios of the catalog.
+part_drivers() {
+    check drivers workloads aiokafka franz-go java sarama
+    rows 6 drivers catalog
+}

@@ -1,0 +1,98 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # .ci/part.sh shares its variables with this file.
+# The parts of .ci/nightly that run and hunt users' programs.
+
+# In real time, the mistakes of scenarios/examples are found, no corrected twin is blamed, and a hunt injects most single faults.
+part_example_hunts() {
+    tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs postgresql
+    rows 1 python3 tests/interop/runner/examples.py --twin-budget 30s
+    rows 1 scenarios/bench/hunts/fault_coverage.py
+}
+
+# In simulated time, programs in each language repeat, each example's mistake is found and replays, and no corrected twin is blamed.
+part_simulated_programs() {
+    tests/interop/install.sh python_clients kafkajs_client example_programs postgresql
+    rows 2 deterministic repeats --seeds 2
+    rows 2 deterministic hunts --twin-budget 20s
+    rows 1 deterministic portable
+    rows 1 deterministic images
+    rows 2 deterministic checkpoints
+}
+
+# CPython's own tests pass inside the simulator, and test tools and .NET repeat there.
+part_linux_behaviour() {
+    local dotnet=$target/interop/dotnet
+    command -v dotnet >/dev/null || [[ -d $dotnet ]] || micromamba create --quiet --yes --prefix "$dotnet" --channel conda-forge dotnet-sdk
+    check python3 tests/deterministic/cpython_suite.py "$release" "$target/interop/cpython-results"
+    PATH=$PATH:$dotnet/lib/dotnet DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 rows 2 python3 tests/deterministic/tools.py "$release" "$work/tools"
+}
+
+# Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
+# .ci/run has the hosts and servers that are not named here.
+part_whole_services() {
+    tests/interop/install.sh python_clients postgresql debezium
+    tests/interop/install.sh other_databases
+    check on_hosts faults kafka driver
+    check on_hosts databases mariadb redis
+    check on_hosts checkpoints redis
+    check on_hosts parallel
+    rows 2 on_hosts examples
+    rows 1 on_hosts examples --kafka
+}
+
+# Findings show the stacks of Node.js and Go, and the files of a run. The search over releases finds both known regressions.
+part_ways_to_fixes() {
+    tests/interop/install.sh postgresql
+    check findings stacks node go
+    check findings files
+    rows 1 each_of_todays findings kafka_releases client_releases
+}
+
+# A hunt on Kafka and one in a service each end under Slurm, although a task is killed. The first run fills the cache.
+part_slurm_hunts() {
+    tests/interop/install.sh python_clients slurm
+    "$release" run latest-is-before-an-open-transaction --world kafka:4.1.1 --deterministic --out "$work/slurm"
+    rows 1 each_of_todays slurm_hunt kafka service
+}
+
+slurm_hunt() {
+    bash tests/deterministic/slurm.sh "$release" "$work/slurm" "$1"
+}
+
+# Testcontainers suites in three more languages run, repeat and have their bugs found. Every known image works, also in real time.
+part_other_suites() {
+    local suite
+    tests/interop/install.sh postgresql suite_clients
+    tests/interop/install.sh other_databases
+    for suite in images node go spring; do
+        check suites "$suite"
+    done
+}
+
+# Hunts blame none of the five correct services, and find the planted bugs that docs/reference/performance.md says they find.
+part_planted_services() {
+    tests/interop/install.sh python_clients postgresql
+    tests/interop/install.sh other_databases
+    check services correct --budget 30s
+    rows 4 services tuning --quick
+    rows 2 services held-out --quick
+}
+
+services() {
+    PATH=$target/interop/python/bin:$PATH PYTHONPATH=$target/interop/psycopg \
+        python3 scenarios/bench/services/run.py "$@" --tribunal "$release" --folder "$work/services"
+}
+
+# Hunts find the listed defects of open-source programs, which kcat confirms. Other programs harm records under a written fault.
+part_open_source() {
+    local programs=$target/interop/open-source
+    tests/interop/install.sh postgresql
+    tests/interop/install.sh rsyslog
+    scenarios/open-source/install.sh "$programs"
+    local -x PATH=$programs/bin:$PATH:/usr/sbin NODE_PATH=$programs/node_modules
+    rows 1 each_of_todays open_source_hunt bytewax faststream quixstreams rsyslog
+    check scenarios/open-source/defects.py "$release" "$work/defects"
+}
+
+open_source_hunt() {
+    scenarios/open-source/hunt.py "$release" "$work/hunts" --only "$1"
+}
