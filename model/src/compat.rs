@@ -1,7 +1,10 @@
-//! Released questions that the checks no longer ask. The rows of [`crate::Excuse`] have replaced them.
+//! Released forms that the checks no longer use. The rows of [`crate::Excuse`] have replaced the questions about gaps.
+
+use tribunal_contract::{Span, Time};
 
 use crate::Property::{self, *};
-use crate::{FUZZED, Truth};
+use crate::libraries::{FaultImpact, Incident};
+use crate::{ExcuseUses, FUZZED, Truth};
 
 /// An observed event that makes checks leave out cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,5 +65,40 @@ impl Truth {
     /// Whether committed records of any partition were lost.
     pub fn has_lost_records(&self) -> bool {
         self.losses().next().is_some()
+    }
+}
+
+/// A fault of the brokers that moves no clock, as far as it can affect a client.
+#[derive(Clone, Copy, Debug)]
+pub struct Disturbance {
+    /// When it began.
+    pub began: Time,
+    /// When the cluster has recovered from it.
+    pub ended: Time,
+    /// Whether a request may get no response, so that the client waits for its timeouts.
+    pub loses_requests: bool,
+    /// Whether it gives a client an error that cannot be retried.
+    pub refuses: bool,
+}
+
+impl Incident {
+    /// What is wrong, if neither the brokers nor `faults` explain what the client of this name has reported at `at`.
+    pub fn check(
+        &self,
+        at: Time,
+        name: &str,
+        request_timeout: Span,
+        faults: &[Disturbance],
+        uses: &ExcuseUses,
+    ) -> Option<(Property, String)> {
+        let impact = |&Disturbance { began, ended, loses_requests, refuses }| FaultImpact {
+            began,
+            ended,
+            loses_requests,
+            refuses,
+            moves_clock: false,
+            stops_clients: false,
+        };
+        self.check_against(at, name, request_timeout, &Vec::from_iter(faults.iter().map(impact)), uses)
     }
 }

@@ -9,7 +9,7 @@ use crate::Property;
 
 /// A fault, as far as it can affect a client.
 #[derive(Clone, Copy, Debug)]
-pub struct Disturbance {
+pub struct FaultImpact {
     /// When it began.
     pub began: Time,
     /// When the cluster has recovered from it.
@@ -28,13 +28,13 @@ pub struct Disturbance {
 pub(crate) struct DisturbedClient<'a> {
     pub(crate) name: &'a str,
     pub(crate) request_timeout: Span,
-    pub(crate) faults: &'a [Disturbance],
+    pub(crate) faults: &'a [FaultImpact],
     pub(crate) uses: &'a ExcuseUses,
 }
 
 impl DisturbedClient<'_> {
     /// The lost request times out, and so may one for metadata and one to the next broker.
-    fn felt_until(&self, fault: &Disturbance) -> Time {
+    fn felt_until(&self, fault: &FaultImpact) -> Time {
         fault.ended + self.request_timeout.times(3 * u64::from(fault.loses_requests))
     }
 
@@ -78,7 +78,7 @@ impl DisturbedClient<'_> {
         is_disturbed.then(|| self.count(Property::ServedInTime, "a fault")).is_some()
     }
 
-    fn during(&self, time: &Range<Time>) -> impl Iterator<Item = &Disturbance> {
+    fn during(&self, time: &Range<Time>) -> impl Iterator<Item = &FaultImpact> {
         self.faults.iter().filter(|fault| fault.began <= time.end && time.start <= self.felt_until(fault))
     }
 

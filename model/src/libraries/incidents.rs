@@ -3,7 +3,7 @@
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::ErrorCode;
 
-use crate::excuses::incidents::{Disturbance, DisturbedClient};
+use crate::excuses::incidents::{DisturbedClient, FaultImpact};
 use crate::{AppCall, ExcuseUses, Property};
 
 /// How runtimes name a defect of a program, and how aiokafka wraps one. No fault is a reason for such an error.
@@ -82,12 +82,12 @@ impl Incident {
     pub const BACKOFFS: Span = Span::from_secs(15);
 
     /// What is wrong, if neither the brokers nor `faults` explain what the client of this name has reported at `at`.
-    pub fn check(
+    pub fn check_against(
         &self,
         at: Time,
         name: &str,
         request_timeout: Span,
-        faults: &[Disturbance],
+        faults: &[FaultImpact],
         uses: &ExcuseUses,
     ) -> Option<(Property, String)> {
         let before = |span: Span| Time(at.0.saturating_sub(span.0));

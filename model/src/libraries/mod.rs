@@ -11,7 +11,8 @@ pub use self::auto_commits::AutoCommits;
 pub use self::handovers::Handovers;
 pub use self::incidents::{Incident, LibraryError};
 pub use self::outages::{Outage, OutageProgress, Timeouts};
-pub use crate::excuses::incidents::Disturbance;
+pub use crate::compat::Disturbance;
+pub use crate::excuses::incidents::FaultImpact;
 
 /// committed-offsets-kept: an offset that a library reports as committed is among those that a coordinator has `stored` for it.
 /// Returns what happened instead.

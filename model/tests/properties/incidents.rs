@@ -1,15 +1,15 @@
 //! When a library is to blame for a replaced client or a blocked call.
 
 use tribunal_contract::{Span, Time};
-use tribunal_model::libraries::{Disturbance, Incident, LibraryError};
+use tribunal_model::libraries::{Disturbance, FaultImpact, Incident, LibraryError};
 use tribunal_model::{AppCall, Excuse, ExcuseUses, Property};
 
 fn at(seconds: u64) -> Time {
     Time(0) + Span::from_secs(seconds)
 }
 
-fn fault(began: u64, ended: u64) -> Disturbance {
-    Disturbance {
+fn fault(began: u64, ended: u64) -> FaultImpact {
+    FaultImpact {
         began: at(began),
         ended: at(ended),
         loses_requests: true,
@@ -20,9 +20,9 @@ fn fault(began: u64, ended: u64) -> Disturbance {
 }
 
 /// The incident ends at 100 s, and a request times out after 2 s.
-fn blamed(incident: &Incident, faults: &[Disturbance]) -> Option<Property> {
+fn blamed(incident: &Incident, faults: &[FaultImpact]) -> Option<Property> {
     incident
-        .check(at(100), "producer 0", Span::from_secs(2), faults, &ExcuseUses::default())
+        .check_against(at(100), "producer 0", Span::from_secs(2), faults, &ExcuseUses::default())
         .map(|(property, _)| property)
 }
 
@@ -40,7 +40,7 @@ fn a_replacement_needs_a_cause_since_the_last_success() {
     assert_eq!(blamed(&unknown, &[fault(80, 83), fault(101, 102)]), needless);
     assert_eq!(blamed(&replaced("AssertionError()", false, false), &[fault(95, 99)]), needless);
     assert_eq!(blamed(&fatal, &[fault(95, 99)]), needless);
-    assert_eq!(blamed(&fatal, &[Disturbance { refuses: true, ..fault(95, 99) }]), None);
+    assert_eq!(blamed(&fatal, &[FaultImpact { refuses: true, ..fault(95, 99) }]), None);
     assert_eq!(blamed(&replaced("fenced", true, true), &[]), None);
 }
 
@@ -56,15 +56,26 @@ fn a_call_may_block_as_long_as_its_causes_explain() {
     assert_eq!([15, 16].map(|took| blamed(&blocked(took, took), &[])), [None, late]);
     assert_eq!([40, 41].map(|quiet| blamed(&blocked(60, quiet), &[])), [None, late]);
     assert_eq!(blamed(&blocked(21, 21), &[fault(79, 79)]), None);
-    assert_eq!(blamed(&blocked(21, 21), &[Disturbance { loses_requests: false, ..fault(79, 79) }]), late);
+    assert_eq!(blamed(&blocked(21, 21), &[FaultImpact { loses_requests: false, ..fault(79, 79) }]), late);
     assert_eq!(blamed(&blocked(21, 21), &[fault(10, 20), fault(101, 200)]), late);
+}
+
+#[test]
+fn a_released_disturbance_explains_a_blocked_call() {
+    let took = Span::from_secs(21);
+    let blocked = Incident::Blocked { call: AppCall::Commit, took, quiet: took, own_waits: Span::ZERO };
+    let is_explained = |loses_requests| {
+        let fault = Disturbance { began: at(79), ended: at(79), loses_requests, refuses: false };
+        blocked.check(at(100), "member 0", Span::from_secs(2), &[fault], &ExcuseUses::default()).is_none()
+    };
+    assert_eq!([true, false].map(is_explained), [true, false]);
 }
 
 /// A call blocks from 70 s on. A fault does not explain the wait before it.
 pub(crate) fn disturbed_client(inside: bool) {
     let (took, uses) = (Span::from_secs(30), ExcuseUses::default());
     let blocked = Incident::Blocked { call: AppCall::Commit, took, quiet: took, own_waits: Span::ZERO };
-    let wrong = blocked.check(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
+    let wrong = blocked.check_against(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
     assert_eq!((wrong.is_none(), uses.all().len()), (inside, usize::from(inside)));
     crate::excuse_rows::saw(Excuse::DisturbedClient, inside);
 }
@@ -85,7 +96,7 @@ fn a_send_may_fail_with_a_retriable_error_only_at_its_limits() {
         assert_eq!(blamed(&right, &[]), None, "{right:?}");
     }
     assert_eq!(
-        blamed(&gave_up(KafkaStorageError, 0, false), &[Disturbance { moves_clock: true, ..fault(99, 99) }]),
+        blamed(&gave_up(KafkaStorageError, 0, false), &[FaultImpact { moves_clock: true, ..fault(99, 99) }]),
         None
     );
 }
@@ -94,7 +105,7 @@ fn a_send_may_fail_with_a_retriable_error_only_at_its_limits() {
 fn only_a_disturbed_broker_may_keep_the_records_of_a_closed_member() {
     let locked = Incident::Locked { since_close: Span::from_secs(30), detail: String::new() };
     assert_eq!(
-        blamed(&locked, &[fault(10, 20), Disturbance { stops_clients: true, ..fault(70, 75) }]),
+        blamed(&locked, &[fault(10, 20), FaultImpact { stops_clients: true, ..fault(70, 75) }]),
         Some(Property::ServedInTime)
     );
     assert_eq!(blamed(&locked, &[fault(70, 75)]), None);

@@ -1,4 +1,7 @@
-//! The measurements on the working form of a world. Only Tribunal's own crates use this module, which changes in any release.
+//! The measurements on the working form of a world.
+//!
+//! This module is for Tribunal's own crates. What it had in `fef26c1a` keeps working, and newer items may change in any
+//! release: see `docs/reference/upgrading.md`.
 
 use tribunal_world::internal::World;
 

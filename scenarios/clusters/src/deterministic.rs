@@ -22,12 +22,12 @@ use tribunal_hosts::clock::{SimulatedClock, block_on};
 use tribunal_hosts::differences::Record;
 use tribunal_hosts::process::scratch;
 use tribunal_hosts::{
-    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, differences,
+    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Stacks, Supervisor, address_of, differences,
     local_address_of,
 };
 use tribunal_language::internal::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
 use tribunal_model::ProgramProperty;
-use tribunal_process::{Processes, Resumable, Settings};
+use tribunal_process::{Following, Processes, Resumable, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_service::cluster::ServedCluster;
 use tribunal_service::ending::Ending;
@@ -90,6 +90,16 @@ struct Shared {
     signatures: Mutex<SortedMap<Signature, usize>>,
 }
 
+/// What a run collects to explain a failure.
+#[derive(Default)]
+struct Inspection {
+    inspector: Rc<Inspector>,
+    /// What is noted for the path of a record.
+    following: Following,
+    /// Whether it takes the stacks at a stall.
+    wants_stall: bool,
+}
+
 #[derive(Default)]
 struct Ran {
     /// Whether an image or the record of an earlier run has not fitted. Nothing else of it counts then.
@@ -106,6 +116,8 @@ struct Ran {
     repeats: bool,
     events: HostEvents,
     followed: tribunal_process::Followed,
+    /// The stacks at the last stall, if they were wanted.
+    at_stall: Option<Stacks>,
 }
 
 impl DeterministicWorld {
@@ -258,10 +270,10 @@ impl DeterministicWorld {
         let mut restarts = Vec::new();
         let (mut ran, inspector) = loop {
             let following = if self.explains(how) { record_path::following(plan) } else { Default::default() };
-            let inspector = Rc::new(Inspector { wants_stall: self.explains(how), following, ..Inspector::default() });
-            let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspector, unfit.as_deref())?;
+            let inspection = Inspection { wants_stall: self.explains(how), following, ..Inspection::default() };
+            let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspection, unfit.as_deref())?;
             if !ran.is_void {
-                break (ran, inspector);
+                break (ran, inspection.inspector);
             }
             if ran.wanted_settings.is_empty() {
                 unfit.get_or_insert_default().extend(ran.unfit_image);
@@ -284,7 +296,7 @@ impl DeterministicWorld {
         let fails = |ran: &Ran| {
             ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
         };
-        let again = |plan: &Plan| self.again(plan, how.bugs, None, &Rc::default());
+        let again = |plan: &Plan| self.again(plan, how.bugs, None, &Inspection::default());
         let has_hung =
             ran.observed.as_ref().is_some_and(|observed| matches!(observed.ending, Ending::Hung(_))) && ran.has_looped;
         let is_read = (how.folder.is_some() || echo == Echo::OneStream) && how.until.is_none();
@@ -310,7 +322,7 @@ impl DeterministicWorld {
         plan: &Plan,
         (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
-        inspector: &Rc<Inspector>,
+        inspection: &Inspection,
         unfit_images: Option<&[u64]>,
     ) -> Result<Ran, String> {
         let unsupported =
@@ -323,7 +335,7 @@ impl DeterministicWorld {
         let temporary = fixture.folder().or(own.as_ref().map(|(folder, _)| folder.path())).map(Path::to_owned);
         let ran = block_on(fixture.set_up()).and_then(|()| {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
-            (settings.is_unlisted, settings.following) = (is_our_output, inspector.following.clone());
+            (settings.is_unlisted, settings.following) = (is_our_output, inspection.following.clone());
             if let Some(unfit) = unfit_images {
                 (settings.images, settings.unfit_images) = (self.options.images.clone(), unfit.to_vec());
                 settings.has_early_starts = self.options.has_early_starts;
@@ -345,7 +357,7 @@ impl DeterministicWorld {
                 settings,
                 (how, wants_answer),
                 echo,
-                inspector,
+                inspection,
             )
         });
         let torn_down = block_on(fixture.tear_down());
@@ -391,11 +403,12 @@ impl DeterministicWorld {
         settings: Settings,
         (how, wants_answer): (&How<'_>, bool),
         echo: Echo,
-        inspector: &Rc<Inspector>,
+        inspection: &Inspection,
     ) -> Result<Ran, String> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
         let (processes, hosts) = self.hosts(&plan, how, settings)?;
-        let installed = Programs::install(processes, hosts, temporary, echo, inspector.clone());
+        let installed = Programs::install(processes, hosts, temporary, echo, inspection.inspector.clone());
+        installed.0.wants_stall.set(inspection.wants_stall);
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let supervisor = Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone());
         let mut observed = None;
@@ -465,7 +478,7 @@ impl DeterministicWorld {
         let record = {
             let processes = &mut *programs.direct();
             // The brokers' own folders are gone after the run.
-            let own = inspector.of_brokers.borrow();
+            let own = inspection.inspector.of_brokers.borrow();
             let is_input = |file: &PathBuf| {
                 !own.iter().any(|(_, path)| path.parent().is_some_and(|folder| file.starts_with(folder)))
             };
@@ -504,6 +517,7 @@ impl DeterministicWorld {
             has_looped: processes.has_looped(),
             repeats: !processes.has_used_outside(),
             followed: processes.take_followed(),
+            at_stall: programs.at_stall.take(),
             events,
         })
     }

@@ -39,11 +39,6 @@ pub struct Inspector {
     pub files: Option<PathBuf>,
     /// The files and folders of brokers, each after its path in that folder.
     pub of_brokers: RefCell<Vec<(String, PathBuf)>>,
-    /// Whether a run that is not inspected takes the stacks at a stall, from a copy of its processes.
-    pub wants_stall: bool,
-    /// What is noted for the path of a record.
-    pub following: tribunal_process::Following,
-    pub at_stall: RefCell<Option<Stacks>>,
     pub marks: RefCell<Vec<(Time, Mark)>>,
     pub result: OnceCell<Result<Stacks, String>>,
 }
@@ -55,8 +50,8 @@ impl Programs {
         let number = programs.inspector.marks.borrow().len();
         programs.inspector.marks.borrow_mut().push((clock::time_of(clock::now()).unwrap_or_default(), mark));
         programs.reach(Moment::Marked(number), is_meant);
-        if mark == Mark::Stall && programs.inspector.wants_stall {
-            programs.inspector.at_stall.replace(programs.stacks_of_copy(is_meant));
+        if mark == Mark::Stall && programs.wants_stall.get() {
+            programs.at_stall.replace(programs.stacks_of_copy(is_meant));
         }
     }
 

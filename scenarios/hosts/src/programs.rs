@@ -19,7 +19,7 @@ use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
 use crate::local_streams::Streams;
-use crate::{Hosts, Inspector, Launch, Role, Stream};
+use crate::{Hosts, Inspector, Launch, Role, Stacks, Stream};
 
 /// The bytes of output that a run keeps. Beyond them, the oldest lines are dropped.
 pub(crate) const KEPT_OUTPUT: usize = 32 << 20;
@@ -58,6 +58,10 @@ pub struct Programs {
     /// Whether a process has been started as a broker.
     pub has_brokers: Cell<bool>,
     pub inspector: Rc<Inspector>,
+    /// Whether a run that is not inspected takes the stacks at a stall, from a copy of its processes.
+    pub wants_stall: Cell<bool>,
+    /// The stacks that it has taken at the last stall.
+    pub at_stall: RefCell<Option<Stacks>>,
     /// The broker settings with which the run must begin again.
     pub wanted_settings: RefCell<Vec<String>>,
     /// The servers of Tribunal itself.
@@ -124,6 +128,8 @@ impl Programs {
             streams,
             has_brokers,
             inspector,
+            wants_stall: Cell::default(),
+            at_stall: RefCell::default(),
             output,
             wanted_settings: RefCell::default(),
             listeners: RefCell::default(),

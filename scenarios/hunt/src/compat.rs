@@ -100,7 +100,7 @@ pub struct Shrunk {
 /// If runs cannot be executed.
 pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Result<Option<Shrunk>, RunError> {
     let shrunk = internal::shrink(&plan.to_working(), bugs, max_runs, &Adapted(world))?;
-    Ok(shrunk.map(|internal::Shrunk { plan, violation, before, after, runs, wall, .. }| Shrunk {
+    Ok(shrunk.map(|internal::Shrunk { plan, violation, before, after, runs, wall }| Shrunk {
         plan: released_plan(plan),
         violation,
         before,
@@ -127,7 +127,7 @@ impl Shrunk {
     fn to_working(&self) -> internal::Shrunk {
         let Shrunk { before, after, runs, wall, .. } = *self;
         let (plan, violation) = (self.plan.to_working(), self.violation.clone());
-        internal::Shrunk { plan, violation, before, after, runs, wall, replacements: Vec::new() }
+        internal::Shrunk { plan, violation, before, after, runs, wall }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Hunts, shrinking and sweeps of the working forms of scenarios and plans.
 //!
-//! This module is for Tribunal's own crates, and changes in any release.
+//! This module is for Tribunal's own crates. What it had in `fef26c1a` keeps working, and newer items may change in any
+//! release: see `docs/reference/upgrading.md`.
 
 pub use tribunal_world::internal::{cancellable, failed_check, first_words, is_cancelled};
 

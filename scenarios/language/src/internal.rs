@@ -1,7 +1,9 @@
 //! The working forms of scenarios and plans, in which every key is a field.
 //!
-//! This module is for Tribunal's own crates: its types gain fields and variants in any release. Each name below replaces the
-//! released form that the crate's root has under that name. All other names are the root's.
+//! Each name below replaces the released form that the crate's root has under that name. All other names are the root's.
+//!
+//! This module is for Tribunal's own crates. What it had in `fef26c1a` keeps working, and newer items may change in any
+//! release: see `docs/reference/upgrading.md`.
 
 pub use tribunal_records::Compression;
 

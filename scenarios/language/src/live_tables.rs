@@ -28,8 +28,6 @@ pub struct Live {
     pub outages: Vec<RegistryOutage>,
     /// `[[schema]]`.
     pub schemas: Vec<TopicSchema>,
-    /// `[[image]]`.
-    pub images: Vec<crate::images::Image>,
 }
 
 /// The Avro or Protobuf schema of a topic's values.
@@ -61,7 +59,8 @@ impl Live {
             all.push((format!("delivery[{index}].to_command"), delivery.to_command.as_ref()));
         }
         all.extend(
-            self.images
+            self.serve
+                .images
                 .iter()
                 .enumerate()
                 .map(|(index, image)| (format!("image[{index}].command"), image.command.as_ref())),
@@ -152,6 +151,9 @@ pub struct Serve {
     /// Who answers a program that asks Docker for a container.
     #[doc(hidden)]
     pub containers: Option<crate::images::Containers>,
+    /// `[[image]]`: what the stand-in for Docker runs in place of an image.
+    #[doc(hidden)]
+    pub images: Vec<crate::images::Image>,
     /// For each broker in turn, its further addresses with commas between them.
     #[doc(hidden)]
     pub broker_names: Option<Vec<String>>,
@@ -316,7 +318,8 @@ impl Keys for Live {
         v.tables("delivery", "Live clusters only: what must become of a topic's records.", &mut self.deliveries);
         v.tables("registry_outage", "Live clusters only: the schema registry responds 503.", &mut self.outages);
         v.tables("schema", "With --deterministic: the Avro or Protobuf schema of a topic's values.", &mut self.schemas);
-        v.tables("image", "With the stand-in for Docker: what runs in place of an image.", &mut self.images);
+        // Reading `[serve]` replaces all of `self.serve`, so this comes after it.
+        v.tables("image", "With the stand-in for Docker: what runs in place of an image.", &mut self.serve.images);
     }
 }
 

@@ -1,7 +1,9 @@
 //! Runs of the working form of a plan.
 //!
-//! This module is for Tribunal's own crates, and changes in any release. Each name below replaces the released form that the
-//! crate has under that name. All other names are those of [`crate::run`].
+//! Each name below replaces the released form that the crate has under that name. All other names are those of [`crate::run`].
+//!
+//! This module is for Tribunal's own crates. What it had in `fef26c1a` keeps working, and newer items may change in any
+//! release: see `docs/reference/upgrading.md`.
 
 pub use crate::build::{
     apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic,

@@ -158,18 +158,16 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
         };
         let shrinking = || with_progress(&failure.plan, &options.bugs, shrink::MAX_RUNS, world);
         let Some(shrunk) = cancellable(&must_end, shrinking).transpose()? else { break };
-        let Some(shrunk) = shrunk else {
+        let Some((shrunk, replacements)) = shrunk else {
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);
             continue;
         };
         let cannot_save = |error| RunError::new(format!("cannot save into {}: {error}", regressions.display()));
-        let path = shrunk.save(regressions).map_err(cannot_save)?;
+        let path = shrunk.save_with_notes(regressions, &replacements).map_err(cannot_save)?;
         let record = shrunk.record(&path);
         match output.message_format {
-            MessageFormat::Human => {
-                print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&shrunk.replacements)))
-            }
-            MessageFormat::Json => json::print(&hunt_text::ShrunkLine::of(&record, &shrunk.replacements)),
+            MessageFormat::Human => print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&replacements))),
+            MessageFormat::Json => json::print(&hunt_text::ShrunkLine::of(&record, &replacements)),
         }
         if world.can_branch()
             && !args.how.no_report

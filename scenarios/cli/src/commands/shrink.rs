@@ -34,13 +34,13 @@ pub(super) fn catch_interrupts() {
     });
 }
 
-/// Shrinks a plan until nothing more can go, or until the user interrupts.
+/// Shrinks a plan until nothing more can go, or until the user interrupts. Returns the result and its replacements.
 pub(super) fn with_progress(
     plan: &Plan,
     bugs: &[Bug],
     max_runs: u64,
     world: &dyn World,
-) -> Result<Option<Shrunk>, RunError> {
+) -> Result<Option<(Shrunk, Vec<String>)>, RunError> {
     let bar = super::progress::spinner();
     let shrunk = shrink_while(plan, bugs, max_runs, world, &|runs, Size { faults, operations, .. }| {
         let text = format!(
@@ -57,7 +57,10 @@ pub(super) fn with_progress(
     if let percent @ 1.. = DeterministicWorld::skipped_percent() {
         note(format!("checkpoints replaced {percent}% of the brokers' work while shrinking"));
     }
-    shrunk
+    Ok(shrunk?.map(|shrunk| {
+        let replacements = shrunk.replacements(plan);
+        (shrunk, replacements)
+    }))
 }
 
 /// The findings of a shrunk plan.
@@ -133,8 +136,8 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
             other => other.map(|_| None).map_err(RunError::from),
         };
     }
-    let shrunk = match shrunk {
-        Ok(Some(shrunk)) => shrunk,
+    let (shrunk, replacements) = match shrunk {
+        Ok(Some(result)) => result,
         Ok(None) => {
             say_error("the run passes: there is nothing to shrink", output);
             return Exit::NotReproduced;
@@ -145,7 +148,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         }
     };
     let out = regressions::folder(args.out.as_deref());
-    let path = match shrunk.save(&out) {
+    let path = match shrunk.save_with_notes(&out, &replacements) {
         Ok(path) => path,
         Err(error) => {
             say_error(format!("{}: {error}", out.display()), output);
@@ -162,7 +165,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     };
     match output.message_format {
         MessageFormat::Human => {
-            print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&shrunk.replacements)));
+            print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&replacements)));
             if !explained() {
                 print(&findings(&shrunk, &bugs, world));
             }
@@ -178,7 +181,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         MessageFormat::Json => {
             // Programs take the last line for the result.
             explained();
-            json::print(&hunt_text::ShrunkLine::of(&record, &shrunk.replacements));
+            json::print(&hunt_text::ShrunkLine::of(&record, &replacements));
         }
     }
     // The shrunk run fails, as the original does.

@@ -14,7 +14,7 @@ use tribunal_model::PropertyKind;
 use tribunal_reports::{Finding, OutputLine, ReportError};
 use tribunal_world::internal::{How, Trial};
 
-use super::{DeterministicWorld, Ran, date_of_input, known_bugs};
+use super::{DeterministicWorld, Inspection, Ran, date_of_input, known_bugs};
 
 /// The file of a run's folder with all stacks that were taken.
 const STACKS: &str = "stacks.txt";
@@ -90,9 +90,10 @@ impl DeterministicWorld {
         until: Option<Span>,
         inspector: Inspector,
     ) -> Result<Stacks, String> {
-        let inspector = Rc::new(inspector);
-        let ran = self.again(plan, bugs, until, &inspector);
-        inspector
+        let inspection = Inspection { inspector: Rc::new(inspector), ..Inspection::default() };
+        let ran = self.again(plan, bugs, until, &inspection);
+        inspection
+            .inspector
             .result
             .get()
             .cloned()
@@ -105,13 +106,13 @@ impl DeterministicWorld {
         plan: &Plan,
         bugs: &[Bug],
         until: Option<Span>,
-        inspector: &Rc<Inspector>,
+        inspection: &Inspection,
     ) -> Result<Ran, String> {
         self.for_probes().run_as_it_is(
             plan,
             (&How { bugs, until, ..How::default() }, false),
             Echo::Nowhere,
-            inspector,
+            inspection,
             None,
         )
     }
@@ -161,7 +162,7 @@ impl DeterministicWorld {
         {
             let mut healthy = plan.clone();
             (healthy.faults, healthy.live.outages) = Default::default();
-            let healthy = self.again(&healthy, bugs, Some(span(to)), &Rc::default());
+            let healthy = self.again(&healthy, bugs, Some(span(to)), &Inspection::default());
             // A program that fails without faults too has no healthy run.
             let healthy = healthy.into_iter().filter(|run| run.trial.violations.is_empty());
             usual.extend(healthy.flat_map(|run| run.events.complaints(&(f64::MIN..=f64::MAX))));
@@ -194,7 +195,7 @@ impl DeterministicWorld {
         let mut text = String::new();
         for (moment, until, when) in marked.chain(blocked) {
             let is_stall = matches!(moment, Moment::Marked(index) if marks[index].1 == Mark::Stall);
-            let taken = inspector.at_stall.borrow_mut().take_if(|_| is_stall);
+            let taken = ran.at_stall.take_if(|_| is_stall);
             let inspector = Inspector {
                 moment: Some(moment),
                 wants_stacks: Some(|role| matches!(role, Role::Driver(..))),

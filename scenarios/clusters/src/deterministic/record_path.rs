@@ -1,18 +1,16 @@
 //! Gives the finding of a service the path of its harmed record. A replay adds the lines of the user's code.
 
-use std::rc::Rc;
-
 use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_hosts::Role;
 use tribunal_hosts::process::scratch;
-use tribunal_hosts::{Inspector, Role};
 use tribunal_language::internal::Plan;
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Following, ProcessStacks};
 use tribunal_service::path::Explanation;
 
 use super::explanation::{first_fault, span};
-use super::{DeterministicWorld, Ran};
+use super::{DeterministicWorld, Inspection, Ran};
 
 /// The user's own programs, if the plan checks their records.
 pub(super) fn following(plan: &Plan) -> Following {
@@ -58,7 +56,7 @@ impl DeterministicWorld {
         let ((folder, _removal), mut following) = (scratch().ok()?, following(plan));
         (following.stacks_at, following.copies) = (path.calls(), folder.path().to_owned());
         (!following.stacks_at.is_empty()).then_some(())?;
-        let inspector = Rc::new(Inspector { following, ..Inspector::default() });
-        Some(self.again(plan, bugs, Some(span(path.last_call_at + 0.1)), &inspector).ok()?.followed.stacks)
+        let inspection = Inspection { following, ..Inspection::default() };
+        Some(self.again(plan, bugs, Some(span(path.last_call_at + 0.1)), &inspection).ok()?.followed.stacks)
     }
 }

@@ -29,8 +29,6 @@ pub struct Shrunk {
     pub runs: u64,
     /// The time that shrinking took.
     pub wall: Duration,
-    /// A sentence for each fault or setting that the small plan has in place of faults of the original.
-    pub replacements: Vec<String>,
 }
 
 /// Shrinks a plan that fails with these bugs planted. None if the plan does not fail.
@@ -91,8 +89,7 @@ pub fn shrink_while(
     best.tribunal = tribunal_language::build::id().to_owned();
     best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
     let (before, after) = (Size::of_plan(plan), Size::of_plan(&best));
-    let replacements = super::merge::replacements(plan, &best);
-    Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed(), replacements }))
+    Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed() }))
 }
 
 /// Whether a user has chosen the plan's settings, and neither a hunt nor the catalog.
@@ -107,17 +104,30 @@ fn holds(plan: &Plan, world: &dyn World) -> Result<bool, RunError> {
 }
 
 impl Shrunk {
+    /// A sentence for each fault or setting that the small plan has in place of faults of the original.
+    pub fn replacements(&self, original: &Plan) -> Vec<String> {
+        super::merge::replacements(original, &self.plan)
+    }
+
     /// Saves the plan as a regression in a folder. Returns its path.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, folder: &Path) -> std::io::Result<PathBuf> {
+        self.save_with_notes(folder, &[])
+    }
+
+    /// Saves the plan as a regression that ends with a comment for each note. Returns its path.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn save_with_notes(&self, folder: &Path, notes: &[String]) -> std::io::Result<PathBuf> {
         std::fs::create_dir_all(folder)?;
         let name = format!("{}-{:x}.toml", self.violation.property.name(), self.plan.seed);
         // Scenarios share seeds and properties, and none may replace the regression of another.
         let is_taken = Plan::load(&folder.join(&name)).is_ok_and(|other| other.scenario != self.plan.scenario);
         let path = folder.join(if is_taken { format!("{}-{name}", self.plan.scenario) } else { name });
-        let notes = String::from_iter(self.replacements.iter().map(|one| format!("\n# {one}\n")));
+        let notes = String::from_iter(notes.iter().map(|one| format!("\n# {one}\n")));
         let plan = Plan { path: path.display().to_string(), ..self.plan.clone() };
         tribunal_reports::whole_file::write(&path, plan.to_toml() + &notes)?;
         Ok(path)

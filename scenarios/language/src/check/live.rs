@@ -91,7 +91,7 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         }
         bounds(cx, &at("instances"), app.instances, 1..=MAX_INSTANCES);
     }
-    live.images.iter().enumerate().for_each(|(index, image)| image.check(cx, &format!("image[{index}]")));
+    live.serve.images.iter().enumerate().for_each(|(index, image)| image.check(cx, &format!("image[{index}]")));
     for (_, name, port) in live.serve.broker_addresses() {
         if port.is_none()
             || name.is_empty()

@@ -103,7 +103,9 @@ impl Scenario {
         let (mut working, places) = internal::Scenario::parse_live(source.clone())?;
         // The places carry these tables, so they do not count as lost.
         let internal::Live { serve, apps, deliveries, outages, .. } = &mut working.live;
-        let (serve, apps, deliveries, outages) = (take(serve), take(apps), take(deliveries), take(outages));
+        let (mut serve, apps, deliveries, outages) = (take(serve), take(apps), take(deliveries), take(outages));
+        // No released program knows `[[image]]`, so it stays behind and is refused.
+        working.live.serve.images = take(&mut serve.images);
         let scenario = Scenario::of_file(&working, &source)?;
         let requests = scenario.faults.iter().filter_map(ScenarioFault::once).filter_map(|fault| match &fault.action {
             Action::Request(request) => Some((fault.line, request.clone(), request.split().1)),

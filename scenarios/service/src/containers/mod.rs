@@ -134,7 +134,7 @@ impl StandIn {
         };
         let (containers, commands, brokers, ports, said) = Default::default();
         let (images, run) =
-            (run.map(|(_, live)| live.images.clone()).unwrap_or_default(), run.map(|(run, _)| run.clone()));
+            (run.map(|(_, live)| live.serve.images.clone()).unwrap_or_default(), run.map(|(run, _)| run.clone()));
         let engine = Engine {
             run,
             images,

@@ -18,11 +18,11 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_hosts::{HostEvents, stacks};
 use tribunal_process::{Activity, IncidentKind, ProcessStacks};
 use tribunal_reports::{PathRow, RecordPath};
-use tribunal_world::internal::Remedy;
 
 pub(crate) use self::calls::mentions;
 use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;
+pub use self::remedies::PathRemedy;
 use self::steps::Step;
 
 /// The most calls whose line is looked up. Each needs a copy of the run's processes.
@@ -68,7 +68,7 @@ pub struct Explanation {
     origins: SortedMap<usize, (u64, i32)>,
     /// The seconds since the workload's zero at which the last of them is made.
     pub last_call_at: f64,
-    pub remedy: Option<Remedy>,
+    pub remedy: Option<PathRemedy>,
     pub note: Option<String>,
 }
 

@@ -1,11 +1,33 @@
 //! The remedies whose cause a path shows. Each rule is about calls of one process, in their order.
 
+use std::fmt;
+
 use tribunal_world::internal::Remedy;
 
 use super::Harm;
 use super::calls::{Call, Kind, Outcome};
 use super::follow::{HANGS_AFTER, Role};
 use super::steps::Step;
+
+/// A remedy whose cause a path shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PathRemedy {
+    /// One of the list that runs and drills use too.
+    Listed(Remedy),
+    RetryBeforeCommit,
+}
+
+impl fmt::Display for PathRemedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            PathRemedy::Listed(remedy) => remedy.fmt(f),
+            PathRemedy::RetryBeforeCommit => f.write_str(
+                "the offset was committed after the record's last attempt had failed: \
+                 retry until it succeeds, or stop without a commit",
+            ),
+        }
+    }
+}
 
 fn is_commit(call: &Call) -> bool {
     matches!(call.kind, Kind::Commit { in_transaction: false, .. }) && !matches!(call.outcome, Outcome::Refused(_))
@@ -16,25 +38,25 @@ fn is_effect(step: &Step<'_>) -> bool {
 }
 
 /// `end` is the time at which the run was judged.
-pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<Remedy> {
+pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<PathRemedy> {
     match harm {
         Harm::Lost => of_loss(harmed, compared),
-        Harm::Repeated => of_repeat(harmed),
+        Harm::Repeated => of_repeat(harmed).map(PathRemedy::Listed),
         Harm::Missing => {
             let waiting = harmed.iter().map(|step| step.call).rfind(|call| call.request().is_some())?;
             let has_ended =
                 harmed.iter().any(|step| step.call.tree == waiting.tree && matches!(step.call.kind, Kind::End(_)));
             (waiting.outcome == Outcome::Open && !has_ended && waiting.at + 6.0 * HANGS_AFTER < end)
-                .then_some(Remedy::SetTimeout)
+                .then_some(PathRemedy::Listed(Remedy::SetTimeout))
         }
         Harm::Overtaken | Harm::Unknown => None,
     }
 }
 
-fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<Remedy> {
+fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
     let commit = harmed.iter().map(|step| step.call).find(|call| is_commit(call))?;
     if let Some(loss) = harmed.iter().find(|step| step.call.kind == Kind::LostWrites) {
-        return (loss.call.tree == commit.tree).then_some(Remedy::SyncBeforeCommit);
+        return (loss.call.tree == commit.tree).then_some(PathRemedy::Listed(Remedy::SyncBeforeCommit));
     }
     // An earlier process may have left something because of which this one has passed over the record.
     harmed
@@ -48,7 +70,7 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<Remedy> {
     let is_output = matches!(lacking.kind, Kind::Produce { .. });
     let last_try = own.iter().rfind(|step| step.call.peer == lacking.peer && step.call.at < commit.at);
     if !is_output && last_try.is_some_and(|step| step.call.has_failed()) {
-        return Some(Remedy::RetryBeforeCommit);
+        return Some(PathRemedy::RetryBeforeCommit);
     }
     let has_tried = own.iter().any(|step| {
         is_effect(step)
@@ -62,11 +84,8 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<Remedy> {
     });
     let is_stopping = own.iter().any(|step| step.call.kind == Kind::Terminated && step.call.at < commit.at);
     let has_ended = own.iter().any(|step| matches!(step.call.kind, Kind::End(_)));
-    (has_ended && !has_tried && (commits_first || is_at_work || is_stopping)).then_some(if is_output {
-        Remedy::CommitAfterOutput
-    } else {
-        Remedy::CommitAfterStoring
-    })
+    let remedy = if is_output { Remedy::CommitAfterOutput } else { Remedy::CommitAfterStoring };
+    (has_ended && !has_tried && (commits_first || is_at_work || is_stopping)).then_some(PathRemedy::Listed(remedy))
 }
 
 fn of_repeat(harmed: &[Step<'_>]) -> Option<Remedy> {

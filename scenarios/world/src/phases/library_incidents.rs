@@ -2,7 +2,7 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{Action, KafkaAction, Power};
-use tribunal_model::libraries::Disturbance;
+use tribunal_model::libraries::FaultImpact;
 use tribunal_model::{Violation, holds_up_a_broker};
 
 use super::Run;
@@ -20,11 +20,11 @@ impl Run<'_> {
         let Some(attached) = self.attachment() else { return };
         let happened = self.faults.finish(self.whole_plan(), &self.kernel);
         let struck = happened.iter().filter(|one| !one.is_left_out() && one.hit_nothing.is_none());
-        let faults = Vec::from_iter(struck.filter_map(|one| self.disturbance(one)));
+        let faults = Vec::from_iter(struck.filter_map(|one| self.impact(one)));
         let uses = self.kernel.observer().checks.invariants.truth().excused();
         for one in &attached.facts().borrow().incidents {
             let at = one.at.unwrap_or(self.kernel.now());
-            let wrong = one.what.check(at, &self.names.of_node(one.node), one.request_timeout, &faults, uses);
+            let wrong = one.what.check_against(at, &self.names.of_node(one.node), one.request_timeout, &faults, uses);
             self.extra.extend(wrong.map(|(property, detail)| Violation {
                 node: Some(one.node),
                 ..Violation::new(property, None, at, detail)
@@ -33,7 +33,7 @@ impl Run<'_> {
     }
 
     /// `None` for a fault that reaches a client only as the errors of responses, which its driver sees.
-    fn disturbance(&self, fault: &Happened) -> Option<Disturbance> {
+    fn impact(&self, fault: &Happened) -> Option<FaultImpact> {
         let (action, ended) = (&self.whole_plan().faults[fault.fault].action, fault.ended.unwrap_or(fault.began));
         let (for_ever, delay) = ((self.kernel.now().since(ended), true), |length: Span| (length, length >= SHORT));
         let (recovery, loses_requests) = match action {
@@ -65,6 +65,6 @@ impl Run<'_> {
         let stops_clients = matches!(action, Action::Crash { .. } | Action::Shutdown { .. })
             && !action.targets().iter().any(|target| target.is_broker());
         let (began, ended, moves_clock) = (fault.began, ended + recovery, matches!(action, Action::Clock(_)));
-        Some(Disturbance { began, ended, loses_requests, refuses, moves_clock, stops_clients })
+        Some(FaultImpact { began, ended, loses_requests, refuses, moves_clock, stops_clients })
     }
 }

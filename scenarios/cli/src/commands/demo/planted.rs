@@ -47,7 +47,8 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
         say_error("the run does not fail again", HUMAN);
         return Ok(Exit::NotReproduced);
     };
-    let path = shrunk.save(&out).map_err(|error| RunError::new(format!("{}: {error}", out.display())))?;
+    let saved = shrunk.save_with_notes(&out, &shrunk.replacements(&failure.plan));
+    let path = saved.map_err(|error| RunError::new(format!("{}: {error}", out.display())))?;
     print(&indented(&hunt_text::shrunk(&shrunk.record(&path))));
     print("4. The shrunk plan runs twice more, with the same trace each time\n");
     let mut hashes = Vec::new();

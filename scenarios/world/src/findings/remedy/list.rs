@@ -1,4 +1,5 @@
-//! Every remedy that a run, a drill, `explain` or a hunt in a program can give.
+//! The remedies that a run, a drill, `explain` or a hunt in a program can give. Released programs may match them
+//! exhaustively, so the path of a record has newer ones in its own `PathRemedy`.
 
 use std::fmt;
 
@@ -136,8 +137,6 @@ remedies! {
         => "after an abort, seek to the committed offsets";
     SendWithKey: "the repeated request had another idempotency key" => "derive the key from the record, so that every attempt has the same";
     SetTimeout: "the app waited for a reply that never came" => "give the request a timeout, and retry it";
-    RetryBeforeCommit: "the offset was committed after the record's last attempt had failed"
-        => "retry until it succeeds, or stop without a commit";
     SyncBeforeCommit: "the offset was committed before the record's file was synced" => "call fsync before the commit";
     // No command gives these two, but releases have offered their names.
     SkipOddRecord: "the app fails at the same record after each restart" => "skip a record that cannot be parsed, or send it to a dead-letter topic";
