@@ -3,7 +3,7 @@
 
 readonly CARGO_SEMVER_CHECKS=0.51.0
 # SEMVER_RELEASES="A B" compares with others than the latest. The changelog says where two releases contradict each other.
-read -ra COMPARED_RELEASES <<<"${SEMVER_RELEASES:-fef26c1a}"
+read -ra COMPARED_RELEASES <<<"${SEMVER_RELEASES:-8e6612b9}"
 
 semver() {
     local home commit_id old crate status=0
@@ -45,9 +45,11 @@ rustdoc_json() {
         --exclude tribunal-tests --exclude tribunal-frames --exclude tribunal-barnabas "$@"
 }
 
-# Every path of a release still exists. Unlike cargo-semver-checks, this sees hidden items and follows re-exports into other crates.
+# Every path of a release still exists, and has the same fields, variants, signatures and traits. Unlike cargo-semver-checks, this
+# sees hidden items and types in signatures, and follows re-exports into other crates.
 released_paths() {
     local home
     home=$(realpath -m "${CARGO_TARGET_DIR:-target}/semver")
+    python3 tests/compatibility/test_paths.py --quiet || return 1
     git ls-files -z | tar --null -c -T - | api_of "$home" checkout && python3 tests/compatibility/paths.py check "$home/checkout"
 }
