@@ -22,9 +22,12 @@ done
 # Runs one command of a part. If it fails, the part fails, but its other commands still run.
 failures=()
 check() {
-    local TIMEFORMAT="-- $*: %0R s, CPU %0U + %0S s"
-    printf '\n$ %s\n' "$*"
-    time { "$@" || failures+=("$*"); }
+    local what=${*//$PWD\//}
+    # A command may end with a whole table.
+    what=${what:0:130}
+    local TIMEFORMAT="-- ${what//%/%%}: %0R s, CPU %0U + %0S s"
+    printf '\n$ %s\n' "$what"
+    time { "$@" || failures+=("$what"); }
 }
 
 # Runs a command like `check`, with only this many rows of each of its tables.
@@ -40,6 +43,7 @@ each_of_todays() {
     chosen=$(tests/interop/runner/rotation.py "${@:2}") || return 1
     while read -r row; do
         read -ra words <<<"$row"
+        echo "$1 $row"
         "$1" "${words[@]}" </dev/null || { echo "FAILED: $1 $row" && status=1; }
     done <<<"$chosen"
     return "$status"
