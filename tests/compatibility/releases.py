@@ -38,7 +38,11 @@ def freeze(shapes: Shapes, offers_hidden: bool, released: set[str]) -> Frozen:
     frozen = [
         (paths, shapes.of(item, names, lambda member: offers_hidden or not member.is_hidden)) for item, paths in offered.items()
     ]
-    frozen += [(paths[:1], Shape()) for item, paths in named.items() if item not in offered]
+    hidden = {paths[0] for item, paths in named.items() if item not in offered}
+    # An `impl` that names a hidden trait or type is hidden too.
+    for _, shape in frozen:
+        shape.facts = {key: text for key, text in shape.facts.items() if hidden.isdisjoint(OWN_TYPE.findall(key))}
+    frozen += [([path], Shape()) for path in hidden]
     return sorted(frozen, key=lambda one: one[0])
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from signatures import Scope
-from workspace import Item, Json, Member, Workspace, field_keys
+from workspace import Item, Json, Member, Workspace, field_keys, is_hidden
 
 # The kinds of items that signatures can name.
 TYPES = ("enum", "struct", "trait", "union")
@@ -37,11 +37,11 @@ class Shapes:
             if workspace.read(path.owner)[0] == "module" and workspace.read(path.item)[0] in KINDS
         ]
         self.items = {str(path): path.item for path in self.paths}
-        self.impls: dict[Item, list[tuple[str, Json]]] = defaultdict(list)
+        self.impls: dict[Item, list[Member]] = defaultdict(list)
         for name, crate in workspace.crates.items():
-            for block in filter(None, (entry["inner"].get("impl") for entry in crate["index"].values())):
-                if owner := self.owner(name, block):
-                    self.impls[owner].append((name, block))
+            for key, entry in crate["index"].items():
+                if (block := entry["inner"].get("impl")) and (owner := self.owner(name, block)):
+                    self.impls[owner].append(Member("impl", Item(name, key), is_hidden(entry), block))
 
     def renamed(self, item: Item) -> Item:
         aliased = self.workspace.aliased(item)
@@ -107,9 +107,9 @@ class Shapes:
             for key, text in self.value(one.name, one.item, scope.within_impl(one.block), one.block["generics"]):
                 # Blocks for different type arguments may define the same name.
                 shape.facts[key] = " or ".join(sorted({text, *shape.facts.get(key, text).split(" or ")}))
-        for crate, block in self.impls[item]:
-            if not (is_offered and block["blanket_impl"]):
-                facts = self.implementation(block, Scope(self.workspace, name_of, crate), f"{{{name_of(item)}}}")
+        for one in self.impls[item]:
+            if not is_offered or is_offered(one) and not one.block["blanket_impl"]:
+                facts = self.implementation(one.block, Scope(self.workspace, name_of, one.item.crate), f"{{{name_of(item)}}}")
                 shape.facts.update((key, text) for key, text in facts if not (is_offered and "{" + UNNAMED in key))
         return shape
 

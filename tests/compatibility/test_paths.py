@@ -82,6 +82,11 @@ CASES: dict[str, tuple[str, str, list[str]]] = {
         "#[doc(hidden)] pub mod b { pub enum A { X, Y } }",
         ["b::A has gained variant Y"],
     ),
+    "hidden_impl": (
+        "pub struct A; #[doc(hidden)] impl Default for A { fn default() -> A { A } }",
+        "pub struct A;",
+        ["A has lost impl Default"],
+    ),
     "hidden_member": (
         "pub struct A { #[doc(hidden)] pub x: u8 } #[doc(hidden)] impl A { pub fn f() {} }",
         "pub struct A { #[doc(hidden)] pub x: u16 } #[doc(hidden)] impl A { pub fn f(_: u8) {} }",
@@ -148,7 +153,7 @@ class Comparison(unittest.TestCase):
     def test_a_later_release_offers_no_hidden_item(self) -> None:
         for case, (_, _, expected) in CASES.items():
             with self.subTest(case):
-                is_offered = case not in ("hidden_member", "hidden_module")
+                is_offered = case not in ("hidden_impl", "hidden_member", "hidden_module")
                 self.assertEqual(self.differences(NEW_RELEASE, case), expected if is_offered else [])
         old, new = (paths.listed(self.frozen(release) / "paths.txt") for release in (OLD_RELEASE, NEW_RELEASE))
         hidden = {("tribunal::hidden_module", "b"), ("tribunal::hidden_member::A", "x"), ("tribunal_other", "A")}
