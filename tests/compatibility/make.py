@@ -10,6 +10,8 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -95,12 +97,14 @@ def transact(config):
 
 def interface():
     flags = []
-    for command in re.findall(r"^  ([a-z]+)  ", tribunal("-h"), re.MULTILINE):
+    for command in re.findall(r"^  ([a-z]+)  ", tribunal("--help"), re.MULTILINE):
         if command != "help":
-            text = " ".join(tribunal(f"{command} -h").split())
-            values = ", ".join(re.findall(r"\[possible values: (.*?)\]", text)).replace(",", "").split()
-            options = re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", tribunal(f"{command} -h"), re.MULTILINE)
+            text = tribunal(f"{command} --help")
+            values = ", ".join(re.findall(r"\[possible values: (.*?)\]", " ".join(text.split()))).replace(",", "").split()
+            values += re.findall(r"^ {10}- ([\w-]+)(?::|$)", text, re.MULTILINE)
+            options = re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", text, re.MULTILINE)
             flags.append(" ".join([command, *(flag for pair in options for flag in pair if flag), *values]))
+    assert flags, "the help names no command"
     write("flags.txt", flags)
     items = map(json.loads, tribunal("list --message-format json").splitlines())
     # `list` leaves out the sweeps, so they are taken from the checkout, which must be that of the release.
@@ -119,7 +123,8 @@ def runs():
     ]:
         path = Path(re.findall(r"tribunal replay (\S+)", tribunal(line))[-1])
         shutil.copy(path / "plan.toml" if path.is_dir() else path, STORED / name)
-    shutil.copy(re.findall(r"\S+\.json", tribunal("hunt scenario.toml --seeds 0..2"))[-1], STORED / "hunt.json")
+    page = Path(re.findall(r"\S+\.html", tribunal("hunt scenario.toml --seeds 0..2"))[-1])
+    shutil.copy(page.with_suffix(".json"), STORED / "hunt.json")
 
 
 SMALL = (
@@ -129,12 +134,9 @@ SMALL = (
 
 
 def data():
-    has_registry = "--registry" in tribunal("serve -h")
-    with serve(f"--data data {SMALL} --registry {ANY}" if has_registry else "--data data") as served:
-        config = produce(served)
-        if has_registry:
-            transact(config)
-            assert request(served["schema.registry.url"], "POST", "/subjects/t-value/versions", SCHEMA) == 200
+    with serve(f"--data data {SMALL} --registry {ANY}") as served:
+        transact(produce(served))
+        assert request(served["schema.registry.url"], "POST", "/subjects/t-value/versions", SCHEMA) == 200
     shutil.copytree("data", STORED / "data")
 
 
@@ -158,7 +160,7 @@ def program_hunt():
     Path("shop.py").write_text(PRODUCER)
     tribunal("hunt --brokers 1 --create orders:1:1 --budget 3m --fail-fast --regressions found -- python3 shop.py")
     record = Path("target/tribunal/hunt/hunt.json").read_text()
-    (STORED / "program-hunt.json").write_text(record.replace(f"{HERE.parents[1]}/", ""))
+    (STORED / "program-hunt.json").write_text(record.replace(f"{sys.prefix}/", "").replace(f"{HERE.parents[1]}/", ""))
     shutil.copy(next(Path("found").iterdir()), STORED / "program-regression.toml")
 
 
@@ -197,10 +199,10 @@ def driver():
 
 
 def copy_run(source: str, name: str) -> None:
-    """Stores a run's folder without what `report` computes from it, and without the name of the home folder."""
-    shutil.copytree(source, STORED / name, ignore=shutil.ignore_patterns("charts", "csv", "report.html"))
-    inputs = STORED / name / "inputs.json"
-    inputs.write_text(inputs.read_text().replace(f"{Path.home()}/", "~/"))
+    """Stores a folder without what `report` computes from it, and without the names of the working and the home folder."""
+    shutil.copytree(source, STORED / name, symlinks=True, ignore=shutil.ignore_patterns("charts", "csv", "*.html", "latest"))
+    for inputs in (STORED / name).rglob("inputs.json"):
+        inputs.write_text(inputs.read_text().replace(f"{Path.cwd()}/", "./").replace(f"{Path.home()}/", "~/"))
 
 
 def deterministic_hunt() -> None:
@@ -214,6 +216,62 @@ def deterministic_hunt() -> None:
     causes = re.findall(r"cause: +(.*)", tribunal(hunt))
     shutil.copy("target/tribunal/hunt/hunt.json", STORED / "deterministic-hunt.json")
     write("stored/accept.toml", (f'[[accept]]\ncause = "{cause}"\nreason = "The relay may lose records."' for cause in causes))
+
+
+def first_finding(name: str, arguments: str) -> str:
+    """Stores the first finding of a hunt in simulated time, its run and the hunt's record. Returns its cause."""
+    printed = tribunal(f"hunt --deterministic --fail-fast -j 1 --budget 5m --regressions {name}-found {arguments}")
+    [finding] = Path(f"{name}-found").iterdir()
+    shutil.copy(finding, STORED / f"{name}-finding.toml")
+    copy_run("target/tribunal/latest", f"{name}-run")
+    shutil.copy("target/tribunal/hunt/hunt.json", STORED / f"{name}-hunt.json")
+    return re.findall(r"cause: +(.*)", printed)[0]
+
+
+def dense_hunt() -> None:
+    """A finding of a dense trial, before and after shrinking, with the path of the lost record."""
+    shutil.copytree(HERE / "relay", ".", dirs_exist_ok=True)
+    subprocess.run(["cc", "relay.c", "-o", "relay"], check=True)
+    with ThreadPoolExecutor() as pool:
+        hunt = pool.submit(first_finding, "dense", "--scenario relay.toml")
+        # The hunt deletes this file once it has shrunk the trial.
+        while not (unshrunk := next(Path().glob("dense-found/unshrunk-*.toml"), None)) and not hunt.done():
+            time.sleep(0.01)
+        assert unshrunk, "the hunt has saved no trial"
+        shutil.copy(unshrunk, STORED / "dense-trial.toml")
+        hunt.result()
+
+
+def suite_hunt() -> None:
+    """A finding in one test of a suite, and a file that accepts its cause."""
+    subprocess.run(["cc", HERE / "suite/suite.c", "-o", "shop.test"], check=True)
+    cause = first_finding("suite", "--brokers 1 --create orders:1:1 -- ./shop.test")
+    write("stored/suite-accept.toml", ["[[accept]]", f'cause = "{cause}"', 'reason = "This mistake is known."'])
+
+
+CHECKED = """
+name = "orders"
+topic = [{ name = "orders", replication = 2 }]
+workload = [{ kind = "producer", topic = "orders", acks = 1 }]
+"""
+
+
+def check() -> None:
+    """The folder of `check`, with the counterexamples of a user's topic and of a configuration."""
+    Path("orders.toml").write_text(CHECKED)
+    tribunal("check orders.toml --out checked")
+    tribunal("check replica --bug KIP-101 --out checked")
+    copy_run("checked", "check")
+
+
+def compare() -> None:
+    """The folders of `compare`: for a scenario that loses records and one that does not, and for the first in two worlds."""
+    lossy = (HERE / "scenario.toml").read_text()
+    Path("lossy.toml").write_text(lossy)
+    Path("safe.toml").write_text(lossy.replace("isolated-leader", "all-replicas").replace("acks = 1", 'acks = "all"'))
+    tribunal("compare lossy.toml safe.toml --out compared")
+    tribunal("compare lossy.toml --world turmoil --seeds 0..1 --out compared")
+    copy_run("compared", "compare")
 
 
 def kafka_run() -> None:
@@ -250,7 +308,8 @@ def routes():
 
 STORED.mkdir(parents=True, exist_ok=True)
 with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-    simulated = [deterministic_hunt, postgres_run, kafka_run]
-    for part in [interface, runs, data, recording, program_hunt, branched_plan, drill, *simulated, driver, routes]:
+    on_kernel = [runs, branched_plan, drill, check, compare]
+    simulated = [deterministic_hunt, dense_hunt, suite_hunt, postgres_run, kafka_run]
+    for part in [interface, data, recording, program_hunt, *on_kernel, *simulated, driver, routes]:
         if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
             part()

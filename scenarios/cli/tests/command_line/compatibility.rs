@@ -2,12 +2,15 @@
 //! No test here requires that this build has the traces or effects of a release.
 
 mod deterministic;
+mod findings;
 #[path = "../../../../tests/compatibility/148cc45/program.rs"]
 mod program_148cc45;
 #[path = "../../../../tests/compatibility/29bac800/program.rs"]
 mod program_29bac800;
 #[path = "../../../../tests/compatibility/846490e0/program.rs"]
 mod program_846490e0;
+#[path = "../../../../tests/compatibility/8e6612b9/program.rs"]
+mod program_8e6612b9;
 #[path = "../../../../tests/compatibility/9e9b0839/program.rs"]
 mod program_9e9b0839;
 #[path = "../../../../tests/compatibility/c53790ad/program.rs"]
@@ -37,7 +40,7 @@ use super::serve_scenario::{Served, ask, brokers, said};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
 /// The first one had no groups, transactions, recordings or HTTP routes.
-const RELEASES: [&str; 6] = ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800", "fef26c1a"];
+const RELEASES: [&str; 7] = ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800", "fef26c1a", "8e6612b9"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compatibility").join(release).join(name)
@@ -220,7 +223,7 @@ fn a_plan_keeps_its_branches() {
 
 #[test]
 fn drill_rows_run_with_their_faults_and_remedies() {
-    for (release, count) in [("9e9b0839", 22), ("29bac800", 18), ("fef26c1a", 34)] {
+    for (release, count) in [("9e9b0839", 22), ("29bac800", 18), ("fef26c1a", 34), ("8e6612b9", 37)] {
         let folder = stored(release, "drill");
         let rows = Vec::from_iter(fs::read_dir(folder.join("drill")).unwrap().map(|row| row.unwrap().path()));
         assert_eq!(rows.len(), count);

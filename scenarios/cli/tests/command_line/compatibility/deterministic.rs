@@ -3,9 +3,12 @@
 use super::{RELEASES, exits, read, stored};
 use crate::support::out;
 
-/// The fault and the harm of each release's finding. From fef26c1a on it has episodes.
-const FINDINGS: [(&str, &str); RELEASES.len() - 4] =
-    [("MESSAGE_TOO_LARGE", "1 missing of 4"), ("NOT_LEADER_OR_FOLLOWER", "3 missing of 19")];
+/// The fault and the harm of each release's finding. That of fef26c1a has episodes.
+const FINDINGS: [(&str, &str); RELEASES.len() - 4] = [
+    ("MESSAGE_TOO_LARGE", "1 missing of 4"),
+    ("NOT_LEADER_OR_FOLLOWER", "3 missing of 19"),
+    ("MESSAGE_TOO_LARGE", "1 missing of 4"),
+];
 
 #[test]
 fn run_folders_and_hunt_records_open() {
@@ -31,12 +34,19 @@ fn run_folders_and_hunt_records_open() {
 #[test]
 #[ignore = "long; `.ci/run` runs it"]
 fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
+    let mut hunted = std::collections::BTreeSet::new();
     for (release, (_, harm)) in RELEASES[4..].iter().zip(FINDINGS) {
         let folder = stored(release, "deterministic-finding");
         crate::deterministic::compile(&folder, "relay", &read(super::fixture("relay", "relay.c")));
         for finding in ["deterministic-finding.toml --seed 0x0", "deterministic-run"] {
             let replayed = exits(&folder, &format!("replay --deterministic {finding} --no-report"), &[100]);
             assert!(out(&replayed).contains(harm), "{replayed:?}");
+        }
+        // A hunt takes seconds, and would be the same for two releases that have printed the same causes.
+        let accepted: std::collections::BTreeSet<String> =
+            read(folder.join("accept.toml")).lines().map(str::to_owned).collect();
+        if !hunted.insert(accepted) {
+            continue;
         }
         // The relay reads only partition 0, which 29bac800 could not find.
         let scenario =
