@@ -30,7 +30,7 @@ fn says(value: &Value, text: &str) -> bool {
     value.to_string().contains(text)
 }
 
-/// The answers are model-labelled. `.ci/nightly deciding_rows` runs each one's failure on Kafka.
+/// The answers are model-labelled. `.ci/nightly drills` runs each one's failure on Kafka.
 fn known_answers() -> serde_json::Map<String, Value> {
     let answers: serde_json::Map<_, _> = serde_json::from_str(&accuracy_file("drill-answers.json")).unwrap();
     assert_eq!(answers.len(), 15);
