@@ -72,7 +72,8 @@ part_other_suites() {
 part_planted_services() {
     tests/interop/install.sh python_clients postgresql
     tests/interop/install.sh other_databases
-    check services correct --budget 30s
+    # The budget suffices for about a quarter of the single faults, so the quarters take turns.
+    check services correct --budget 30s --seeds "$first_seed..$((first_seed + 100000))" --partition "hash:$((DAY % 4 + 1))/4"
     rows 4 services tuning --quick
     rows 2 services held-out --quick
 }

@@ -33,7 +33,7 @@ def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
     out = args.folder / "hunts" / (bug or service)
     out.mkdir(parents=True, exist_ok=True)
     command = [args.tribunal, "hunt", "--deterministic", "--scenario", f"{service}.toml", "-j", "1", "--out", out, "--regressions", out]
-    command += ["--fail-fast", "--budget", "10m"] if bug else ["--budget", args.budget]
+    command += ["--fail-fast", "--budget", "10m"] if bug else ["--budget", args.budget, "--seeds", args.seeds, "--partition", args.partition]
     log, failed_at = out / "output", math.inf
 
     def watch(pid: int) -> None:
@@ -60,6 +60,8 @@ def main() -> int:
     parser.add_argument("--tribunal", type=os.path.abspath, default="target/release/tribunal")
     parser.add_argument("--folder", type=lambda text: Path(text).resolve(), default="target/planted-services")
     parser.add_argument("--budget", default="5m", help="for each correct service [default: 5m]")
+    parser.add_argument("--seeds", default="0..100000", metavar="A..B", help="for each correct service [default: 0..100000]")
+    parser.add_argument("--partition", default="hash:1/1", metavar="hash:M/N", help="the share of each correct service's faults [default: all]")
     parser.add_argument("--quick", action="store_true", help="interrupt each hunt at its first failure, which is then not shrunk")
     args = parser.parse_args()
     shutil.copytree(HERE, args.folder, dirs_exist_ok=True)
