@@ -48,13 +48,14 @@ MISTAKES = {
     "slow-commit": (0, "blocked call", "(commit)"),
     "crash": (1, "of producer 0 has ended", "the driver's own bug"),
 }
-# The affected version, the fixed one, the number of seeds, and what a hunt says.
+# The affected version, the fixed one, the seeds, and what a hunt says. All 400 seeds of a version take over ten minutes, so these are
+# some around one that finds the bug. After a change to the generated scenarios, look for such a seed in 0..400 again.
 KNOWN_BUGS = [
-    ("aiokafka:0.12.0", "aiokafka:0.13.0", 48, "FAIL served-in-time"),
-    ("franz-go:1.20.6", "franz-go:1.20.7", 32, "FAIL lost-write: idempotent producer → REQUEST_TIMED_OUT"),
-    ("java:3.2.1", "java:3.2.3", 400, "a clean rebalance repeats"),
-    ("sarama:1.45.0", "sarama:1.45.1", 48, "keeps rebalancing"),
-    ("sarama:1.60.0", "sarama:1.60.1", 32, "FAIL served-in-time: idempotent producer"),
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", range(48), "FAIL served-in-time"),
+    ("franz-go:1.20.6", "franz-go:1.20.7", range(32), "FAIL lost-write: idempotent producer → REQUEST_TIMED_OUT"),
+    ("java:3.2.1", "java:3.2.3", range(112, 136), "a clean rebalance repeats"),
+    ("sarama:1.45.0", "sarama:1.45.1", range(48), "keeps rebalancing"),
+    ("sarama:1.60.0", "sarama:1.60.1", range(32), "FAIL served-in-time: idempotent producer"),
 ]
 REBALANCE = """name = "rebalance"
 duration = "4s"
@@ -108,14 +109,14 @@ def tribunal(name: str, *arguments: str | Path) -> Ran:
     return run_command(command, FOLDER)
 
 
-def hunt(client: str, seeds: int, text: str, is_affected: bool) -> bool:
-    done = tribunal(client, "hunt", "--client", client, "--deterministic", "--seeds", f"0..{seeds}", "--no-shrink")
-    is_right = f"{seeds} seeds" in done.text and done.code != 1 and (text in done.text) == is_affected
+def hunt(client: str, seeds: range, text: str, is_affected: bool) -> bool:
+    done = tribunal(client, "hunt", "--client", client, "--deterministic", "--seeds", f"{seeds.start}..{seeds.stop}", "--no-shrink")
+    is_right = f"{len(seeds)} seeds" in done.text and done.code != 1 and (text in done.text) == is_affected
     print(f"ok {client}" if is_right else f"WRONG {client}: `{text}` is expected: {is_affected}\n{done.text}", flush=True)
     return is_right
 
 
-def hunts() -> Iterator[tuple[str, int, str, bool]]:
+def hunts() -> Iterator[tuple[str, range, str, bool]]:
     for affected, fixed, seeds, text in todays(bug for bug in KNOWN_BUGS if bug[0].startswith(tuple(CLIENTS))):
         yield affected, seeds, text, True
         yield fixed, seeds, text, False
