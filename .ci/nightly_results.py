@@ -9,12 +9,16 @@ from pathlib import Path
 
 TABLE = Path(__file__).resolve().with_name("nightly-results.md")
 PASSED, NOT_RUN = "passed", "not run"
+AT_A_TIME = 2
+# Each part, and whether it runs alone.
+Parts = dict[str, bool]
 TIME_FORMAT = "%Y-%m-%d %H:%M:%S"
 HEAD = """\
 # Last results of `.ci/nightly`
 
 `.ci/nightly` rewrites this file, and [CONTRIBUTING.md](../CONTRIBUTING.md#nightly-checks) says how to run it. The day decides the seeds
-and rows of a part. A commit with `+` had uncommitted changes. The durations add up to {total}, without the two shared builds.
+and rows of a part. A commit with `+` had uncommitted changes. Most parts run two at a time, and their durations include that.
+By these durations, a whole run takes {whole} after its two shared builds.
 
 | Part | Result | Ended (UTC) | Commit | Duration | Day | Last pass before a failure |
 |---|---|---|---|---|---|---|
@@ -72,7 +76,16 @@ def read() -> dict[str, Result]:
         return parse(file.read())
 
 
-def record(parts: list[str], part: str, result: Result) -> None:
+def whole_run(parts: Parts, results: dict[str, Result]) -> int:
+    """The seconds that all parts take: first those that run alone, and then each other one as soon as there is room."""
+    ends = [sum(result.seconds for part, result in results.items() if parts[part])] * AT_A_TIME
+    for part in parts:
+        if part in results and not parts[part]:
+            ends[ends.index(min(ends))] += results[part].seconds
+    return max(ends)
+
+
+def record(parts: Parts, part: str, result: Result) -> None:
     """Replaces the row of one part. The lock lets several runs share a checkout."""
     with TABLE.open("a+") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -81,6 +94,6 @@ def record(parts: list[str], part: str, result: Result) -> None:
         if result.verdict != PASSED and (old := results.get(part)):
             result = replace(result, last_pass=f"{old.ended.date()} at {old.commit}" if old.verdict == PASSED else old.last_pass)
         results[part] = result
-        head = HEAD.format(total=duration(sum(one.seconds for one in results.values())))
+        head = HEAD.format(whole=duration(whole_run(parts, results)))
         file.truncate(0)
         file.write(head + "".join(row(name, results.get(name)) for name in parts))

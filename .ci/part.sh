@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What .ci/nightly calls for its parts: part.sh list | build PART | run PART
+# What .ci/nightly calls for its parts: part.sh list | alone | build PART | run PART
 # A part is a function `part_NAME` in .ci/parts. DAY is the number of days since 1970, and ALL_ROWS=1 turns off the rotation.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -13,6 +13,8 @@ readonly target release work=$target/nightly/${2:-}
 readonly first_seed=$((${DAY:-0} * 100000))
 # The builds that each part needs, where that is not just the release build.
 declare -A builds=()
+# The parts that run alone, because they compare real times or keep all cores busy for long.
+alone=()
 unset ROTATION
 for file in .ci/{lib,tools,bugs,checks,hunts,real,simulators}.sh .ci/parts/*.sh; do
     # shellcheck source=/dev/null
@@ -51,6 +53,7 @@ each_of_todays() {
 
 case ${1:-} in
 list) declare -F | sed -n 's/^declare -f part_//p' ;;
+alone) echo "${alone[@]}" ;;
 build)
     needed=${builds[$2]:-release}
     [[ $needed != *release* || -n ${TRIBUNAL:-} ]] || release_build
@@ -63,5 +66,5 @@ run)
     "part_$2"
     [[ ${#failures[@]} -eq 0 ]] || { printf 'FAILED: %s\n' "${failures[@]}" && exit 1; }
     ;;
-*) fail "usage: .ci/part.sh list | build PART | run PART" ;;
+*) fail "usage: .ci/part.sh list | alone | build PART | run PART" ;;
 esac

@@ -40,6 +40,7 @@ source_install() {
 }
 
 builds[madsim]="release tests"
+alone+=(madsim)
 # In turmoil and madsim the catalog holds, planted bugs are caught, two processes give one history, and every action takes effect.
 part_madsim() {
     local program=$target/madsim/debug/tribunal-madsim options=("${MADSIM[@]}" --profile test --features "cli,planted-bugs") files

@@ -7,6 +7,7 @@ readonly COVERED_CRATES=(client common controller coordinator core groups log pa
     replica transactions)
 
 builds[coverage]=none
+alone+=(coverage)
 part_coverage() {
     local build=$target/coverage llvm
     rustup component add llvm-tools

@@ -16,7 +16,8 @@ part_real_table() {
         "records-that-wait-for-metadata-keep-their-order adapter:scenarios/examples/kfake/adapter.toml pass"
 }
 
-# Simulated outages and latencies are within the tolerances of docs/reference/accuracy.md. It needs an idle machine.
+alone+=(accuracy)
+# Simulated outages and latencies are within the tolerances of docs/reference/accuracy.md.
 part_accuracy() {
     rows 1 python3 tests/accuracy/run.py "$release" "$work/accuracy"
 }
@@ -46,6 +47,7 @@ operation() {
 }
 
 builds[fidelity]="release tests"
+alone+=(fidelity)
 # The simulated disk, TCP and settings agree with the real ones, and databases keep what they have committed. It needs root.
 part_fidelity() {
     tests/interop/install.sh python_clients apache_kafka postgresql

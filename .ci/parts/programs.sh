@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # .ci/part.sh shares its variables with this file.
 # The parts of .ci/nightly that run and hunt users' programs.
 
+alone+=(example_hunts)
 # In real time, the mistakes of scenarios/examples are found, no corrected twin is blamed, and a hunt injects most single faults.
 part_example_hunts() {
     tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs postgresql

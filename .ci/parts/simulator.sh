@@ -146,6 +146,7 @@ tolerance_on_kafka() {
 }
 
 builds[mutants]=none
+alone+=(mutants)
 # The catalog, a hunt or a test notices each of the day's mutants, or survivors.toml says why none can.
 part_mutants() {
     cargo_tool mutants 27.1.0

@@ -276,7 +276,10 @@ kafka_avro_client() {
 }
 
 mkdir -p "$to"
-debian_packages
+# Two parts of .ci/nightly may need the same program at once.
+exec 9>"$to/install.lock"
+flock 9
+debian_packages 9>&-
 # All parts run at the same time: some wait for the network while others compile.
 parts=("$@")
 if [[ $# -eq 0 ]]; then
@@ -288,7 +291,7 @@ if [[ $# -eq 0 ]]; then
 fi
 pids=()
 for part in "${parts[@]}"; do
-    (set -e; "$part") &
+    (set -e; "$part") 9>&- &
     pids+=($!)
 done
 missing=()

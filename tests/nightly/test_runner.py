@@ -11,6 +11,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 PARTS = """
 note() { echo "$1" >>target/notes; }
+alone+=(first table)
 part_first() { check note first; }
 part_second() { check test ! -e target/broken; check note "second $DAY"; }
 part_table() { rows 2 each_of_todays note a b c d e; }
@@ -66,7 +67,7 @@ def test_a_run_replaces_only_its_rows_and_marks_uncommitted_changes(checkout):
 def test_a_failure_stops_nothing_and_keeps_its_day_until_it_passes(checkout):
     checkout.run("second")
     (checkout.folder / "target/broken").touch()
-    assert checkout.run("second", "first", "--day", "1970-01-08", code=1) == ["second 7", "first"]
+    assert checkout.run("second", "first", "--day", "1970-01-08", code=1) == ["first", "second 7"]
     assert checkout.run("second", code=1) == ["second 7"]
     assert checkout.row("second")[0] == "FAILED" and checkout.row("second")[5].endswith(f"at {checkout.commit}")
     (checkout.folder / "target/broken").unlink()
@@ -82,6 +83,16 @@ def test_the_oldest_parts_run_first_if_they_fit(checkout):
     assert checkout.run("--for", "10m", "--day", "1970-01-01") == ["a", "b", "second 0", "first"]
     assert "no time for waits" in checkout.said
     checkout.run("--for", "10m", "waits", code=1)
+
+
+def test_two_parts_run_at_a_time_unless_one_must_be_alone(checkout):
+    checkout.run("second", "first", "waits")
+    events = [" ".join(line.split()[:2]) for line in checkout.said.splitlines()]
+    assert events[:3] == ["== first", "-- first:", "== second"]
+    (checkout.folder / ".ci/parts/pair.sh").write_text(
+        "part_reads() { until [[ -e target/written ]]; do sleep 0.05; done; }\npart_writes() { touch target/written; }\n"
+    )
+    checkout.run("reads", "writes", "--limit", "1m")
 
 
 def test_days_take_turns_through_a_table(checkout):
@@ -106,5 +117,5 @@ def test_bad_input_is_refused_before_anything_runs(checkout):
     checkout.run("first")
     checkout.edit("first", 3, "long")
     damaged = checkout.table.read_text()
-    assert checkout.run("second", code=1) == [] and "nightly-results.md:8: " in checkout.said
+    assert checkout.run("second", code=1) == [] and "nightly-results.md:9: " in checkout.said
     assert checkout.table.read_text() == damaged
