@@ -45,7 +45,8 @@ same_shrinks() {
         n=$((n + 1))
         "$build" hunt --seeds 0..32 --bug KIP-101 --fail-fast --out "$work/shrink-$n" \
             --regressions "$work/small-$n" >"$work/shrink-$n.txt" && return 1
-        (cd "$work/small-$n" && sed 's/small-[0-9]*\|shrink-[0-9]*//g' ./*.toml) >"$work/small-$n.toml" || return 1
+        # A build's id has its commit, which changes with the table of results too. The digest of the sources must be equal.
+        sed -E 's/(small|shrink)-[0-9]*//g; /^tribunal = /s/\+[^.]*//' "$work/small-$n"/*.toml >"$work/small-$n.toml" || return 1
         cmp "$work/small-1.toml" "$work/small-$n.toml" || return 1
     done
     for file in "$work"/small-1/*.toml; do
