@@ -52,7 +52,7 @@ same_shrinks() {
     for file in "$work"/small-1/*.toml; do
         for build in "$release" "$1"; do
             "$build" replay "$file" --out "$work/small-replay" >"$work/replay.txt" && return 1
-            grep -q identical "$work/replay.txt" || { cat "$work/replay.txt" && return 1; }
+            grep -qE 'identical|with the same trace' "$work/replay.txt" || { cat "$work/replay.txt" && return 1; }
         done
     done
 }
