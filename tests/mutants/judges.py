@@ -18,17 +18,17 @@ ONE_SEED = "--seed=1"
 
 def build(copy, packages):
     """Builds the copy. Returns the trials by name: the judge, the package whose mutants it tries or None, command and folder."""
-    subprocess.run(["cargo", "build", "--quiet", "--locked", "--profile=test"], cwd=copy, check=True)
     tribunal, options = str(copy / "target/debug/tribunal"), ["--jobs=1", "--no-report", "--check-refinement"]
     trials = {
         path.stem: ("catalog", None, [tribunal, "run", str(path), *options, ONE_SEED], None)
         for path in sorted(copy.glob("scenarios/catalog/*.toml"))
     }
     trials["hunt"] = ("hunt", None, [tribunal, "hunt", f"--seeds=0..{HUNTED}", "--fail-fast", "--no-shrink", *options], None)
-    command = ["cargo", "test", "--quiet", "--locked", "--no-run", "--message-format=json-render-diagnostics", *packages]
+    # Two builds would give the dependencies other features, and so compile them twice.
+    command = ["cargo", "test", "--quiet", "--locked", "--no-run", "--message-format=json-render-diagnostics", "--package=tribunal", *packages]
     for line in subprocess.run(command, cwd=copy, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines():
         built = json.loads(line)
-        if built.get("executable") and built["profile"]["test"]:
+        if built.get("executable") and built["profile"]["test"] and "/broker/" in built["manifest_path"].removeprefix(str(copy)):
             folder = Path(built["manifest_path"]).parent
             tests = [built["executable"], "--include-ignored"]
             trials[f"{folder.name}/{built['target']['name']}"] = ("tests", f"tribunal-{folder.name}", tests, folder)
