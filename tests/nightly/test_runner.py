@@ -15,7 +15,7 @@ alone+=(first table)
 part_first() { check note first; }
 part_second() { check test ! -e target/broken; check note "second $DAY"; }
 part_table() { rows 2 each_of_todays note a b c d e; }
-part_waits() { [[ ! -e target/broken ]] || { sleep 60 & echo $! >target/pid; wait; }; }
+part_waits() { [[ ! -e target/broken ]] || { timeout 60 sleep 60 & echo $! >target/pid; wait; }; }
 """
 
 
