@@ -101,6 +101,9 @@ def plant(sources, copy, mutants):
         if here := [mutant for mutant in mutants if mutant["file"] == path]:
             data, ranges[path] = weave(data.decode(), here)
         write(copy / path, data + SWITCH.encode() if path == HOME else data)
+        # Cargo starts the compiler through one of these scripts.
+        if data.startswith(b"#!"):
+            (copy / path).chmod(0o755)
     return ranges
 
 
