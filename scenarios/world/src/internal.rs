@@ -11,7 +11,6 @@ pub use crate::build::{
 };
 pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
-// `Reporter` is left out, because the semver check takes a trait with a hidden path for a sealed one.
 pub use crate::findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
 pub use crate::findings::remedy::{Change, Place, Remedy, Setup, Shorten};
 pub use crate::run::cancel::{cancellable, is_cancelled};
