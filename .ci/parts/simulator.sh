@@ -1,18 +1,24 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # .ci/part.sh shares its variables with this file.
 # The parts of .ci/nightly that check our brokers and clients in the simulator and in the model checker.
 
-# Every built-in scenario holds at its own seeds, and each of its faults strikes in some run. So does the sweep over a commit.
+# Every regression and scenario holds at its own seeds, and each of its faults strikes in some run. So does the sweep over a commit.
 part_catalog() {
     check catalog_holds
+    check built_in_files_run
     check "$release" sweep commit-survives-a-crash-at-each-step --out "$work/steps"
 }
 
-# The folder is empty, so the files are those in the binary.
-catalog_holds() (
+catalog_holds() {
+    "$release" run scenarios/regressions scenarios/catalog --no-fail-fast --check-refinement --no-report --out "$work/catalog" |
+        tee "$work/catalog.txt" | grep -vE '^(PASS|  )' && ! grep '^warning' "$work/catalog.txt"
+}
+
+# In an empty folder, `run` takes as many runs from the files in the binary. A planted bug ends it early.
+built_in_files_run() (
     cd "$work" || exit 1
-    "$release" run --no-fail-fast --check-refinement --no-report | tee catalog.txt | grep -v '^PASS' || exit 1
-    grep -q '^no file is named, so the built-in regressions and scenarios run: ' catalog.txt && ! grep '^warning' catalog.txt &&
-        grep -q leader-crash-keeps-acknowledged-records catalog.txt && grep -q lost-format-number-after-rot catalog.txt
+    count=$(sed -n 's/^\([0-9,]*\) runs in .*/\1/p' catalog.txt)
+    "$release" run --bug KAFKA-15583 --no-report >built-in.txt
+    [[ $? -eq 100 ]] && grep -x "no file is named, so the built-in regressions and scenarios run: ${count//,/} runs" built-in.txt
 )
 
 builds[determinism]="release tests"
