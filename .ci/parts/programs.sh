@@ -73,7 +73,7 @@ part_other_suites() {
 part_planted_services() {
     tests/interop/install.sh python_clients postgresql
     tests/interop/install.sh other_databases
-    # The budget suffices for about a quarter of the single faults, so the quarters take turns.
+    # The budget is too short for all single faults, so their quarters take turns.
     check services correct --budget 30s --seeds "$first_seed..$((first_seed + 100000))" --partition "hash:$((DAY % 4 + 1))/4"
     rows 4 services tuning --quick
     rows 2 services held-out --quick
