@@ -38,3 +38,10 @@ jobs:
             target/nightly/*.log
           include-hidden-files: true
           retention-days: 14
+      # A run in real time cannot be repeated from its log alone.
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: nightly-runs
+          path: target/nightly
+          retention-days: 14
