@@ -490,6 +490,18 @@ impl BrokerConfig {
         self.given("process.roles") == Some("controller")
     }
 
+    /// Whether a new cluster gets eligible leader replicas (KIP-966).
+    #[doc(hidden)]
+    pub fn starts_with_eligible_leaders(&self) -> bool {
+        self.given("eligible.leader.replicas.version") != Some("0")
+    }
+
+    /// Lets a new cluster start without eligible leader replicas, as one of Kafka 4.0 and earlier does.
+    #[doc(hidden)]
+    pub fn start_without_eligible_leaders(&mut self) {
+        self.give("eligible.leader.replicas.version", "0");
+    }
+
     /// Sets the role of this node, whatever a configuration file says that all nodes share.
     pub fn set_dedicated_controller(&mut self, is_dedicated: bool) {
         if is_dedicated != self.is_dedicated_controller() {

@@ -1,5 +1,6 @@
 //! Feature levels (KIP-584): those that this code supports, and those of a new cluster.
 
+use tribunal_common::BrokerConfig;
 use tribunal_protocol::messages::FeatureLevelRecord;
 use tribunal_protocol::{MetadataRecord, Str};
 
@@ -27,9 +28,10 @@ pub const SUPPORTED_FEATURES: [(&str, i16, i16); 4] = [
 ];
 
 /// The records at the beginning of an empty metadata log. A feature at level 0 has none.
-pub(crate) fn bootstrap_records(transaction_version: i16) -> Vec<MetadataRecord> {
+pub(crate) fn bootstrap_records(cfg: &BrokerConfig) -> Vec<MetadataRecord> {
     let level = |&(name, _, highest): &(&'static str, i16, i16)| match name {
-        TRANSACTION_VERSION => (name, transaction_version.clamp(0, highest)),
+        TRANSACTION_VERSION => (name, cfg.transactions.version.clamp(0, highest)),
+        ELIGIBLE_LEADER_REPLICAS_VERSION if !cfg.starts_with_eligible_leaders() => (name, 0),
         _ => (name, highest),
     };
     SUPPORTED_FEATURES

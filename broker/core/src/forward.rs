@@ -213,7 +213,7 @@ impl Forwarder {
 const MIN_SEGMENT_BYTES: u32 = 1 << 20;
 
 /// The request for the topic that stores groups, with Kafka's settings. The newest record of a key is the state.
-fn offsets_topic(cfg: &BrokerConfig) -> CreatableTopic {
+pub fn offsets_topic(cfg: &BrokerConfig) -> CreatableTopic {
     let config =
         |name, value: String| CreatableTopicConfig { name: Str::from_static(name), value: Some(Str::from(value)) };
     // A client may ask for no segments below 1 MiB (KIP-1030), and the broker that creates the topic is one.
@@ -232,7 +232,7 @@ fn offsets_topic(cfg: &BrokerConfig) -> CreatableTopic {
 }
 
 /// The topic that stores transactions, with Kafka's settings. The newest record of a key is the state.
-fn transactions_topic(cfg: &BrokerConfig) -> CreatableTopic {
+pub fn transactions_topic(cfg: &BrokerConfig) -> CreatableTopic {
     let config =
         |name, value: String| CreatableTopicConfig { name: Str::from_static(name), value: Some(Str::from(value)) };
     CreatableTopic {

@@ -89,6 +89,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     for (index, topic) in setup.topics.iter().enumerate() {
         check_topic(cx, setup, index, topic);
     }
+    crate::assignment::check(cx, setup.cluster, setup.topics);
     if setup.workloads.is_empty() && cx.clients == Clients::Workloads && cx.diagnostics.0.is_empty() {
         let message = "there is no [[workload]]: nothing would happen, and nothing could break";
         cx.error(0..0, message, "add one; only `serve`, `drill`, `check` and `hunt -- COMMAND` need none");

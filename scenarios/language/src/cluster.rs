@@ -127,6 +127,8 @@ pub struct Cluster {
     pub features: Option<crate::internal::Features>,
     /// How the run starts and its clients wait; none is settled.
     pub timing: Option<Timing>,
+    /// The replica lists of topics; none leaves them to the controller.
+    pub assignment: Option<crate::internal::Assignment>,
 }
 
 impl Default for Cluster {
@@ -186,6 +188,7 @@ impl Default for Cluster {
             bootstrap_controllers: None,
             features: None,
             timing: None,
+            assignment: None,
         }
     }
 }
@@ -199,6 +202,11 @@ impl Cluster {
             settings.set("transaction.state.log.replication.factor", replicas);
         }
         settings
+    }
+
+    /// Whether its feature levels leave eligible leader replicas (KIP-966) on, as a new cluster of Kafka 4.1 has them.
+    pub fn has_eligible_leaders(&self) -> bool {
+        self.features.as_ref().is_none_or(crate::internal::Features::has_eligible_leaders)
     }
 
     /// Whether any client fuzzes the APIs.
@@ -242,6 +250,11 @@ impl Keys for Cluster {
             &mut self.racks,
         );
         v.key(
+            "assignment",
+            "The brokers of each partition, its preferred leader first, such as { orders = [[1, 2, 3], [2, 3, 1]] }. Internal topics may have lists too. The controller places the other topics.",
+            &mut self.assignment,
+        );
+        v.key(
             "truncation",
             "How a follower finds where its log diverges from the leader's: on \"fetch\" (KIP-595), or by a \"lookup\" \
              with OffsetForLeaderEpoch (KIP-101, 279, 320).",
@@ -264,7 +277,7 @@ impl Keys for Cluster {
             &mut self.spare_controllers,
         );
         v.key("bootstrap_controllers", "With `dynamic_quorum`: number of the first controllers that are in controller.quorum.bootstrap.servers; all if left out.", &mut self.bootstrap_controllers);
-        v.key("features", "On Kafka: the feature levels at the start. The others are those of the release, or of the given metadata.version.", &mut self.features);
+        v.key("features", "On Kafka: the feature levels at the start. The others are those of the release, or of the given metadata.version. The simulator takes only eligible.leader.replicas.version.", &mut self.features);
         v.key("segment_bytes", "log.segment.bytes", &mut self.segment_bytes);
         v.key(
             "snapshot_every",
@@ -357,7 +370,11 @@ impl Keys for Cluster {
             "Time that a restarted broker or controller needs to load its code and logs. It applies only to Tribunal's brokers in simulated time.",
             &mut self.start_time,
         );
-        v.key("deployment", "Facts about your real cluster. Only drills and remedies use them.", &mut self.deployment);
+        v.key(
+            "deployment",
+            "Facts about your real cluster. Only `check`, drills and remedies use them.",
+            &mut self.deployment,
+        );
         v.key("sync_latency", "Duration of a sync of the disk.", &mut self.sync_latency);
         v.key(
             "link_spread",

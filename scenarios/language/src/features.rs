@@ -31,6 +31,16 @@ impl Features {
     pub const KRAFT: &str = "kraft.version";
     /// The feature of share groups.
     pub const SHARE: &str = "share.version";
+    /// The feature of eligible leader replicas (KIP-966).
+    pub const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
+
+    pub(crate) fn has_eligible_leaders(&self) -> bool {
+        /// The level 4.1-IV0, from which a new cluster has the feature.
+        const ON_BY_DEFAULT: i16 = 26;
+        let level = |name| self.0.get(name).copied().flatten();
+        level(Features::ELIGIBLE_LEADERS)
+            .map_or_else(|| level(Features::METADATA).is_none_or(|level| level >= ON_BY_DEFAULT), |level| level > 0)
+    }
 
     /// The name that Kafka has for a level of a feature, if we know one.
     pub fn name_of(feature: &str, level: i16) -> Option<&'static str> {

@@ -9,6 +9,7 @@ pub use tribunal_records::Compression;
 
 pub use crate::action::{Action, Clock, Crash, Elect, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
 pub use crate::api::{Api, KafkaApi};
+pub use crate::assignment::Assignment;
 pub use crate::calibration::Calibration;
 pub use crate::cluster::{Cluster, Topic};
 pub use crate::compat::{Released, Unreleased};

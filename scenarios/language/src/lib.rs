@@ -8,7 +8,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the keys of tables, with meaning, default and unit | `cluster.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
+//! | the keys of tables, with meaning, default and unit | `cluster.rs`, `assignment.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
 //! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
 //! | the tables of live clusters | `live_tables.rs` |
@@ -25,6 +25,7 @@
 
 mod action;
 mod api;
+mod assignment;
 pub mod build;
 mod calibration;
 pub(crate) mod check;

@@ -178,6 +178,7 @@ pub(crate) fn resolve(
     expect: &mut Expect,
     live: &Live,
 ) {
+    crate::assignment::complete(cx, cluster, topics);
     let is_kafka = cluster.defaults == Some(Defaults::Kafka);
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
     let mut resolver =

@@ -1,5 +1,6 @@
 //! The nodes of a cluster: their ids, roles and racks.
 
+use crate::assignment::Assignment;
 use crate::cluster::Cluster;
 use crate::keys::Context;
 use crate::target::Target;
@@ -99,19 +100,21 @@ impl Cluster {
         self.deployment.as_ref().map_or(&[], |known| &known.ephemeral_brokers)
     }
 
-    /// The replicas of `__consumer_offsets`, and how many of them a write needs.
+    /// The replicas of the smallest partition of `__consumer_offsets`, and how many of them a write needs.
     pub fn offsets_replicas(&self) -> [u32; 2] {
-        [self.internal_replicas("offsets.topic.replication.factor"), self.offsets_min_insync]
+        let replicas = self.internal_replicas(Assignment::OFFSETS, "offsets.topic.replication.factor");
+        [replicas, self.offsets_min_insync.min(replicas)]
     }
 
     /// The same for `__transaction_state`.
     pub fn transaction_replicas(&self) -> [u32; 2] {
-        let replicas = self.internal_replicas("transaction.state.log.replication.factor");
+        let replicas = self.internal_replicas(Assignment::TRANSACTIONS, "transaction.state.log.replication.factor");
         [replicas, self.settings.get("transaction.state.log.min.isr").unwrap_or(2).min(replicas)]
     }
 
-    fn internal_replicas(&self, setting: &str) -> u32 {
-        self.internal_replication.or(self.settings.get(setting)).unwrap_or(self.first_brokers().min(3))
+    fn internal_replicas(&self, topic: &str, setting: &str) -> u32 {
+        let assigned = self.replicas_of(topic).and_then(|lists| lists.iter().map(|list| list.len() as u32).min());
+        assigned.or(self.internal_replication).or(self.settings.get(setting)).unwrap_or(self.first_brokers().min(3))
     }
 
     /// The racks, in the order of their first nodes.

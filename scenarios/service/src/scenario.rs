@@ -18,8 +18,8 @@ use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_server::admin::NewTopic;
 use tribunal_server::{ClusterConfig, Member, settings};
 use tribunal_world::capabilities::{Capabilities, Feature, Unsupported};
-use tribunal_world::external::{Serving, aimed_at_app, place, placement};
-use tribunal_world::internal::{apply_settings, broker_config, consumer_sessions, creatable_topic};
+use tribunal_world::external::{Serving, aimed_at_app, creatable_topics, place, placement};
+use tribunal_world::internal::{apply_settings, broker_config, consumer_sessions};
 
 use crate::app_faults::is_declared;
 
@@ -239,7 +239,7 @@ impl LiveScenario {
 
     /// The topics of `[[topic]]`. Workloads find each replica on the broker that has it in a simulated run.
     pub fn topics(&self) -> Vec<CreatableTopic> {
-        let mut topics: Vec<_> = self.plan.topics.iter().map(creatable_topic).collect();
+        let mut topics = creatable_topics(&self.plan);
         topics.iter_mut().for_each(|topic| use_segment_bytes(topic, None));
         if self.serving.probes {
             let placement = placement(&self.plan);

@@ -144,6 +144,9 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.transactions.verify = cluster.verify_transactions;
     // The abort of a transaction is retried as often as in Kafka, relative to its timeout.
     cfg.transactions.abort_interval = Span::from_secs(1);
+    if !cluster.has_eligible_leaders() {
+        cfg.start_without_eligible_leaders();
+    }
     cfg.short_listings = true;
     cfg.bugs = planted(bugs);
     cfg

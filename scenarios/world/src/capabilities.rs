@@ -3,7 +3,8 @@
 use tribunal_common::ObsKind;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{
-    Action, Api, Condition, DiskLoss, Fault, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger, Workload,
+    Action, Api, Condition, DiskLoss, Fault, Features, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger,
+    Workload,
 };
 use tribunal_reports::ReportError;
 use tribunal_reports::words::describe_world;
@@ -207,6 +208,8 @@ impl Capabilities {
         if !plan.branches.is_empty() && !self.has(Branches) {
             refuse("`[[branch]]`".to_owned(), "branch[0]".to_owned());
         }
+        let mut levels = cluster.features.iter().flat_map(|features| features.0.keys());
+        let needs_levels = levels.any(|name| name != Features::ELIGIBLE_LEADERS || !self.has(BrokerState));
         let keys = [
             (LinkSettings, "bandwidth", cluster.bandwidth.is_some()),
             (MachineBandwidth, "machine_bandwidth", cluster.machine_bandwidth.is_some()),
@@ -216,7 +219,7 @@ impl Capabilities {
             (DedicatedControllers, "dedicated_controllers", cluster.dedicated() > 0),
             (KafkaFiles, "log_dirs", cluster.log_dirs.is_some()),
             (DynamicQuorum, "dynamic_quorum", cluster.has_dynamic_quorum()),
-            (FeatureLevels, "features", cluster.features.is_some()),
+            (FeatureLevels, "features", needs_levels),
             (Join, "join_later", cluster.first_brokers() < cluster.brokers),
         ];
         for (_, key, _) in keys.into_iter().filter(|(feature, _, is_set)| *is_set && !self.has(*feature)) {

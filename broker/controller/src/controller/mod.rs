@@ -112,7 +112,7 @@ impl Controller {
             }
         }
         if image.features().next().is_none() {
-            controller.write(&bootstrap_records(io.cfg.transactions.version), log, io);
+            controller.write(&bootstrap_records(io.cfg), log, io);
         }
         start_rebalance(io);
         io.fx.observe(Obs::ControllerActive { epoch: quorum_epoch });

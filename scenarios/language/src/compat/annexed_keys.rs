@@ -11,11 +11,13 @@ use crate::keys::Keys;
 type Names = &'static [&'static str];
 
 const OF_CLUSTER: Names = &[
+    "assignment",
     "calibration",
     "controller_racks",
     "dedicated_controllers",
     "defaults",
     "deployment",
+    "features",
     "fuzz_clients",
     "ignored_settings",
     "internal_replication",

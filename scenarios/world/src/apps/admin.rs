@@ -4,6 +4,7 @@
 mod altered;
 mod configs;
 mod creation;
+mod placement;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -26,6 +27,7 @@ use tribunal_protocol::{ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid
 
 use self::altered::Altered;
 pub(crate) use self::configs::Resource;
+pub(crate) use self::placement::Placement;
 
 /// The newest API versions, which the admin speaks.
 const ALTER_CONFIGS_VERSION: i16 = 1;
@@ -212,6 +214,7 @@ pub struct AdminApp {
     ticks: u32,
     /// The requests that create the topics, as far as they are not performed yet.
     creating: VecDeque<(i16, RequestBody)>,
+    placement: Placement,
     ready: bool,
     ids: BTreeMap<Str, Uuid>,
     /// The names of topics that others have taken the place of.
@@ -239,6 +242,7 @@ impl AdminApp {
             conn: None,
             awaiting: false,
             ticks: 0,
+            placement: Placement::default(),
             ready: false,
             ids: BTreeMap::new(),
             former: BTreeMap::new(),
@@ -254,6 +258,18 @@ impl AdminApp {
     /// An admin whose topics exist already, with these ids.
     pub(crate) fn after_creation(config: AdminAppConfig, ids: BTreeMap<Str, Uuid>) -> AdminApp {
         AdminApp { creating: VecDeque::new(), ready: true, ids, ..AdminApp::new(config) }
+    }
+
+    /// The same admin, which also creates the placement's internal topics and completes its lists.
+    pub(crate) fn placing(mut self, placement: Placement) -> AdminApp {
+        if !placement.is_empty() {
+            self.creating.extend(
+                (!placement.internal.is_empty()).then(|| creation::requests(&placement.internal)).into_iter().flatten(),
+            );
+            self.creating.extend(placement.uneven.keys().flat_map(|topic| placement.reassignments(topic)));
+            self.ready = false;
+        }
+        AdminApp { placement, ..self }
     }
 
     /// Whether every topic exists, and every partition has a leader and all replicas in sync.
@@ -318,7 +334,8 @@ impl AdminApp {
             return Some(request.clone());
         }
         if !self.ready {
-            let request = ask_about(self.config.topics.iter().map(|topic| topic.name.clone()));
+            let request =
+                ask_about(self.config.topics.iter().chain(&self.placement.internal).map(|topic| topic.name.clone()));
             return Some((METADATA_VERSION, request.into()));
         }
         // By id, because a request that was given up may still arrive and would delete the new topic of that name.
@@ -401,6 +418,7 @@ impl AdminApp {
         if let Some(id) = found.filter(|id| self.ids.get(&name) != Some(id) && !self.former.contains_key(id)) {
             if let Some(former) = self.ids.insert(name.clone(), id) {
                 self.altered.recreated(&name);
+                self.commands.extend(self.placement.reassignments(&name));
                 self.former.insert(former, name);
             }
             return;
@@ -410,19 +428,22 @@ impl AdminApp {
     }
 
     fn described(&mut self, response: &MetadataResponse) {
-        let wanted = |name: &Str| self.config.topics.iter().find(|topic| topic.name == *name);
-        self.ready = response.topics.len() == self.config.topics.len()
+        let all = || self.config.topics.iter().chain(&self.placement.internal);
+        self.ready = response.topics.len() == all().count()
             && response.topics.iter().all(|topic| {
-                let name = topic.name.as_ref().and_then(wanted);
-                topic.error_code == 0
-                    && name.is_some_and(|wanted| partitions_of(wanted) == topic.partitions.len())
-                    && topic.partitions.iter().all(|partition| {
-                        partition.leader_id >= 0 && partition.isr_nodes.len() == partition.replica_nodes.len()
+                let wanted = all().find(|wanted| Some(&wanted.name) == topic.name.as_ref());
+                let Some(wanted) = wanted.filter(|_| topic.error_code == 0) else { return false };
+                partitions_of(wanted) == topic.partitions.len()
+                    && topic.partitions.iter().all(|one| {
+                        let replicas = one.replica_nodes.len();
+                        one.leader_id >= 0
+                            && one.isr_nodes.len() == replicas
+                            && self.placement.is_complete(&wanted.name, one.partition_index, replicas)
                     })
             });
         if self.ready {
             let named = response.topics.iter().filter_map(|topic| Some((topic.name.clone()?, topic.topic_id)));
-            self.ids = named.collect();
+            self.ids.extend(named.filter(|(name, _)| self.placement.internal.iter().all(|own| own.name != *name)));
         }
     }
 

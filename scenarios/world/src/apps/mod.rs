@@ -20,6 +20,7 @@ mod tests;
 mod transactions;
 mod values;
 
+pub(crate) use admin::Placement;
 pub(crate) use admin::Resource;
 pub use admin::{AdminApp, AdminAppConfig, AdminInput};
 pub use consumer::{ConsumerApp, ConsumerAppConfig, ConsumerInput};

@@ -95,7 +95,10 @@ pub(crate) fn of_plan(plan: &Plan) -> Service {
     let mut service = Service::new(limits(plan));
     service.set_preferred_elections(has_preferred_elections(plan));
     service.set_retry_backoff(greatest_backoff(plan));
-    service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
+    // Lists of the scenario are not the controller's choice.
+    if plan.cluster.assignment.is_none() {
+        service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
+    }
     // The limit of the check allows for a sweep every second.
     let sweep = build::broker_settings(plan).transactions.abort_interval - Span::from_secs(1);
     for workload in &plan.workloads {

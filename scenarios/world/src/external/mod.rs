@@ -399,6 +399,14 @@ pub fn placement(plan: &Plan) -> BTreeMap<(Str, i32), Vec<i32>> {
     crate::complete(Run::new(plan, &How::default(), &Extras::default(), None).placement())
 }
 
+/// The requests that create the plan's topics, with the replicas of `[cluster.assignment]` as far as one request can give them.
+#[doc(hidden)]
+pub fn creatable_topics(plan: &Plan) -> Vec<CreatableTopic> {
+    let mut topics = crate::build::admin_config(plan).topics;
+    crate::apps::Placement::of(plan, &mut topics);
+    topics
+}
+
 /// Gives a new topic the replicas of a [`placement`], if that has all its partitions.
 pub fn place(topic: &mut CreatableTopic, placement: &BTreeMap<(Str, i32), Vec<i32>>) {
     let placed = (0..topic.num_partitions).map(|partition_index| {

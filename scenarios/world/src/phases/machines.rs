@@ -10,6 +10,7 @@ use tribunal_language::internal::Plan;
 use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
+use crate::apps::Placement;
 use crate::apps::outbox::OutboxApp;
 use crate::apps::{AdminApp, ClientOptions, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
@@ -49,13 +50,16 @@ impl Machines {
                     if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow())
                         && facts.is_prepared =>
                 {
-                    Node::Admin(AdminApp::after_creation(build::admin_config(plan), facts.topics.clone()))
+                    let mut config = build::admin_config(plan);
+                    let placement = Placement::of(plan, &mut config.topics);
+                    Node::Admin(AdminApp::after_creation(config, facts.topics.clone()).placing(placement))
                 }
                 ADMIN => {
                     let mut config = build::admin_config(plan);
                     let control = self.attachment.as_ref().and_then(|attached| attached.process_control());
+                    let placement = Placement::of(plan, &mut config.topics);
                     config.topics.extend(control.iter().flat_map(|control| control.topics()));
-                    Node::Admin(AdminApp::new(config))
+                    Node::Admin(AdminApp::new(config).placing(placement))
                 }
                 _ if let Some(real) = &self.real => Node::App(App::machine(Representative(node, real.clone()), 0)),
                 _ => self.broker(node, incarnation),

@@ -42,6 +42,10 @@ pub(super) fn is_done(answer: &ResponseBody) -> bool {
         ResponseBody::CreatePartitions(all) => {
             all.results.iter().all(|one| fine(one.error_code, ErrorCode::InvalidPartitions))
         }
+        ResponseBody::AlterPartitionReassignments(all) => {
+            let mut partitions = all.responses.iter().flat_map(|topic| &topic.partitions);
+            all.error_code == 0 && partitions.all(|one| one.error_code == 0)
+        }
         _ => false,
     }
 }
