@@ -131,6 +131,9 @@ struct Cluster {
     truncation: Truncation,
     flush_every_write: bool,
     unclean_election: bool,
+    /// Whether the controller keeps no eligible leader replicas (KIP-966). Only the search for a user's topic sets it.
+    #[serde(skip)]
+    lacks_eligible_leaders: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -458,6 +461,9 @@ impl CheckConfig {
             Truncation::Fetch => TruncationMode::Fetch,
             Truncation::Lookup => TruncationMode::Lookup,
         };
+        if self.cluster.lacks_eligible_leaders {
+            cfg.start_without_eligible_leaders();
+        }
         if self.cluster.flush_every_write {
             cfg.log.flush = FlushPolicy::EveryWrite;
         }

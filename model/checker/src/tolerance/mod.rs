@@ -41,6 +41,8 @@ pub struct Settings {
     pub max_in_flight: u8,
     /// `retries`.
     pub retries: u32,
+    /// Whether the cluster has eligible leader replicas (KIP-966).
+    pub eligible_leaders: bool,
 }
 
 impl Settings {
@@ -59,6 +61,7 @@ impl Default for Settings {
             idempotent: true,
             max_in_flight: 5,
             retries: i32::MAX as u32,
+            eligible_leaders: true,
         }
     }
 }

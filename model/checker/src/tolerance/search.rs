@@ -60,6 +60,8 @@ pub struct Answer {
 pub struct Counterexample {
     /// The number of its faults.
     pub faults: u8,
+    /// Whether it begins before the producer's first record. Otherwise every log has one.
+    pub begins_empty: bool,
     /// Each broker, the controller and the producer before the first step, in words.
     pub start: Vec<String>,
     /// The steps.
@@ -98,7 +100,13 @@ pub struct Sent {
 /// If a machine panics.
 pub fn tolerance(settings: Settings, harms: &[Harm], limits: Limits) -> Result<Tolerance, Arc<Violation>> {
     let partition = Partition::new(settings);
-    let mut search = Search { start: Rc::new(partition.begin()?), partition, limits, states: 0 };
+    let mut search = Search {
+        written: Rc::new(partition.begin(false)?),
+        empty: Rc::new(partition.begin(true)?),
+        partition,
+        limits,
+        states: 0,
+    };
     let (of_writes, of_records): (Vec<Harm>, Vec<Harm>) = harms.iter().partition(|harm| **harm == Harm::WritesStop);
     let mut answers = search.run(&of_records, Scope::All)?;
     let open = Vec::from_iter(answers.iter().filter(|answer| answer.is_cut_short).map(|answer| answer.harm));
@@ -110,17 +118,24 @@ pub fn tolerance(settings: Settings, harms: &[Harm], limits: Limits) -> Result<T
     Ok(Tolerance { answers, states: search.states })
 }
 
+/// The most faults on a path that begins before the first record. Further ones only repeat what the other start shows.
+const FAULTS_FROM_EMPTY: u8 = 2;
+
 struct Search {
     partition: Partition,
-    start: Rc<Situation>,
+    /// The start after the first record.
+    written: Rc<Situation>,
+    /// The start before it, at which no broker knows the producer.
+    empty: Rc<Situation>,
     limits: Limits,
     states: u64,
 }
 
-/// The order of paths: by faults, then by power losses, which are the rarest, then by length.
+/// The order of paths: by faults, then by their start, then by power losses, which are the rarest, then by length.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Cost {
     faults: u8,
+    begins_empty: bool,
     power_losses: u8,
     moves: usize,
 }
@@ -131,6 +146,7 @@ impl Cost {
             faults: self.faults + u8::from(next.fault().is_some()),
             power_losses: self.power_losses + u8::from(matches!(next, Move::Fault(Fault::PowerLoss(_)))),
             moves: self.moves + 1,
+            ..self
         }
     }
 }
@@ -141,7 +157,10 @@ impl Search {
             |harm: &Harm| Answer { harm: *harm, needs_faults: 0, is_cut_short: false, counterexample: None };
         let (mut answers, began) = (Vec::from_iter(harms.iter().map(unanswered)), Instant::now());
         // A path waits with the situation before its last move, so that moves beyond the last answer are never computed.
-        let mut waiting = BTreeMap::from([((Cost::default(), 0), (Rc::clone(&self.start), Vec::new()))]);
+        let mut waiting = BTreeMap::from([((Cost::default(), 0), (Rc::clone(&self.written), Vec::new()))]);
+        if scope == Scope::All {
+            waiting.insert((Cost { begins_empty: true, ..Cost::default() }, 0), (Rc::clone(&self.empty), Vec::new()));
+        }
         let (mut seen, mut queued, mut computed, mut cut_at) = (HashSet::new(), 0_u64, 0, None);
         while answers.iter().any(|answer| answer.counterexample.is_none())
             && let Some(((cost, _), (before, path))) = waiting.pop_first()
@@ -161,10 +180,11 @@ impl Search {
             }
             for answer in answers.iter_mut().filter(|one| one.counterexample.is_none() && view.shows(one.harm, scope)) {
                 answer.needs_faults = cost.faults;
-                answer.counterexample = Some(self.follow(&path, cost.faults, scope)?);
+                answer.counterexample = Some(self.follow(&path, cost, scope)?);
             }
+            let most = if cost.begins_empty { self.limits.faults.min(FAULTS_FROM_EMPTY) } else { self.limits.faults };
             for next in self.partition.moves(&now, &view, scope) {
-                if cost.after(next).faults <= self.limits.faults {
+                if cost.after(next).faults <= most {
                     queued += 1;
                     waiting.insert((cost.after(next), queued), (Rc::clone(&now), [&path[..], &[next]].concat()));
                 }
@@ -177,13 +197,15 @@ impl Search {
         Ok(answers)
     }
 
-    fn follow(&self, path: &[Move], faults: u8, scope: Scope) -> Result<Counterexample, Arc<Violation>> {
-        let (mut now, mut steps) = (Situation::clone(&self.start), Vec::new());
+    fn follow(&self, path: &[Move], cost: Cost, scope: Scope) -> Result<Counterexample, Arc<Violation>> {
+        let Cost { faults, begins_empty, .. } = cost;
+        let start = if begins_empty { &self.empty } else { &self.written };
+        let (mut now, mut steps) = (Situation::clone(start), Vec::new());
         for &action in path {
             let (text, mut messages) = (action.text(self.partition.view(&now).leader), Vec::new());
             now = self.partition.after(&now, (action, scope), Some(&mut messages))?;
             steps.push(Step { action, text, messages, states: self.partition.view(&now).in_words() });
         }
-        Ok(Counterexample { faults, start: self.partition.view(&self.start).in_words(), steps })
+        Ok(Counterexample { faults, begins_empty, start: self.partition.view(start).in_words(), steps })
     }
 }

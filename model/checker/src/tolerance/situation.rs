@@ -76,8 +76,8 @@ impl Partition {
         node(self.settings.replicas + 1)
     }
 
-    /// The healthy cluster, with one record in every log.
-    pub(super) fn begin(&self) -> Result<Situation, Arc<Violation>> {
+    /// The healthy cluster, with one record in every log unless it `is_empty`.
+    pub(super) fn begin(&self, is_empty: bool) -> Result<Situation, Arc<Violation>> {
         let mut state = self.world.begin();
         let client = Client::reporting(&self.settings, self.world.members().collect());
         let producer = &mut state.nodes[self.producer().index()];
@@ -85,8 +85,12 @@ impl Partition {
         let first = Situation { state, isolated: 0, unreachable_leader: None, sent: 0, read: Vec::new(), target: 0 };
         let mut settling = Settling::new(self, first, None);
         settling.settle();
-        settling.send(FIRST_RECORD);
-        settling.settle();
+        if is_empty {
+            settling.now.sent = FIRST_RECORD;
+        } else {
+            settling.send(FIRST_RECORD);
+            settling.settle();
+        }
         settling.finish()
     }
 
