@@ -230,7 +230,11 @@ impl Service {
             let has_moved = reader.records > before || committed != offsets || has_new_input;
             let (mut recovery, is_active) = (Duration::ZERO, self.has_episodes && (is_busy || !is_fed));
             if self.has_episodes {
-                recovery = self.cluster.with(|context, _| context.recovery()).await;
+                let is_behind = is_read && !self.has_chosen_within && has_begun_and_is_behind(&groups, &reader);
+                recovery = self
+                    .cluster
+                    .with(move |context, _| if is_behind { context.time_to_recover() } else { context.recovery() })
+                    .await;
                 if self.is_brief && is_done && !groups.is_empty() {
                     recovery = recovery.min(BRIEF_RECOVERY);
                 }
@@ -374,6 +378,11 @@ fn arrived(compared: &[Compared]) -> usize {
         check.cases.checked_sub(one.missing)
     };
     compared.iter().filter_map(of_one).sum()
+}
+
+/// Whether a group that commits has uncommitted input, and so may still be recovering. A group without offsets may keep them elsewhere.
+fn has_begun_and_is_behind(groups: &[&GroupView], reader: &Reader) -> bool {
+    groups.iter().any(|group| !group.offsets.is_empty() && !has_committed_all(group, reader))
 }
 
 fn topics_of(group: &GroupView) -> SortedSet<&str> {

@@ -168,12 +168,15 @@ impl Context {
         all.map(|one| Begun { is_injected: self.is_injected(run, one.number), ..one }).collect()
     }
 
-    /// The time beyond `within` that the present episode allows. Without a delivery, nothing has shown that the service has
-    /// recovered from the earlier ones. In real time such waits would use up a hunt's budget.
+    /// The time beyond `within` for which every check waits. In real time such waits would use up a hunt's budget, so there only a
+    /// group with uncommitted input gets [`Context::time_to_recover`].
     pub(crate) fn recovery(&self) -> Duration {
-        if !clock::is_simulated() {
-            return Duration::ZERO;
-        }
+        if clock::is_simulated() { self.time_to_recover() } else { Duration::ZERO }
+    }
+
+    /// The time beyond `within` that the present episode allows. Without a delivery, nothing has shown that the service has
+    /// recovered from the earlier ones.
+    pub(crate) fn time_to_recover(&self) -> Duration {
         let (plan, episodes) = (&self.scenario.plan, self.episodes.borrow());
         let of_episode = |(begun, start): (&Begun, &Instant)| {
             let mut recovery = Recovery::default();
@@ -215,7 +218,7 @@ impl Context {
         let excuse = format!(
             "excused by `recovery`: the service made no progress for up to {} s, and the episode allows {:?} more than `within`",
             silence.as_secs(),
-            self.recovery()
+            self.time_to_recover()
         );
         if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
             last.excuse = Some(excuse.clone());
