@@ -11,6 +11,7 @@
 //! | their runs | `runner.rs`, `measure.rs`, `runs.rs`, `row.rs` |
 //! | what is clearly worse | `figures.rs`, `harm.rs` |
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs` |
+//! | the fewest faults that harm a topic, for `check` and for zones | `search/mod.rs` |
 //! | the result | `risks.rs`, `causes.rs`, `output.rs`, `table.rs`, `files.rs` |
 
 mod base;
@@ -32,6 +33,8 @@ mod row;
 mod runner;
 mod runs;
 mod schedule;
+#[doc(hidden)]
+pub mod search;
 mod settings;
 mod table;
 mod variant;

@@ -1,0 +1,169 @@
+//! The faults of a search, and their distinct sequences against one partition.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use tribunal_contract::StableSort;
+
+use super::subject::Layout;
+
+/// What one fault hits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Unit {
+    /// A broker or a dedicated controller.
+    Brokers,
+    /// Every node of a zone.
+    Zones,
+}
+
+/// What a fault does. It lasts until all faults of its trial have happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Action {
+    /// The process is killed, and its page cache survives.
+    Crash,
+    /// The machine loses what it has not synced, and ephemeral storage altogether.
+    PowerLoss,
+    /// It reaches no other node, but clients still reach it.
+    Isolation,
+    /// Its brokers reach no other broker, but all of them reach the controllers.
+    ReplicationCut,
+}
+
+/// A node by its id, or a zone by its name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// A broker or a dedicated controller.
+    Node(u32),
+    /// Every node of a zone.
+    Zone(String),
+}
+
+/// A fault of a trial.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Fault {
+    /// What it does.
+    pub action: Action,
+    /// What it hits.
+    pub target: Target,
+}
+
+impl Action {
+    /// Whether its target no longer runs.
+    pub fn stops_target(self) -> bool {
+        matches!(self, Action::Crash | Action::PowerLoss)
+    }
+}
+
+impl Target {
+    /// The ids of its nodes.
+    pub fn nodes(&self, layout: &Layout) -> Vec<u32> {
+        match self {
+            Target::Node(id) => vec![*id],
+            Target::Zone(zone) => layout.nodes().filter(|id| layout.zone_of(*id) == Some(zone)).collect(),
+        }
+    }
+}
+
+impl Fault {
+    /// It as a clause. `leader` leads the partition before the first fault.
+    pub fn text(&self, layout: &Layout, leader: u32) -> String {
+        let who = match &self.target {
+            Target::Zone(zone) => format!("zone {zone}"),
+            Target::Node(id) => match (*id == leader, *id <= layout.combined) {
+                (true, true) => format!("broker {id} (the leader, and a controller)"),
+                (true, false) => format!("broker {id} (the leader)"),
+                (false, true) => format!("broker {id} (also a controller)"),
+                (false, false) => layout.name_of(*id),
+            },
+        };
+        let is_ephemeral = self.target.nodes(layout).iter().any(|id| layout.ephemeral.contains(id));
+        match (self.action, &self.target) {
+            (Action::Crash, _) => format!("{who} crashes"),
+            (Action::PowerLoss, _) if is_ephemeral => format!("{who} loses power, and its ephemeral storage"),
+            (Action::PowerLoss, _) => format!("{who} loses power"),
+            (Action::Isolation, Target::Node(_)) => format!("{who} is isolated"),
+            (Action::Isolation, Target::Zone(_)) => format!("{who} is cut off"),
+            (Action::ReplicationCut, Target::Node(_)) => format!("the other brokers cannot reach {who}"),
+            (Action::ReplicationCut, Target::Zone(_)) => format!("the other brokers cannot reach those of {who}"),
+        }
+    }
+}
+
+/// What a target is to a partition and to the quorum. A fault does the same to two targets with the same role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Role {
+    leads: bool,
+    replicas: u8,
+    /// Those of its replicas whose storage is ephemeral.
+    ephemeral: u8,
+    voters: u8,
+    is_broker: bool,
+}
+
+/// The targets that hold a replica of a partition or a vote, in the order of their roles.
+pub(super) fn targets(layout: &Layout, unit: Unit, replicas: &[u32]) -> (Vec<Role>, Vec<Target>) {
+    let voters = layout.nodes().filter(|id| layout.voters_fail && layout.votes(*id) && !replicas.contains(id));
+    let mut all = Vec::<(Role, Target)>::new();
+    for id in replicas.iter().copied().chain(voters) {
+        let target = match (unit, layout.zone_of(id)) {
+            (Unit::Brokers, _) => Target::Node(id),
+            (Unit::Zones, Some(zone)) => Target::Zone(zone.to_owned()),
+            (Unit::Zones, None) => continue,
+        };
+        let at = all.iter().position(|(_, known)| *known == target).unwrap_or_else(|| {
+            all.push((
+                Role { leads: id == replicas[0], replicas: 0, ephemeral: 0, voters: 0, is_broker: false },
+                target,
+            ));
+            all.len() - 1
+        });
+        let (role, holds) = (&mut all[at].0, replicas.contains(&id));
+        role.replicas += u8::from(holds);
+        role.ephemeral += u8::from(holds && layout.ephemeral.contains(&id));
+        role.voters += u8::from(layout.votes(id));
+        role.is_broker |= id <= layout.brokers;
+    }
+    all.stable_sort_by_key(|(role, _)| Reverse(*role));
+    all.into_iter().unzip()
+}
+
+/// Faults, each with the position of its target among the [`targets`].
+pub(super) type Sequence = Vec<(Action, usize)>;
+
+/// A sequence without the names of its targets: each fault with the first one that has the same target, and that target's role.
+pub(super) type Shape = Vec<(Action, usize, Role)>;
+
+pub(super) fn shape(sequence: &Sequence, roles: &[Role]) -> Shape {
+    let first = |target: usize| sequence.iter().take_while(|(_, other)| *other != target).count();
+    sequence.iter().map(|&(action, target)| (action, first(target), roles[target])).collect()
+}
+
+/// One sequence of each shape that has one more fault than those given.
+///
+/// It has no crash, because a power loss does all that a crash does, and more. Only a target that still runs gets a second fault.
+pub(super) fn extend(shorter: &[Sequence], roles: &[Role], cuts_replication: bool) -> Vec<Sequence> {
+    let (mut all, mut shapes) = (Vec::new(), BTreeSet::new());
+    for action in [Action::PowerLoss, Action::Isolation, Action::ReplicationCut] {
+        for (sequence, target) in shorter.iter().flat_map(|own| (0..roles.len()).map(move |target| (own, target))) {
+            let earlier =
+                |target: usize| sequence.iter().filter(move |(_, own)| *own == target).map(|(action, _)| *action);
+            let is_possible = match action {
+                Action::Crash | Action::PowerLoss => !earlier(target).any(Action::stops_target),
+                Action::Isolation => earlier(target).next().is_none(),
+                // At a follower it would do no more than a power loss.
+                Action::ReplicationCut => {
+                    let may_lead = roles[target].leads || roles[target].replicas > 0 && earlier(0).next().is_some();
+                    let is_first = sequence.iter().all(|(own, _)| *own != Action::ReplicationCut);
+                    let has_followers = roles.iter().filter(|role| role.replicas > 0).count() > 1;
+                    cuts_replication && may_lead && is_first && has_followers && earlier(target).next().is_none()
+                }
+            };
+            let next = [&sequence[..], &[(action, target)]].concat();
+            if is_possible && shapes.insert(shape(&next, roles)) {
+                all.push(next);
+            }
+        }
+    }
+    all
+}

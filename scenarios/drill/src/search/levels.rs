@@ -1,0 +1,418 @@
+//! Runs the trials with one fault, then those with two and so on, so that the first one with a harm has the fewest.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use tribunal_world::internal::RunError;
+
+use super::faults::{self, Action, Fault, Role, Sequence, Shape, Target, Unit};
+use super::harm::Harm;
+use super::placements;
+use super::subject::{Durability, Layout, Stored, Subject, Topic};
+use super::trial::{Probe, Trial};
+
+/// What a run costs beside its nodes, as a number of nodes.
+const COST_OF_CLIENTS: u64 = 6;
+
+/// The limits of a search.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Limits {
+    /// Every sequence of up to this many faults runs, as far as `runs` and `deadline` allow.
+    pub required: u8,
+    /// Longer ones run up to this length, if `further_work` suffices for a partition.
+    pub faults: u8,
+    /// The most runs.
+    pub runs: u64,
+    /// The work for those longer sequences, in runs times nodes. It does not depend on the machine, so neither do the answers.
+    pub further_work: u64,
+    /// The time after which no further trials start.
+    pub deadline: Option<Instant>,
+    /// Whether faults hit single nodes, and not only zones.
+    pub hits_brokers: bool,
+    /// Whether [`Action::ReplicationCut`] is among the faults.
+    pub cuts_replication: bool,
+    /// The number of runs at a time.
+    pub jobs: usize,
+}
+
+impl Limits {
+    /// Every sequence of up to this many faults of brokers and of zones, one run at a time.
+    pub fn of(faults: u8) -> Limits {
+        let (runs, further_work, deadline) = (u64::MAX, 0, None);
+        Limits {
+            required: faults,
+            faults,
+            runs,
+            further_work,
+            deadline,
+            hits_brokers: true,
+            cuts_replication: true,
+            jobs: 1,
+        }
+    }
+}
+
+/// The answer for one harm and one unit of faults.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Answer {
+    /// It does not happen with fewer faults than these.
+    pub needs_faults: u8,
+    /// Whether a limit has ended the search, so that `witness` may not have the fewest faults, and one may be missed.
+    pub is_cut_short: bool,
+    /// The shortest trial that shows it.
+    pub witness: Option<Witness>,
+    /// A single fault with which a sound cluster stops too, because clients stay with a broker that they still reach.
+    pub by_design: Option<Witness>,
+}
+
+/// A trial that shows a harm.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Witness {
+    /// The trial, with the user's own nodes.
+    pub trial: Trial,
+    /// The partition that has its replicas. `None` if they are a list that the controller may choose.
+    pub partition: Option<usize>,
+}
+
+/// The answers for one topic, which are those of its weakest partitions. A cluster without zones has none for zones.
+pub type TopicAnswers = BTreeMap<(Harm, Unit), Answer>;
+
+/// Remembers its runs, so that a search of a changed cluster repeats none.
+pub struct Search {
+    /// The limits. They may change between two calls.
+    pub limits: Limits,
+    runs: u64,
+    known: HashMap<Layout, HashMap<Situation, Vec<Harm>>>,
+}
+
+/// All that decides a trial's result in one cluster.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Situation {
+    probe: Probe,
+    durability: Durability,
+    replicas: usize,
+    unit: Unit,
+    shape: Shape,
+    returns_in_order: bool,
+}
+
+/// A partition of one topic.
+#[derive(Clone)]
+struct Partition {
+    index: Option<usize>,
+    replicas: Vec<u32>,
+    targets: Vec<Target>,
+}
+
+/// What is asked about all partitions whose targets have the same roles.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Asked {
+    probe: Probe,
+    durability: Durability,
+    unit: Unit,
+    replicas: usize,
+    roles: Vec<Role>,
+}
+
+/// A trial without the names of its nodes: its faults, and whether their targets return in that order.
+type Way = (Sequence, bool);
+
+struct Question {
+    asked: Asked,
+    /// The partition with which its trials run.
+    first: Partition,
+    /// The most faults that are worth trying.
+    bound: u8,
+    /// All sequences of this many faults have run.
+    depth: u8,
+    sequences: Vec<Sequence>,
+    found: BTreeMap<Harm, Way>,
+    by_design: BTreeMap<Harm, Way>,
+}
+
+impl Asked {
+    fn trial(&self, partition: &Partition, (sequence, returns_in_order): &Way) -> Trial {
+        let fault = |&(action, at): &(Action, usize)| Fault { action, target: partition.targets[at].clone() };
+        Trial {
+            probe: self.probe.clone(),
+            durability: self.durability,
+            replicas: partition.replicas.clone(),
+            faults: sequence.iter().map(fault).collect(),
+            returns_in_order: *returns_in_order,
+        }
+    }
+
+    fn situation(&self, (sequence, returns_in_order): &Way) -> Situation {
+        let Asked { durability, unit, replicas, .. } = *self;
+        let shape = faults::shape(sequence, &self.roles);
+        Situation { probe: self.probe.clone(), durability, replicas, unit, shape, returns_in_order: *returns_in_order }
+    }
+
+    fn ways(&self, sequences: &[Sequence]) -> Vec<Way> {
+        // A cut of replication loses nothing until another fault follows.
+        let complete =
+            sequences.iter().filter(|own| own.last().is_some_and(|(last, _)| *last != Action::ReplicationCut));
+        let orders = |own: &Sequence| {
+            // Only an unclean election takes a replica because it has returned first.
+            let has_order = self.durability.unclean_elections && own.iter().any(|(_, target)| *target != own[0].1);
+            [Some((own.clone(), false)), has_order.then(|| (own.clone(), true))]
+        };
+        complete.flat_map(orders).flatten().collect()
+    }
+}
+
+/// The questions of all topics, each once.
+#[derive(Default)]
+struct Questions {
+    all: Vec<Question>,
+    places: HashMap<Asked, usize>,
+    /// The lists that the controller may choose, by their length.
+    possible: BTreeMap<u32, Vec<Vec<u32>>>,
+}
+
+/// The partitions of a topic that differ in their roles, for one unit.
+type Distinct = Vec<(Vec<Role>, Partition)>;
+
+impl Questions {
+    fn distinct(&mut self, layout: &Layout, stored: &Stored, unit: Unit) -> Distinct {
+        let lists = stored.lists.as_ref().unwrap_or_else(|| {
+            self.possible.entry(stored.replication).or_insert_with(|| placements::possible(layout, stored.replication))
+        });
+        let (mut all, mut seen) = (Distinct::new(), HashSet::new());
+        for (index, replicas) in lists.iter().enumerate() {
+            let (roles, targets) = faults::targets(layout, unit, replicas);
+            if seen.insert((roles.clone(), replicas.len())) {
+                let index = stored.lists.is_some().then_some(index);
+                all.push((roles, Partition { index, replicas: replicas.clone(), targets }));
+            }
+        }
+        all
+    }
+
+    /// Returns each partition with the place of its question.
+    fn ask(
+        &mut self,
+        probe: &Probe,
+        (durability, unit, bound): (Durability, Unit, u8),
+        partitions: &Distinct,
+    ) -> Vec<(usize, Partition)> {
+        let one = |(roles, partition): &(Vec<Role>, Partition)| {
+            let replicas = partition.replicas.len();
+            let durability = Durability { min_insync: durability.min_insync.min(replicas as u32), ..durability };
+            let asked = Asked { probe: probe.clone(), durability, unit, replicas, roles: roles.clone() };
+            let at = *self.places.entry(asked.clone()).or_insert_with(|| {
+                let (first, sequences, (found, by_design)) = (partition.clone(), vec![Vec::new()], Default::default());
+                self.all.push(Question { asked, first, bound, depth: 0, sequences, found, by_design });
+                self.all.len() - 1
+            });
+            self.all[at].bound = self.all[at].bound.max(bound);
+            (at, partition.clone())
+        };
+        partitions.iter().map(one).collect()
+    }
+}
+
+impl Search {
+    /// A search that has run nothing.
+    pub fn new(limits: Limits) -> Search {
+        Search { limits, runs: 0, known: HashMap::new() }
+    }
+
+    /// The number of trials so far.
+    pub fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    /// The answers for each topic of the subject, in their order.
+    pub fn answers(&mut self, subject: &Subject) -> Result<Vec<TopicAnswers>, RunError> {
+        self.answers_until(subject, &[])
+    }
+
+    /// The same, but the search ends as soon as it has found one of these harms.
+    pub fn answers_until(&mut self, subject: &Subject, enough: &[Harm]) -> Result<Vec<TopicAnswers>, RunError> {
+        let (layout, mut questions) = (&subject.layout, Questions::default());
+        let units = [(Unit::Zones, !layout.zone_names().is_empty()), (Unit::Brokers, self.limits.hits_brokers)];
+        let mut of_topics = vec![Vec::new(); subject.topics.len()];
+        for (unit, _) in units.into_iter().filter(|(_, applies)| *applies) {
+            let offsets = questions.distinct(layout, &subject.offsets, unit);
+            let states =
+                subject.transactions.as_ref().map(|own| (own.durability, questions.distinct(layout, own, unit)));
+            for (topic, asked) in subject.topics.iter().zip(&mut of_topics) {
+                let (own, most) = (questions.distinct(layout, &topic.stored, unit), self.limits.faults);
+                for writer in &topic.writers {
+                    let probe = Probe::Records(*writer, topic.readers.clone());
+                    asked.extend(questions.ask(&probe, (topic.stored.durability, unit, most), &own));
+                }
+                let groups =
+                    topic.readers.iter().flat_map(|own| [(Probe::Group(*own), 1), (Probe::RestartedGroup(*own), most)]);
+                for (probe, bound) in [(Probe::Commits, most)].into_iter().chain(groups).filter(|_| topic.has_group) {
+                    asked.extend(questions.ask(&probe, (subject.offsets.durability, unit, bound.min(most)), &offsets));
+                }
+                if let Some((durability, partitions)) = &states {
+                    let bound = if topic.has_transactions() { most } else { self.limits.required };
+                    asked.extend(questions.ask(&Probe::Transactions, (*durability, unit, bound), partitions));
+                }
+            }
+        }
+        let mut work = self.limits.further_work;
+        'levels: for depth in 1..=self.limits.faults {
+            for question in questions.all.iter_mut().filter(|own| own.depth + 1 == depth && own.is_open()) {
+                self.deepen(layout, question, &mut work)?;
+                let counts = question.asked.probe != Probe::Transactions || enough.contains(&Harm::TransactionsStop);
+                if counts && enough.iter().any(|harm| question.found.contains_key(harm)) {
+                    break 'levels;
+                }
+            }
+        }
+        Ok(subject
+            .topics
+            .iter()
+            .zip(&of_topics)
+            .map(|(topic, asked)| self.of_topic(topic, asked, &questions.all))
+            .collect())
+    }
+
+    /// Runs a question's sequences with one more fault, unless a limit forbids it.
+    fn deepen(&mut self, layout: &Layout, question: &mut Question, work: &mut u64) -> Result<(), RunError> {
+        let (asked, first) = (&question.asked, &question.first);
+        let sequences = faults::extend(&question.sequences, &asked.roles, self.limits.cuts_replication);
+        let mut ways = asked.ways(&sequences);
+        let mut unlimited = u64::MAX;
+        let work = if question.depth < self.limits.required { &mut unlimited } else { work };
+        if let Probe::RestartedGroup(_) = asked.probe {
+            // A group that restarts goes on at its committed offset, unless that is lost.
+            let commits = Asked { probe: Probe::Commits, ..asked.clone() };
+            let Some(harms) = self.run(layout, (&commits, first), &ways, work)? else { return Ok(()) };
+            let mut harms = harms.into_iter();
+            ways.retain(|_| harms.next().is_some_and(|harms| harms.contains(&Harm::CommitLost)));
+        }
+        let Some(harms) = self.run(layout, (asked, first), &ways, work)? else { return Ok(()) };
+        for (way, harm) in
+            ways.iter().zip(harms).flat_map(|(way, harms)| harms.into_iter().map(move |harm| (way, harm)))
+        {
+            if harm.is_stop() && asked.trial(first, way).stops_by_design() {
+                question.by_design.entry(harm).or_insert_with(|| way.clone());
+            } else if !question.found.contains_key(&harm) {
+                question.found.insert(harm, self.mildest(layout, (asked, first), way.clone(), harm)?);
+            }
+        }
+        (question.sequences, question.depth) = (sequences, question.depth + 1);
+        Ok(())
+    }
+
+    /// Replaces each power loss of a node by a crash, where the harm remains.
+    fn mildest(
+        &mut self,
+        layout: &Layout,
+        of: (&Asked, &Partition),
+        mut way: Way,
+        harm: Harm,
+    ) -> Result<Way, RunError> {
+        let with_crashes = |way: &Way, places: std::ops::Range<usize>| {
+            let mut milder = way.clone();
+            milder.0[places]
+                .iter_mut()
+                .filter(|(own, _)| *own == Action::PowerLoss)
+                .for_each(|(own, _)| *own = Action::Crash);
+            milder
+        };
+        let length = if of.0.unit == Unit::Brokers { way.0.len() } else { 0 };
+        for places in std::iter::once(0..length).chain((0..length).map(|at| at..at + 1)) {
+            let milder = with_crashes(&way, places);
+            if self
+                .run(layout, of, std::slice::from_ref(&milder), &mut { u64::MAX })?
+                .is_some_and(|harms| harms[0].contains(&harm))
+            {
+                way = milder;
+            }
+        }
+        Ok(way)
+    }
+
+    /// The harms of each way. `None` if a limit allows no run of them all.
+    fn run(
+        &mut self,
+        layout: &Layout,
+        (asked, partition): (&Asked, &Partition),
+        ways: &[Way],
+        work: &mut u64,
+    ) -> Result<Option<Vec<Vec<Harm>>>, RunError> {
+        let (known, limits) = (self.known.entry(layout.clone()).or_default(), self.limits);
+        let situations = Vec::from_iter(ways.iter().map(|way| asked.situation(way)));
+        let new = ways.iter().zip(&situations).filter(|(_, situation)| !known.contains_key(situation));
+        let new = Vec::from_iter(new.map(|(way, situation)| (asked.trial(partition, way), situation, OnceLock::new())));
+        let cost = new.len() as u64 * (u64::from(*layout.nodes().end()) + COST_OF_CLIENTS);
+        if cost > *work || !new.is_empty() && self.runs + new.len() as u64 > limits.runs {
+            return Ok(None);
+        }
+        *work -= cost;
+        let next = AtomicUsize::new(0);
+        std::thread::scope(|scope| {
+            for _ in 0..limits.jobs.min(new.len()) {
+                scope.spawn(|| {
+                    while limits.deadline.is_none_or(|deadline| Instant::now() < deadline)
+                        && let Some((trial, _, harms)) = new.get(next.fetch_add(1, Ordering::Relaxed))
+                    {
+                        harms.get_or_init(|| trial.harms(layout));
+                    }
+                });
+            }
+        });
+        for (_, situation, harms) in new {
+            if let Some(harms) = harms.into_inner().transpose()? {
+                known.insert(situation.clone(), harms);
+                self.runs += 1;
+            }
+        }
+        Ok(situations.iter().map(|situation| known.get(situation).cloned()).collect())
+    }
+
+    fn of_topic(&self, topic: &Topic, asked: &[(usize, Partition)], questions: &[Question]) -> TopicAnswers {
+        let mut answers = TopicAnswers::new();
+        for (question, partition) in asked.iter().map(|(at, partition)| (&questions[*at], partition)) {
+            let Asked { probe, unit, .. } = &question.asked;
+            let concerns = |harm: &&Harm| *probe != Probe::Transactions || harm.is_stop() || topic.has_transactions();
+            let witness =
+                |way: &Way| Witness { trial: question.asked.trial(partition, way), partition: partition.index };
+            for harm in probe.harms().iter().filter(concerns) {
+                let open = Answer {
+                    needs_faults: self.limits.faults + 1,
+                    is_cut_short: false,
+                    witness: None,
+                    by_design: None,
+                };
+                let answer = answers.entry((*harm, *unit)).or_insert(open);
+                let found = question.found.get(harm);
+                // The other questions about a group go on where this one ends.
+                let searched =
+                    if matches!(probe, Probe::Group(_)) && question.depth > 0 { u8::MAX } else { question.depth + 1 };
+                answer.needs_faults = answer.needs_faults.min(found.map_or(searched, |(faults, _)| faults.len() as u8));
+                answer.is_cut_short |= found.is_none() && question.depth < question.bound;
+                if found.is_some_and(|(own, _)| {
+                    answer.witness.as_ref().is_none_or(|known| own.len() < known.trial.faults.len())
+                }) {
+                    answer.witness = found.map(witness);
+                }
+                if answer.by_design.is_none() {
+                    answer.by_design = question.by_design.get(harm).map(witness);
+                }
+            }
+        }
+        for answer in answers.values_mut() {
+            answer.is_cut_short &=
+                answer.witness.as_ref().is_none_or(|own| own.trial.faults.len() > answer.needs_faults.into());
+        }
+        answers
+    }
+}
+
+impl Question {
+    fn is_open(&self) -> bool {
+        self.depth < self.bound && self.found.len() < self.asked.probe.harms().len()
+    }
+}

@@ -1,0 +1,34 @@
+//! Finds the fewest faults of brokers and of zones that harm each topic, by running the whole cluster in the simulator.
+//!
+//! A *trial* is one sequence of faults against one partition: of the topic, of `__consumer_offsets` or of `__transaction_state`. It
+//! has all of the user's nodes, and the cluster settles after each fault. Trials that differ only in the names of nodes with the same
+//! roles run once. `docs/design/drills.md` has the reasons.
+//!
+//! ```text
+//! let subject = Subject::of(&scenario, release);
+//! let answers = Search::new(Limits::of(2)).answers(&subject)?;   // one for each topic
+//! ```
+//!
+//! | For | Open |
+//! |---|---|
+//! | the cluster, topics and clients, as far as they decide what a fault does | `subject.rs` |
+//! | the replica lists that a controller may choose | `placements.rs` |
+//! | faults, and their distinct sequences | `faults.rs` |
+//! | the scenario of a trial, and the harm that its run shows | `trial.rs`, `harm.rs` |
+//! | the order and the limits of the trials | `levels.rs` |
+//! | changes that may let a cluster tolerate more | `changes.rs` |
+
+mod changes;
+mod faults;
+mod harm;
+mod levels;
+mod placements;
+mod subject;
+mod trial;
+
+pub use self::changes::{Change, Whose, candidates};
+pub use self::faults::{Action, Fault, Target, Unit};
+pub use self::harm::Harm;
+pub use self::levels::{Answer, Limits, Search, TopicAnswers, Witness};
+pub use self::subject::{Durability, Layout, Reader, Stored, Subject, Topic, Writer};
+pub use self::trial::{Probe, Trial};

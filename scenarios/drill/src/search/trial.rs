@@ -1,0 +1,378 @@
+//! The scenario of one sequence of faults against one partition.
+
+use std::sync::Arc;
+
+use tribunal_language::internal::{Acks, Assignment, Commit, Features, Scenario, Source};
+use tribunal_world::internal::{RunError, World};
+
+use super::faults::{Action, Fault, Target};
+use super::harm::Harm;
+use super::subject::{Durability, Layout, Reader, Writer};
+use crate::measure::{Measured, measure};
+
+/// The second of the first fault. Before it, groups form and commit.
+const START_S: u64 = 8;
+/// The seconds between two steps, in which the short timeouts expire and a broker of Kafka starts.
+const STEP_S: u64 = 8;
+/// The seconds for which all faults last together. A failover takes a quarter of that.
+const HOLD_S: u64 = 16;
+/// The same where a stop is confirmed: a client may have waited for several silent brokers in turn.
+const LONG_HOLD_S: u64 = 90;
+const RECORDS_PER_S: u64 = 4;
+/// The topic of the group that is restarted, beside one that reads on.
+const SECOND_TOPIC: &str = "read-after-a-restart";
+/// The settings of a partition that a trial needs but does not ask about.
+const SAFE: Durability = Durability { min_insync: 1, unclean_elections: false, flushes: true };
+
+/// Whose partition a trial asks about, and the clients that show what the faults do to it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Probe {
+    /// A topic of the user, with one of its producers and its groups.
+    Records(Writer, Vec<Reader>),
+    /// `__consumer_offsets`, with groups that show a lost commit and a missing coordinator.
+    Commits,
+    /// `__consumer_offsets`, with a group of the user that reads on.
+    Group(Reader),
+    /// The same, but the group is shut down at the last fault and starts again after all faults.
+    RestartedGroup(Reader),
+    /// `__transaction_state`, with a transactional producer.
+    Transactions,
+}
+
+/// One sequence of faults against one partition.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Trial {
+    /// Whose partition it is.
+    pub probe: Probe,
+    /// The partition's settings.
+    pub durability: Durability,
+    /// Its replicas, the leader first.
+    pub replicas: Vec<u32>,
+    /// The faults, in their order.
+    pub faults: Vec<Fault>,
+    /// Whether the first target to fail also returns first. Otherwise the last one does.
+    pub returns_in_order: bool,
+}
+
+impl Probe {
+    /// The harms that its trials can show.
+    pub(super) fn harms(&self) -> &'static [Harm] {
+        use Harm::*;
+        match self {
+            Probe::Records(..) => &[Lost, Duplicated, Reordered, OffsetChanged, WritesStop, Skipped, ConsumersStop],
+            Probe::Commits => &[CommitLost, ConsumersStop],
+            Probe::Group(_) | Probe::RestartedGroup(_) => &[Skipped],
+            Probe::Transactions => &[Lost, Duplicated, TransactionsStop],
+        }
+    }
+
+    /// The internal topic that it asks about.
+    pub fn internal_topic(&self) -> Option<&'static str> {
+        match self {
+            Probe::Records(..) => None,
+            Probe::Commits | Probe::Group(_) | Probe::RestartedGroup(_) => Some(Assignment::OFFSETS),
+            Probe::Transactions => Some(Assignment::TRANSACTIONS),
+        }
+    }
+}
+
+impl Trial {
+    /// Whether a stop in it is one that every cluster has: clients stay with a broker that they reach and the others do not.
+    pub(super) fn stops_by_design(&self) -> bool {
+        self.faults.iter().any(|fault| !fault.action.stops_target())
+    }
+
+    /// The steps in words.
+    pub fn steps(&self, layout: &Layout) -> Vec<String> {
+        let mut steps = Vec::from_iter(self.faults.iter().map(|fault| fault.text(layout, self.replicas[0])));
+        steps.extend(self.returns_in_order.then(|| "they return in that order".to_owned()));
+        steps.extend(matches!(self.probe, Probe::RestartedGroup(_)).then(|| "the group restarts".to_owned()));
+        steps
+    }
+
+    /// The file of a counterexample, which `tribunal run` fails with this harm.
+    pub fn text(&self, layout: &Layout, topic: &str, harm: Harm) -> String {
+        Writing { trial: self, layout, topic, harm: Some(harm), hold: HOLD_S }.text()
+    }
+
+    /// The harm with its figure, if a run of [`Trial::text`] shows it.
+    pub fn shown(&self, harm: Harm, topic: &str, measured: &Measured) -> Option<String> {
+        self.shown_with(HOLD_S, harm, topic, measured)
+    }
+
+    fn shown_with(&self, hold: u64, harm: Harm, topic: &str, measured: &Measured) -> Option<String> {
+        let last = self.last_fault();
+        let is_committed =
+            || measured.run.violations.iter().any(|one| one.property.name() == "no-committed-record-lost");
+        match (&self.probe, harm) {
+            // The offset of a record that only the leader had was acknowledged, but not read.
+            (Probe::Records(writer, _), Harm::OffsetChanged) if writer.acks != Acks::All && !is_committed() => None,
+            _ => harm.shown(measured, topic, [last + hold / 2, last + hold]),
+        }
+    }
+
+    fn last_fault(&self) -> u64 {
+        START_S + STEP_S * (self.faults.len() as u64).saturating_sub(1)
+    }
+
+    /// Runs it in the simulator, and returns its harms. A stop counts only if a longer run with another seed has it too.
+    pub(super) fn harms(&self, layout: &Layout) -> Result<Vec<Harm>, RunError> {
+        let run = |hold: u64, seed: u64| {
+            let text = Writing { trial: self, layout, topic: "topic", harm: None, hold }.text();
+            let scenario =
+                Scenario::parse(Source::new("a trial", text)).map_err(|why| RunError::new(why.to_string()))?;
+            let simulator: &dyn World = &tribunal_world::KernelWorld;
+            let measured = measure(&Arc::new(scenario), seed, simulator, "".as_ref())?;
+            let shows = |harm: &Harm| self.shown_with(hold, *harm, "topic", &measured).is_some();
+            Ok::<_, RunError>(Vec::from_iter(self.probe.harms().iter().copied().filter(shows)))
+        };
+        let mut harms = run(HOLD_S, 0)?;
+        if self.stops_by_design() {
+            harms.retain(|harm| !harm.is_stop() || self.faults.len() == 1);
+        } else if harms.iter().any(|harm| harm.is_stop()) {
+            let again = run(LONG_HOLD_S, 1)?;
+            harms.retain(|harm| !harm.is_stop() || again.contains(harm));
+        }
+        Ok(harms)
+    }
+}
+
+/// A trial on its way into a file.
+struct Writing<'w> {
+    trial: &'w Trial,
+    layout: &'w Layout,
+    topic: &'w str,
+    /// The harm that the file is to show; `None` for all of its probe.
+    harm: Option<Harm>,
+    hold: u64,
+}
+
+impl Writing<'_> {
+    fn text(&self) -> String {
+        let (name, about) = self.harm.map_or(("trial", "a trial"), |harm| (harm.name(), harm.text()));
+        let head = format!(
+            "name = \"{name}\"\nabout = \"A counterexample for the whole cluster: {about}.\"\nseeds = \"0..1\"\nduration = \"{}s\"\n",
+            self.all_returned() + STEP_S + STEP_S / 2
+        );
+        [head, self.cluster(), self.load(), self.faults(), self.expectation()].concat()
+    }
+
+    /// The second at which the last target returns.
+    fn all_returned(&self) -> u64 {
+        self.trial.last_fault() * 2 - START_S + self.hold
+    }
+
+    /// Whether each voter gets a node of its own, so that a network partition can leave the controllers' listener alone.
+    fn splits_voters(&self) -> bool {
+        self.layout.combined > 0 && self.trial.faults.iter().any(|fault| fault.action == Action::ReplicationCut)
+    }
+
+    /// The replicas of a partition that the trial needs but does not ask about: those of the asked one, and a broker without a fault.
+    fn safe_replicas(&self) -> Vec<u32> {
+        let hit = Vec::from_iter(self.trial.faults.iter().flat_map(|fault| fault.target.nodes(self.layout)));
+        let spare = (1..=self.layout.brokers).find(|id| !hit.contains(id));
+        self.trial.replicas.iter().copied().chain(spare.filter(|id| !self.trial.replicas.contains(id))).collect()
+    }
+
+    /// The replicas and settings of a partition of this internal topic, or else of the user's.
+    fn partition(&self, internal_topic: Option<&str>) -> (Vec<u32>, Durability) {
+        let Trial { probe, durability, replicas, .. } = self.trial;
+        match probe.internal_topic() == internal_topic {
+            true => (
+                replicas.clone(),
+                Durability { min_insync: durability.min_insync.min(replicas.len() as u32), ..*durability },
+            ),
+            false => (self.safe_replicas(), SAFE),
+        }
+    }
+
+    fn has_transactions(&self) -> bool {
+        matches!(&self.trial.probe, Probe::Transactions | Probe::Records(Writer { is_transactional: true, .. }, _))
+    }
+
+    fn cluster(&self) -> String {
+        let layout = self.layout;
+        let combined = if self.splits_voters() { 0 } else { layout.combined };
+        let mut text = format!("\n[cluster]\nbrokers = {}\ncontrollers = {combined}\n", layout.brokers);
+        text.extend(
+            (layout.voters() > combined).then(|| format!("dedicated_controllers = {}\n", layout.voters() - combined)),
+        );
+        let dedicated = Vec::from_iter(layout.nodes().filter(|id| layout.votes(*id)).skip(combined as usize));
+        for (key, nodes) in [("racks", Vec::from_iter(1..=layout.brokers)), ("controller_racks", dedicated)] {
+            let zones = Vec::from_iter(nodes.iter().map(|id| layout.zone_of(*id).unwrap_or("unknown-zone")));
+            text.extend((!layout.zone_names().is_empty() && !zones.is_empty()).then(|| format!("{key} = {zones:?}\n")));
+        }
+        text.extend(
+            (!layout.eligible_leaders).then(|| format!("features = {{ \"{}\" = 0 }}\n", Features::ELIGIBLE_LEADERS)),
+        );
+        text.extend(layout.truncates_by_lookup.then_some("truncation = \"lookup\"\n"));
+        let [(offsets, of_offsets), (states, of_states)] =
+            [Assignment::OFFSETS, Assignment::TRANSACTIONS].map(|topic| self.partition(Some(topic)));
+        let flush = flush(if self.trial.probe.internal_topic().is_some() { self.trial.durability } else { SAFE });
+        text += &format!("fault_atlas = false\nflush = \"{flush}\"\noffsets_min_insync = {}\n", of_offsets.min_insync);
+        let mut settings = format!(
+            "\"offsets.topic.replication.factor\" = {}\n\"unclean.leader.election.enable\" = {}\n",
+            offsets.len(),
+            of_offsets.unclean_elections
+        );
+        let mut lists = format!("{} = [{offsets:?}]\n", Assignment::OFFSETS);
+        if self.has_transactions() {
+            let Layout { transaction_version: version, verifies_transactions: verifies, .. } = layout;
+            text += &format!("transaction_version = {version}\nverify_transactions = {verifies}\n");
+            settings += &format!(
+                "\"transaction.state.log.replication.factor\" = {}\n\"transaction.state.log.min.isr\" = {}\n",
+                states.len(),
+                of_states.min_insync
+            );
+            lists += &format!("{} = [{states:?}]\n", Assignment::TRANSACTIONS);
+        }
+        lists.extend(self.topics().iter().map(|(topic, _)| format!("{topic:?} = [{:?}]\n", self.partition(None).0)));
+        format!("{text}\n[cluster.settings]\n{settings}\n[cluster.assignment]\n{lists}")
+    }
+
+    /// Each topic, with its groups.
+    fn topics(&self) -> Vec<(&str, Vec<Reader>)> {
+        let readers = match &self.trial.probe {
+            Probe::Records(_, readers) => readers.clone(),
+            Probe::Commits => vec![Reader::AT_MOST_ONCE],
+            Probe::Group(reader) | Probe::RestartedGroup(reader) => vec![*reader],
+            Probe::Transactions => vec![Reader::COMMITTED],
+        };
+        let has_both = self.trial.probe == Probe::Commits && self.harm.is_none();
+        let second = has_both.then(|| (SECOND_TOPIC, readers.clone()));
+        [(self.topic, readers)].into_iter().chain(second).collect()
+    }
+
+    fn load(&self) -> String {
+        let writer = match &self.trial.probe {
+            Probe::Records(writer, _) => *writer,
+            Probe::Transactions => Writer::TRANSACTIONAL,
+            _ => Writer::USUAL,
+        };
+        let Writer { idempotent, max_in_flight, retries, .. } = writer;
+        let acks = if writer.acks == Acks::All { "\"all\"" } else { writer.acks_value() };
+        // With Kafka's five minutes, clients stay with an isolated leader. One trial shows that, and in the others it would hide harm.
+        let stays = matches!(self.trial.faults[..], [Fault { action: Action::Isolation, .. }]);
+        let age = format!("metadata_max_age = \"{}\"\n", if stays { "300s" } else { "2s" });
+        let (durability, mut text, mut groups) = (self.partition(None).1, String::new(), 0);
+        for (topic, readers) in self.topics() {
+            text += &format!(
+                "\n[[topic]]\nname = \"{topic}\"\nmin_insync = {}\nunclean_election = {}\nflush = \"{}\"\n\n\
+                 [[workload]]\nkind = \"producer\"\ntopic = \"{topic}\"\nstart = \"4s\"\nrate = \"{RECORDS_PER_S}/s\"\nacks = {acks}\n\
+                 idempotent = {idempotent}\nmax_in_flight = {max_in_flight}\nretries = {retries}\ndelivery_timeout = \"300s\"\n{age}",
+                durability.min_insync,
+                durability.unclean_elections,
+                flush(durability),
+            );
+            text.extend(writer.is_transactional.then_some("transactional_id = \"writer\"\ntransaction_records = 2\n"));
+            for reader in readers {
+                groups += 1;
+                text += &format!(
+                    "\n[[workload]]\nkind = \"group\"\ngroup = \"group-{groups}\"\ntopics = [\"{topic}\"]\nmembers = 1\n"
+                );
+                text += &(group_keys(reader) + &age);
+            }
+        }
+        text
+    }
+
+    fn faults(&self) -> String {
+        let (all, last, mut text) = (&self.trial.faults, self.trial.last_fault(), String::new());
+        for (nth, fault) in (0..).zip(all) {
+            // A target with two faults returns once.
+            let place = all.iter().rposition(|other| other.target == fault.target).unwrap_or(0) as u64;
+            let turn = if self.trial.returns_in_order { place } else { all.len() as u64 - 1 - place };
+            let is_last_of_target = place == nth;
+            let (at, end) = (START_S + STEP_S * nth, last + self.hold + STEP_S * turn);
+            // The link returns after the machine, so that the controller learns of the restart first.
+            let end = if is_last_of_target { end } else { end + STEP_S / 2 };
+            for (action, ending) in self.actions(fault) {
+                text += &format!("\n[[fault]]\nat = \"{}s\"\n{action}\n{ending} = \"{}s\"\n", at, end - at);
+            }
+        }
+        let restarted = match self.trial.probe {
+            Probe::Commits if self.harm.is_none() => 2,
+            Probe::Commits if self.harm == Some(Harm::CommitLost) => 1,
+            Probe::RestartedGroup(_) => 1,
+            _ => return text,
+        };
+        let (at, end) = (last - 1, self.all_returned() + STEP_S);
+        text + &format!(
+            "\n# A member asks for its committed offset only when it gets a partition.\n\
+             [[fault]]\nat = \"{at}s\"\nshutdown = {{ broker = \"members:group-{restarted}\" }}\nrestart_after = \"{}s\"\n",
+            end - at
+        )
+    }
+
+    /// The lines of a fault's actions, each with the key that ends it.
+    fn actions(&self, fault: &Fault) -> Vec<(String, &'static str)> {
+        let (layout, nodes) = (self.layout, fault.target.nodes(self.layout));
+        let others = Vec::from_iter(layout.nodes().filter(|id| !nodes.contains(id)));
+        let cut = |sides: [Vec<String>; 2]| match sides.iter().any(Vec::is_empty) {
+            true => Vec::new(),
+            false => vec![(format!("partition = {{ groups = {sides:?} }}"), "heal_after")],
+        };
+        let crash = |target: &str, keys: &str| (format!("crash = {{ broker = \"{target}\"{keys} }}"), "restart_after");
+        let power = if fault.action == Action::PowerLoss { ", power = \"lost\"" } else { "" };
+        let wipes = |id: &u32| fault.action == Action::PowerLoss && layout.ephemeral.contains(id);
+        match (fault.action, &fault.target) {
+            (Action::Isolation, _) => {
+                cut([&nodes, &others].map(|side| side.iter().flat_map(|id| self.names(*id)).collect()))
+            }
+            (Action::ReplicationCut, _) => cut([&nodes, &others].map(|side| {
+                side.iter().filter(|id| **id <= layout.brokers).map(|id| format!("broker {id}")).collect()
+            })),
+            (_, Target::Zone(zone)) if !nodes.iter().any(wipes) => vec![crash(&format!("rack:{zone}"), power)],
+            _ => {
+                let names =
+                    nodes.iter().flat_map(|id| self.names(*id).into_iter().enumerate().map(move |name| (id, name)));
+                let disk = |id, nth| if nth == 0 && wipes(id) { ", disk = \"wiped\"" } else { "" };
+                names.map(|(id, (nth, name))| crash(&name, &format!("{power}{}", disk(id, nth)))).collect()
+            }
+        }
+    }
+
+    /// The targets that stand for a node in the file.
+    fn names(&self, id: u32) -> Vec<String> {
+        let Layout { brokers, combined, .. } = *self.layout;
+        match id {
+            _ if id > brokers => vec![format!("controller {}", combined + id - brokers)],
+            _ if id <= combined && self.splits_voters() => vec![format!("broker {id}"), format!("controller {id}")],
+            _ => vec![format!("broker {id}")],
+        }
+    }
+
+    /// A run allows these harms where the settings do, unless its file forbids them.
+    fn expectation(&self) -> String {
+        let none = |figure: &str| format!("at_most = [{{ records = \"{figure}\", count = 0 }}]");
+        let line = match self.harm {
+            Some(harm @ (Harm::Lost | Harm::Duplicated | Harm::Skipped)) => none(harm.name()),
+            Some(Harm::CommitLost) => none("redelivered"),
+            Some(Harm::WritesStop) if !self.has_transactions() => format!("longest_outage = \"{STEP_S}s\""),
+            Some(Harm::WritesStop | Harm::ConsumersStop | Harm::TransactionsStop) => {
+                format!("delivery_latency = {{ max = \"{STEP_S}s\" }}")
+            }
+            Some(Harm::Reordered | Harm::OffsetChanged) | None => return String::new(),
+        };
+        format!("\n[expect]\n{line}\n")
+    }
+}
+
+fn flush(durability: Durability) -> &'static str {
+    if durability.flushes { "every-write" } else { "never" }
+}
+
+fn group_keys(reader: Reader) -> String {
+    let commit = match reader.commit {
+        Commit::Auto => "auto",
+        Commit::Before => "before",
+        Commit::After | Commit::Transaction => "after",
+    };
+    let mut text = format!("commit = \"{commit}\"\n");
+    text.extend((!reader.resets_to_earliest).then_some("from = \"latest\"\n"));
+    text.extend(reader.has_consumer_protocol.then_some("protocol = \"consumer\"\n"));
+    text.extend(reader.is_static.then_some("static = true\n"));
+    text.extend(reader.reads_committed.then_some("isolation = \"read-committed\"\n"));
+    text
+}
