@@ -336,6 +336,10 @@ impl Release {
             (self.number.0 >= 4)
                 .then(|| ("transaction.version".to_owned(), Some(plan.cluster.transaction_version as i16))),
         );
+        if self.number.0 < 4 && !plan.cluster.has_eligible_leaders() {
+            // These releases do not know the feature's name, and behave as at its level 0.
+            levels.remove(Features::ELIGIBLE_LEADERS);
+        }
         if plan.workloads.iter().any(|workload| workload.share_group().is_some()) {
             levels.entry(Features::SHARE.to_owned()).or_insert(Some(1));
         }
