@@ -68,11 +68,10 @@ pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Resul
     }
     for single in &deployment.single_nodes {
         deployment.remarks.list("these add settings, and are not counted as further nodes", &single.name);
+        // A broker's rack is taken later, when the ids of all brokers are known.
         let same = cluster.nodes.iter_mut().find(|node| node.id().is_some() && node.id() == single.id());
-        match (same, &single.racks) {
-            (_, Racks::None) => {}
-            (Some(Node { racks: racks @ Racks::None, .. }), _) => *racks = single.racks.clone(),
-            _ => deployment.remarks.list("broker.rack is not taken from", &single.name),
+        if let Some(node) = same.filter(|node| !node.is_broker() && node.racks == Racks::None) {
+            node.racks = single.racks.clone();
         }
     }
     deployment.remarks.extend(&cluster.remarks);

@@ -1,11 +1,14 @@
 //! Merges compose files into services, as Compose does. It knows nothing about Kafka.
 
+pub(crate) mod choice;
+
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use tribunal_common::settings::items;
 use tribunal_contract::{SortedMap, SortedSet};
 
+use crate::is_in;
 use crate::remarks::Remarks;
 use crate::service::{Mount, Service};
 use crate::variables::{self, Variables};
@@ -13,9 +16,11 @@ use crate::yaml::{self, Yaml};
 
 #[derive(Default)]
 pub(crate) struct Project {
-    /// The files that the user gave.
+    /// The files that the user gave. The first is no override, unless all are.
     pub(crate) paths: Vec<PathBuf>,
     pub(crate) services: SortedMap<String, Service>,
+    /// What each file says of a service, until all files are read.
+    definitions: SortedMap<String, Vec<File>>,
     /// The top-level `configs`.
     configs: SortedMap<String, Mount>,
     /// The variables of the `.env` file.
@@ -28,42 +33,96 @@ pub(crate) struct Project {
 }
 
 /// A file, with what its paths and variables refer to.
-#[derive(Clone, Copy)]
-struct File<'f> {
-    path: &'f Path,
-    document: &'f Yaml,
-    folder: &'f Path,
-    variables: &'f Variables,
+#[derive(Clone)]
+struct File {
+    path: Rc<Path>,
+    document: Rc<Yaml>,
+    folder: Rc<Path>,
+    variables: Rc<Variables>,
     /// The number of `include` and `extends` that lead to it.
     depth: u32,
 }
 
+/// The files that `docker compose` looks for, in its order.
+const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+
 pub(crate) fn is_project(document: &Yaml) -> bool {
-    let is_service = |(_, value): (&str, &Yaml)| value["image"].text().is_some() || value.has_any("build extends");
-    let is_first_format = document.pairs().all(is_service)
-        && document.pairs().any(|(_, value)| value.has_any("environment env_file links ports"));
-    document["services"].map().is_some() || document.has_any("include") || is_first_format
+    let is_shared = |(key, value): (&str, &Yaml)| {
+        key.starts_with("x-")
+            || is_in("name version", key) && value.text().is_some()
+            || is_in("configs models networks secrets services volumes", key)
+                && (value.map().is_some() || !value.is_set())
+    };
+    let has_only_shared = document.map().is_some() && document.pairs().all(is_shared);
+    document["services"].map().is_some() || document.has_any("include") || has_only_shared || is_first_format(document)
 }
 
 /// The first compose format has its services at the top.
+fn is_first_format(document: &Yaml) -> bool {
+    document.pairs().all(|(key, value)| is_whole(value) && !key.starts_with("x-") && key != "services")
+        && document.pairs().any(|(_, value)| value.has_any("environment env_file links ports"))
+}
+
+/// Whether a definition can start a container without another one.
+fn is_whole(definition: &Yaml) -> bool {
+    definition["image"].text().is_some() || definition["build"].is_set() || definition.has_any("extends")
+}
+
 fn services(document: &Yaml) -> &Yaml {
-    if document.has_any("services include") { &document["services"] } else { document }
+    if is_first_format(document) { document } else { &document["services"] }
+}
+
+fn has_default_name(path: &Path) -> bool {
+    DEFAULTS.iter().any(|name| path.ends_with(name))
 }
 
 fn folder_of(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
+/// Whether the files that a document's services name are in this folder, and none is in the project's.
+fn refers_to(document: &Yaml, own: &Path, project: &Path) -> bool {
+    let named = services(document).pairs().flat_map(|(_, service)| {
+        let items = ["env_file", "volumes", "extends", "build"].into_iter().flat_map(|key| service[key].items());
+        items.chain(document["include"].items()).flat_map(|item| {
+            [item, &item["path"], &item["source"], &item["file"], &item["context"]].into_iter().filter_map(Yaml::text)
+        })
+    });
+    let named = Vec::from_iter(named.filter_map(|path| path.split(':').next()).filter(|path| !path.starts_with('/')));
+    let has_any = |folder: &Path| named.iter().any(|path| folder.join(path).exists());
+    has_any(own) && !has_any(project)
+}
+
 impl Project {
-    /// Merges a file into the earlier ones. Its paths are relative to the first file, as in Compose.
-    pub(crate) fn add(&mut self, path: &Path, document: &Yaml) -> Result<(), String> {
-        self.paths.push(path.to_owned());
-        let folder = folder_of(&self.paths[0]).to_owned();
-        if self.paths.len() == 1 {
-            let shell = Variables::from([("PWD".to_owned(), ".".to_owned())]);
-            self.variables = Rc::new(self.with_env_file(&folder.join(".env"), &shell)?);
+    /// Merges files as `docker compose -f` does, except that an override follows its base wherever it is named.
+    pub(crate) fn of(given: &[(PathBuf, Yaml)]) -> Result<Project, String> {
+        let is_override = |(path, document): &(PathBuf, Yaml)| {
+            let all = services(document);
+            crate::has_override_name(path)
+                || all.is_set() && !has_default_name(path) && !all.pairs().any(|(_, one)| is_whole(one))
+        };
+        let mut project = Project { paths: given.iter().map(|(path, _)| path.clone()).collect(), ..Project::default() };
+        if given.is_empty() {
+            return Ok(project);
         }
-        self.merge(File { path, document, folder: &folder, variables: &self.variables.clone(), depth: 0 })
+        project.paths[..=given.iter().position(|file| !is_override(file)).unwrap_or(0)].rotate_right(1);
+        let top = folder_of(&project.paths[0]).to_owned();
+        let shell = Variables::from([("PWD".to_owned(), ".".to_owned())]);
+        let shared = Rc::new(project.with_env_file(&top.join(".env"), &shell)?);
+        project.variables = shared.clone();
+        for (path, document) in given {
+            // Compose looks only beside the first file, so that another order would lose these variables and files.
+            let own = folder_of(path);
+            let variables =
+                if own == top { shared.clone() } else { Rc::new(project.with_env_file(&own.join(".env"), &shared)?) };
+            let folder = if own != top && refers_to(document, own, &top) { own } else { &top };
+            let (path, document) = (path.as_path().into(), Rc::new(document.clone()));
+            project.collect(&File { path, document, folder: folder.into(), variables, depth: 0 })?;
+        }
+        for (name, files) in std::mem::take(&mut project.definitions) {
+            project.merge(&name, files)?;
+        }
+        Ok(project)
     }
 
     /// Whether `docker compose up` starts the service without `--profile`.
@@ -143,11 +202,11 @@ impl Project {
         Ok(yaml::parse(&shown, &text, &mut self.remarks)?.into_iter().next().unwrap_or_default())
     }
 
-    fn expanded(&mut self, value: &Yaml, file: File<'_>, defaulted: &mut SortedSet<String>) -> Result<Yaml, String> {
+    fn expanded(&mut self, value: &Yaml, file: &File, defaulted: &mut SortedSet<String>) -> Result<Yaml, String> {
         let mut inner = |value| self.expanded(value, file, defaulted);
         let value = match value {
             Yaml::Null => Yaml::Null,
-            Yaml::Text(text) => Yaml::Text(variables::expand(text, file.variables, defaulted)),
+            Yaml::Text(text) => Yaml::Text(variables::expand(text, &file.variables, defaulted)),
             Yaml::List(items) => Yaml::List(items.iter().map(inner).collect::<Result<_, _>>()?),
             Yaml::Map(map) => Yaml::Map(
                 map.iter().map(|(key, value)| Ok((key.clone(), inner(value)?))).collect::<Result<_, String>>()?,
@@ -157,7 +216,8 @@ impl Project {
         self.spend(50 + value.text().map_or(0, str::len)).map(|()| value)
     }
 
-    fn merge(&mut self, file: File<'_>) -> Result<(), String> {
+    /// Notes the services and configs of a file, after those of the files that it includes.
+    fn collect(&mut self, file: &File) -> Result<(), String> {
         for include in self.expanded(&file.document["include"], file, &mut SortedSet::new())?.items() {
             self.include(include, file)?;
         }
@@ -166,64 +226,88 @@ impl Project {
             let content = config["content"].text().map(|text| Mount::Content(text.to_owned()));
             self.configs.insert(name.to_owned(), path.or(content).unwrap_or(Mount::Volume));
         }
-        for (name, definition) in services(file.document).pairs() {
-            let earlier = self.services.remove(name).filter(|_| !matches!(definition, Yaml::Replace(_)));
-            if earlier.is_some() {
-                self.remarks.list("services in several files, merged so that the last file wins", name);
-            } else if definition.map().is_none() {
-                continue;
-            }
-            let mut service = earlier.unwrap_or_default();
-            self.apply(&mut service, name, file)?;
-            self.services.insert(name.to_owned(), service);
+        if matches!(file.document["services"], Yaml::Replace(_)) {
+            self.definitions.clear();
+        }
+        for (name, _) in services(&file.document).pairs() {
+            self.definitions.entry(name.to_owned()).or_default().push(file.clone());
         }
         Ok(())
     }
 
-    fn include(&mut self, include: &Yaml, file: File<'_>) -> Result<(), String> {
+    /// Makes a service of its definitions in several files.
+    fn merge(&mut self, name: &str, mut files: Vec<File>) -> Result<(), String> {
+        let rank = |file: &File| {
+            let definition = &services(&file.document)[name];
+            let is_base = is_whole(definition) || has_default_name(&file.path);
+            (crate::has_override_name(&file.path) || matches!(definition, Yaml::Replace(_)), !is_base)
+        };
+        let base = (0..files.len()).min_by_key(|at| rank(&files[*at])).unwrap_or(0);
+        files[..=base].rotate_right(1);
+        let mut service = None;
+        for file in &files {
+            let definition = &services(&file.document)[name];
+            if matches!(definition, Yaml::Replace(_)) {
+                service = None;
+            }
+            if definition.map().is_some() {
+                self.apply(service.get_or_insert_default(), name, file)?;
+            }
+        }
+        if files.len() > 1 {
+            let order = crate::remarks::joined(files.iter().map(|file| file.path.to_string_lossy()), 10);
+            self.remarks.list(format!("services that are merged from {order}, of which the last wins"), name);
+        }
+        self.services.extend(service.map(|service| (name.to_owned(), service)));
+        Ok(())
+    }
+
+    fn include(&mut self, include: &Yaml, file: &File) -> Result<(), String> {
         let beside = |paths: &Yaml| Vec::from_iter(paths.texts().iter().map(|path| file.folder.join(path)));
         let paths = beside(if include.map().is_some() { &include["path"] } else { include });
         let Some(first) = paths.first() else { return Ok(()) };
         let folder = &beside(&include["project_directory"]).pop().unwrap_or(folder_of(first).to_owned());
         let env_files =
             if include.has_any("env_file") { beside(&include["env_file"]) } else { vec![folder.join(".env")] };
+        let outer = Variables::clone(&file.variables);
         let variables =
-            &env_files.iter().rev().try_fold(file.variables.clone(), |outer, path| self.with_env_file(path, &outer))?;
+            Rc::new(env_files.iter().rev().try_fold(outer, |outer, path| self.with_env_file(path, &outer))?);
         for path in &paths {
-            let document = &self.load(path)?;
-            self.merge(File { path, document, folder, variables, ..file.deeper()? })?;
+            let (document, folder) = (Rc::new(self.load(path)?), folder.as_path().into());
+            let (path, variables) = (path.as_path().into(), variables.clone());
+            self.collect(&File { path, document, folder, variables, ..file.deeper()? })?;
         }
         Ok(())
     }
 
     /// Merges a file's definition of `name` into a service.
-    fn apply(&mut self, service: &mut Service, name: &str, file: File<'_>) -> Result<(), String> {
-        let definition = self.expanded(&services(file.document)[name], file, &mut service.defaulted)?;
-        if file.document.is_set() && services(file.document).map().is_none_or(|all| !all.contains_key(name)) {
+    fn apply(&mut self, service: &mut Service, name: &str, file: &File) -> Result<(), String> {
+        let definition = self.expanded(&services(&file.document)[name], file, &mut service.defaulted)?;
+        if file.document.is_set() && services(&file.document).map().is_none_or(|all| !all.contains_key(name)) {
             return Err(format!("{}: there is no service `{name}`, which `extends` names", file.path.display()));
         }
         let extends = &definition["extends"];
         match (extends.text().or(extends["service"].text()), extends["file"].text()) {
             (Some(base), Some(path)) => {
                 let path = &file.folder.join(path);
-                let document = &self.load(path)?;
-                self.apply(service, base, File { path, document, folder: folder_of(path), ..file.deeper()? })?;
+                let (document, folder) = (Rc::new(self.load(path)?), folder_of(path).into());
+                self.apply(service, base, &File { path: path.as_path().into(), document, folder, ..file.deeper()? })?;
             }
-            (Some(base), None) => self.apply(service, base, file.deeper()?)?,
+            (Some(base), None) => self.apply(service, base, &file.deeper()?)?,
             (None, _) => {}
         }
         definition
             .pairs()
             // A null command restores the image's.
-            .filter(|(key, value)| **value != Yaml::Null || crate::is_in("command entrypoint", key))
-            .for_each(|(key, value)| service.set(key, value, file.folder, file.variables));
+            .filter(|(key, value)| **value != Yaml::Null || is_in("command entrypoint", key))
+            .for_each(|(key, value)| service.set(key, value, &file.folder, &file.variables));
         for path in definition["env_file"].items().iter().filter_map(|item| item.text().or(item["path"].text())) {
             let path = file.folder.join(path);
             let Some(text) = self.read(&path)? else {
                 service.missing.push(path);
                 continue;
             };
-            let variables = variables::of_file(&text, file.variables, &mut service.defaulted)?;
+            let variables = variables::of_file(&text, &file.variables, &mut service.defaulted)?;
             self.spend(variables.values().map(String::len).sum())?;
             service.from_files.extend(variables);
         }
@@ -231,10 +315,10 @@ impl Project {
     }
 }
 
-impl File<'_> {
-    fn deeper(self) -> Result<Self, String> {
+impl File {
+    fn deeper(&self) -> Result<Self, String> {
         match self.depth < 16 {
-            true => Ok(File { depth: self.depth + 1, ..self }),
+            true => Ok(File { depth: self.depth + 1, ..self.clone() }),
             false => Err(format!("{}: `include` or `extends` forms a cycle, or is over 16 deep", self.path.display())),
         }
     }

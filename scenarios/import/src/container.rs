@@ -164,7 +164,8 @@ impl<'s> Container<'s> {
             _ => settings.extend(of_variables),
         }
         settings.extend(overrides);
-        let mut node = Node { defaults, release, ..Node::new(name, settings) };
+        let mut node =
+            Node { defaults, release, metadata_version: script.metadata_version(), ..Node::new(name, settings) };
         node.remarks.extend(&remarks);
         Ok(Container { service, image, variables, script, has_unread_script, node })
     }

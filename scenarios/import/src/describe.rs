@@ -1,9 +1,11 @@
-//! Reads the output of `kafka-topics --describe` and `kafka-configs --describe`.
+//! Reads the output of `kafka-topics --describe` and `kafka-configs --describe`, and the JSON of reassignments.
 
 use tribunal_common::settings::items;
-use tribunal_contract::SortedMap;
+use tribunal_language::settings::Scope;
 
+use crate::durability;
 use crate::model::{Deployment, Entries, Node, Topic};
+use crate::yaml::Yaml;
 
 /// What a heading of `kafka-configs` is about.
 #[derive(Clone, Copy)]
@@ -59,8 +61,6 @@ fn listed(list: &str, place: &str) -> Entries {
 
 /// Returns the kind of the file.
 pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Result<&'static str, String> {
-    // What the lines of partitions show, for topics whose first line is missing.
-    let mut shapes: SortedMap<&str, (u32, u32)> = SortedMap::new();
     let (mut topics, mut entities, mut is_skipping) = (Vec::new(), Vec::new(), false);
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()) {
         let place = format!("{path}:{number}");
@@ -72,10 +72,13 @@ pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Resul
                 partitions: count("PartitionCount:"),
                 replication: count("ReplicationFactor:"),
                 settings,
+                ..Topic::default()
             });
         } else if let Some((name, index)) = topic_name(line).zip(count("Partition:")) {
-            let shape = shapes.entry(name).or_default();
-            *shape = (shape.0.max(index.saturating_add(1)), shape.1.max(partition(name, line, deployment)));
+            match partition(&format!("{name}/{index}"), line, deployment) {
+                list if list.is_empty() => deployment.remarks.list("lines that are not read", place),
+                list => topics.push(with_list(name, index, list)),
+            }
         } else if let Some((entity, list)) = heading(line) {
             entities.push((entity, listed(list, &place)));
             is_skipping = false;
@@ -92,7 +95,7 @@ pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Resul
             deployment.remarks.list("lines that are not read", place);
         }
     }
-    let kind = match (topics.is_empty() && shapes.is_empty(), entities.is_empty()) {
+    let kind = match (topics.is_empty(), entities.is_empty()) {
         (true, _) if entities.iter().all(|(entity, _)| matches!(entity, Entity::Other)) => {
             return Err(crate::refusal(path, "output of Kafka's tools that describes no topic or broker"));
         }
@@ -100,40 +103,68 @@ pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Resul
         (false, true) => "kafka-topics --describe",
         (false, false) => "kafka-topics and kafka-configs --describe",
     };
-    for topic in topics.iter().filter(|topic| topic.partitions.and(topic.replication).is_some()) {
-        shapes.remove(topic.name.as_str());
-    }
-    for (name, (partitions, replication)) in shapes {
-        deployment
-            .remarks
-            .list("known only from lines of single partitions, so partitions or settings may be missing", name);
-        topics.push(Topic {
-            name: name.to_owned(),
-            partitions: Some(partitions),
-            replication: Some(replication),
-            ..Topic::default()
-        });
-    }
     deployment.topics.extend(topics);
     entities.into_iter().for_each(|(entity, settings)| add(entity, settings, deployment));
     Ok(kind)
 }
 
-/// Notes the brokers and the state of a partition. Returns its number of replicas.
-fn partition(topic: &str, line: &str, deployment: &mut Deployment) -> u32 {
+fn with_list(topic: &str, index: u32, list: Vec<u32>) -> Topic {
+    Topic { name: topic.to_owned(), lists: [(index, list)].into(), ..Topic::default() }
+}
+
+/// Notes the brokers and the state of a partition. Returns its replicas.
+fn partition(name: &str, line: &str, deployment: &mut Deployment) -> Vec<u32> {
     let ids = |label| {
         let words =
             line.split_once(label).unwrap_or_default().1.split([',', ' ', '\t']).filter(|word| !word.is_empty());
         Vec::from_iter(words.map_while(|id| id.parse::<u32>().ok()))
     };
-    let replicas = ids("Replicas:");
-    if line.contains("Isr:") && ids("Isr:").len() < replicas.len() {
-        deployment.remarks.list("topics with replicas out of sync, which start in sync in the scenario", topic);
-    }
-    deployment.remarks.say("replicas are spread evenly over brokers and racks; the described assignment is not kept");
-    deployment.remarks.list(crate::settings::NOT_SIMULATED, "the assignment of replicas");
+    let (mut replicas, remarks) = (ids("Replicas:"), &mut deployment.remarks);
     deployment.broker_ids.extend(&replicas);
-    replicas.len() as u32
+    // Confluent's observers are listed among the replicas, but acks=all does not wait for them.
+    let observers = ids("Observers:");
+    if !observers.is_empty() {
+        replicas.retain(|id| !observers.contains(id));
+        remarks.list(crate::settings::NOT_SIMULATED, "observers");
+    }
+    let without = |others: Vec<u32>| Vec::from_iter(replicas.iter().copied().filter(|id| !others.contains(id)));
+    let (before, after, in_sync) = (without(ids("Adding Replicas:")), without(ids("Removing Replicas:")), ids("Isr:"));
+    if matches!(field(line, "Leader:"), Some("none" | "-1")) {
+        remarks.risk("these partitions are offline now, although the scenario starts them with a leader", name);
+    } else if line.contains("Isr:") && before.iter().any(|id| !in_sync.contains(id)) {
+        remarks.risk(
+            "these partitions have replicas that are out of sync or offline now, so they tolerate fewer faults than in \
+             the scenario",
+            name,
+        );
+    }
+    if before != after {
+        remarks.list(
+            "partitions that are being reassigned get their new replicas, or their old ones if those are fewer",
+            name,
+        );
+    }
+    if after.is_empty() || (1..after.len()).contains(&before.len()) { before } else { after }
+}
+
+/// Returns whether the document is a plan or a current assignment of `kafka-reassign-partitions`.
+pub(crate) fn read_reassignment(path: &str, document: &Yaml, deployment: &mut Deployment) -> Result<bool, String> {
+    let partitions = document["partitions"].items();
+    if !partitions.iter().any(|one| one.has_any("topic") && one.has_any("partition") && one.has_any("replicas")) {
+        return Ok(false);
+    }
+    for (one, number) in partitions.iter().zip(1..) {
+        let list: Option<Vec<u32>> = one["replicas"].items().iter().map(Yaml::number).collect();
+        match (one["topic"].text(), one["partition"].number(), list.filter(|list| !list.is_empty())) {
+            (Some(topic), Some(index), Some(list)) => deployment.topics.push(with_list(topic, index, list)),
+            _ => {
+                return Err(format!(
+                    "{path}: item {number} of `partitions` needs a `topic`, a `partition` and broker ids as `replicas`"
+                ));
+            }
+        }
+    }
+    Ok(true)
 }
 
 fn add(entity: Entity<'_>, settings: Entries, deployment: &mut Deployment) {
@@ -151,9 +182,16 @@ fn add(entity: Entity<'_>, settings: Entries, deployment: &mut Deployment) {
                 }
             }
             deployment.broker_ids.insert(id);
-            deployment.reported.entry(id).or_default().extend(settings);
+            durability::merge(
+                deployment.reported.entry(id).or_default(),
+                &settings,
+                Scope::Broker,
+                &mut deployment.remarks,
+            );
         }
-        Entity::AllBrokers => deployment.reported_defaults.extend(settings),
+        Entity::AllBrokers => {
+            durability::merge(&mut deployment.reported_defaults, &settings, Scope::Broker, &mut deployment.remarks)
+        }
         Entity::Other => {
             deployment.remarks.say("quotas and other settings of users, clients, groups and loggers are not read")
         }

@@ -2,57 +2,48 @@
 
 use std::path::{Path, PathBuf};
 
-use tribunal_contract::StableSort;
+use tribunal_contract::{SortedSet, StableSort};
 
+use crate::compose::choice;
 use crate::remarks::{Remarks, joined};
-use crate::{Reader, Versions, is_in, read_text, refusal, yaml};
+use crate::{Reader, Versions, is_in, kustomize, read_text, real_path, refusal, yaml};
 
 const MAX_ENTRIES: usize = 5_000;
 /// Folders with copies of files, or with those of other projects.
 const GENERATED: &str = "node_modules target vendor";
-/// The files that `docker compose` looks for, in its order.
-const COMPOSE: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
 /// The files in and below a folder that a reader knows, in the order in which they merge.
 pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) -> Result<Vec<PathBuf>, String> {
     let (mut chosen, mut projects, mut values) = (Vec::new(), Vec::new(), Vec::new());
     let all = walk(folder)?;
-    for path in all.iter().cloned() {
+    let found = kustomize::Found::in_folder(folder, &all)?;
+    for path in all.iter().filter(|path| !found.has_read(path)).cloned() {
         let mut reader = Reader { versions, ..Reader::default() };
         match reader.file(&path) {
             Err(why) if is_damaged(&path) => return Err(format!("{why}; correct it, or give --from the other files")),
             Err(_) => {}
-            Ok(()) if reader.resources.are_foreign() => {}
-            Ok(()) if !reader.project.paths.is_empty() => {
-                let has_brokers = crate::container::read(reader.project, &mut reader.deployment).is_ok();
-                projects.extend(has_brokers.then_some(path));
-            }
+            Ok(()) if reader.resources.are_foreign() || !reader.kustomizations.is_empty() => {}
+            Ok(()) if !reader.resources.is_empty() && found.leaves_out(&path) => {}
+            Ok(()) if !reader.project.is_empty() => projects.push(reader.project),
             Ok(()) if !reader.values.is_empty() => values.push(path),
             Ok(()) => chosen.push(path),
         }
     }
-    let overrides = |path: &PathBuf| ["override.yml", "override.yaml"].map(|ending| path.with_extension(ending));
-    let overriding = Vec::from_iter(projects.iter().flat_map(overrides));
-    projects.retain(|path| !overriding.contains(path));
-    if let Some(default) = COMPOSE.iter().map(|name| folder.join(name)).find(|path| projects.contains(path)) {
-        projects = vec![default];
+    if values.len() > 1 {
+        return Err(format!(
+            "{} has several files of Helm values, which may be alternatives: {}; give --from the files of one cluster, in \
+             the order in which they merge",
+            folder.display(),
+            joined(values.iter().map(|path| path.to_string_lossy()), 10)
+        ));
     }
-    for (several, kind) in [(&projects, "compose files"), (&values, "files of Helm values")] {
-        if several.len() > 1 {
-            return Err(format!(
-                "{} has several {kind}, which may be alternatives: {}; give --from the files of one cluster, in the order in \
-                 which they merge",
-                folder.display(),
-                joined(several.iter().map(|path| path.to_string_lossy()), 10)
-            ));
-        }
-    }
-    projects.extend(projects.iter().flat_map(overrides).find(|path| all.contains(path)));
-    let chosen = [projects, values, chosen].concat();
+    let (projects, included) = choice::files(folder, projects)?;
+    let chosen = [projects, values, found.tops.clone(), chosen].concat();
     if chosen.is_empty() {
         return Err(refusal(&folder.to_string_lossy(), "a folder in which no file describes a cluster"));
     }
-    for path in all.iter().filter(|path| !chosen.contains(path)) {
+    let taken = SortedSet::from_iter(chosen.iter().map(|path| real_path(path)).chain(included).chain(found.taken));
+    for path in all.iter().filter(|path| !taken.contains(&real_path(path))) {
         remarks.list(
             "files that are not taken from the folder",
             path.strip_prefix(folder).unwrap_or(path).to_string_lossy(),

@@ -20,8 +20,8 @@ use crate::yaml::Yaml;
 /// The values of all files, merged as Helm does.
 #[derive(Default)]
 pub(crate) struct Values {
-    paths: Vec<String>,
-    merged: Yaml,
+    /// Each file with its values, in the order in which they merge.
+    files: Vec<(String, Yaml)>,
     /// The version that a wrapper chart beside the values depends on.
     pinned: Option<Version>,
 }
@@ -45,29 +45,32 @@ const COMMON: &str = "affinity args auth broker clusterDomain clusterId command 
 
 impl Values {
     pub(crate) fn is_empty(&self) -> bool {
-        self.paths.is_empty()
+        self.files.is_empty()
     }
 
     /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
     /// `is_expected` says that the user has named the chart's version.
     pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> bool {
         let pinned = versions::pinned(Path::new(path));
-        let is_override = is_expected || pinned.is_some() || !self.paths.is_empty();
+        let is_override = is_expected || pinned.is_some() || !self.is_empty();
         let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
         let found = candidates.into_iter().find(|(values, is_named)| is_of_chart(values, *is_named, is_override));
         let Some((values, _)) = found else { return false };
-        self.paths.push(path.to_owned());
-        self.pinned = self.pinned.or(pinned);
-        merge(&mut self.merged, values);
+        let is_base = !crate::has_override_name(Path::new(path))
+            && self.files.iter().all(|(earlier, _)| crate::has_override_name(Path::new(earlier)));
+        self.files.insert(if is_base { 0 } else { self.files.len() }, (path.to_owned(), values.clone()));
+        self.pinned = self.pinned.max(pinned);
         true
     }
 
     /// `given` is the value of `--chart-version`.
     pub(crate) fn finish(self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
-        let Some(name) = self.paths.first().cloned() else {
+        let Some(name) = self.files.first().map(|(path, _)| path.clone()) else {
             return given.map_or(Ok(()), |_| Err(CHART.unused()));
         };
-        let (values, path) = (&self.merged, &self.paths.join(" or "));
+        let mut merged = Yaml::Null;
+        self.files.iter().for_each(|(_, values)| merge(&mut merged, values));
+        let (values, path) = (&merged, &Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(" or "));
         if let Some(pinned) = self.pinned.filter(|_| given.is_none()) {
             deployment
                 .remarks
@@ -152,12 +155,14 @@ fn topics(path: &str, provisioning: &Yaml, remarks: &mut Remarks) -> Vec<Topic> 
         let number = |own, shared| {
             [&item[own], &provisioning[shared]].into_iter().find(|value| value.is_set()).map_or(Some(1), Yaml::number)
         };
-        Topic {
+        let topic = Topic {
             name: item["name"].text().or(item.text()).unwrap_or_default().to_owned(),
             partitions: number("partitions", "numPartitions"),
             replication: number("replicationFactor", "replicationFactor"),
             settings: item["config"].settings(path),
-        }
+            ..Topic::default()
+        };
+        topic.assigned(&item["replicaAssignment"].texts().join(","))
     };
     if provisioning["topics"].is_set() && provisioning["enabled"].flag() != Some(true) {
         remarks.say("provisioning.topics is imported, but the chart creates them only with provisioning.enabled");

@@ -216,6 +216,7 @@ impl Image {
                 partitions,
                 replication,
                 settings: Entries::of(policy.as_slice(), "KAFKA_CREATE_TOPICS"),
+                ..Topic::default()
             }
         };
         listed.into_iter().flat_map(str::split_whitespace).map(topic).collect()

@@ -1,21 +1,26 @@
 //! `tribunal new --from`: a scenario from the files that describe a user's cluster.
 //!
-//! One reader per format fills a `Deployment`. Then `clusters` chooses a cluster, `topology` maps its nodes to
-//! simulated brokers, and `write` makes the text. Each step adds a remark for whatever it assumes, changes or skips.
+//! One reader per format fills a `Deployment`. Then `clusters` chooses a cluster, `brokers` and `topology` map its nodes
+//! to simulated ones, `topics` and `assignment` give its topics, and `write` makes the text. Where files of one rank
+//! disagree, `durability` decides. Each step adds a remark for whatever it assumes, changes or skips.
 //! Only checked values of settings with an effect are copied into a cluster, so no password or address is.
 //! The API is for Tribunal's own crates.
 #![doc(hidden)]
 
 mod affinity;
+mod assignment;
+mod brokers;
 mod clusters;
 mod compose;
 mod container;
 mod describe;
 mod dockerfile;
+mod durability;
 mod folder;
 mod generations;
 mod helm;
 mod images;
+mod kustomize;
 mod model;
 mod msk;
 mod properties;
@@ -29,6 +34,7 @@ mod shell;
 mod strimzi;
 #[cfg(test)]
 mod tests;
+mod topics;
 mod topology;
 mod variables;
 mod version;
@@ -37,6 +43,7 @@ mod yaml;
 
 use std::path::{Path, PathBuf};
 
+use tribunal_contract::SortedSet;
 use tribunal_language::files;
 
 use self::model::Deployment;
@@ -65,7 +72,7 @@ pub fn scenarios(
     versions: Versions,
 ) -> Result<(Written, Option<Written>), String> {
     let mut reader = Reader { versions, ..Reader::default() };
-    let read = paths.iter().try_for_each(|path| reader.path(path)).and_then(|()| reader.finish());
+    let read = reader.paths(paths).and_then(|()| reader.finish());
     let (mut deployment, services) = read.map_err(|why| remarks::printable(&why))?;
     let cluster = clusters::choose(&mut deployment, chosen_cluster)?;
     write::scenario(name, cluster, deployment, &services)
@@ -77,21 +84,42 @@ struct Reader {
     deployment: Deployment,
     versions: Versions,
     outputs: msk::Outputs,
-    project: compose::Project,
+    /// The compose files, each with its document.
+    project: Vec<(PathBuf, Yaml)>,
+    kustomizations: Vec<PathBuf>,
     resources: strimzi::Resources,
     values: helm::Values,
 }
 
 impl Reader {
-    fn path(&mut self, path: &Path) -> Result<(), String> {
-        if !path.is_dir() {
-            return self.file(path);
+    fn paths(&mut self, paths: &[PathBuf]) -> Result<(), String> {
+        let mut files = Vec::new();
+        for path in paths {
+            match path.is_dir() {
+                true => files.extend(folder::files(path, self.versions, &mut self.deployment.remarks)?),
+                false => files.push(path.clone()),
+            }
         }
-        folder::files(path, self.versions, &mut self.deployment.remarks)?.iter().try_for_each(|file| self.file(file))
+        let (mut seen, mut unknown) = (SortedSet::new(), Vec::new());
+        for path in files.iter().filter(|path| seen.insert(real_path(path))) {
+            // A file that overrides a few of Helm's values is recognized only after the file that it overrides.
+            match self.file(path) {
+                Err(why) if self.values.is_empty() && path.is_file() => unknown.push((path, why)),
+                other => other?,
+            }
+            if !self.values.is_empty() {
+                unknown.drain(..).try_for_each(|(path, _)| self.file(path))?;
+            }
+        }
+        unknown.into_iter().next().map_or(Ok(()), |(_, why)| Err(why))
     }
 
     fn file(&mut self, path: &Path) -> Result<(), String> {
         let (shown, text) = (path.display().to_string(), read_text(path)?);
+        if kustomize::is_kustomization(path) {
+            self.kustomizations.push(path.to_owned());
+            return Ok(());
+        }
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let is_yaml = ["json", "yaml", "yml"].contains(&extension.as_str());
         let format = if !is_yaml && describe::is_output(&text) {
@@ -116,8 +144,10 @@ impl Reader {
             } else if self.outputs.add(shown, document, &mut self.deployment.remarks)? {
                 "Amazon MSK"
             } else if compose::is_project(document) {
-                self.project.add(path, document)?;
+                self.project.push((path.to_owned(), document.clone()));
                 "compose file"
+            } else if describe::read_reassignment(shown, document, &mut self.deployment)? {
+                "kafka-reassign-partitions"
             } else if self.values.add(shown, document, self.versions.chart_version.is_some()) {
                 "values of Bitnami's Helm chart"
             } else {
@@ -134,9 +164,11 @@ impl Reader {
 
     fn finish(mut self) -> Result<(Deployment, services::Services), String> {
         self.outputs.finish(&mut self.deployment);
+        kustomize::read(&self.kustomizations, &mut self.resources, &mut self.deployment)?;
         self.resources.finish(self.versions.strimzi_version, &mut self.deployment)?;
         self.values.finish(self.versions.chart_version, &mut self.deployment)?;
-        let services = container::read(self.project, &mut self.deployment)?;
+        let services = container::read(compose::Project::of(&self.project)?, &mut self.deployment)?;
+        self.deployment.sort();
         Ok((self.deployment, services))
     }
 }
@@ -149,11 +181,21 @@ fn read_text(path: &Path) -> Result<String, String> {
     Ok(text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{feff}', '\u{200b}'], ""))
 }
 
+/// One name for all paths of a file.
+fn real_path(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+/// Whether a file's name says that it changes another one, as `compose.override.yml` does.
+fn has_override_name(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().contains("override"))
+}
+
 fn refusal(path: &str, what: &str) -> String {
     format!(
-        "{path} is {what}. --from reads compose files, Strimzi resources, Bitnami's Helm values, the .properties of \
-         brokers, producers and consumers, and the output of `kafka-topics --describe`, `kafka-configs --describe` \
-         and `aws kafka describe-cluster`"
+        "{path} is {what}. --from reads compose files, Strimzi resources, kustomizations, Bitnami's Helm values, the \
+         .properties of brokers, producers and consumers, and the output of `kafka-topics --describe`, \
+         `kafka-configs --describe` and `aws kafka describe-cluster`"
     )
 }
 

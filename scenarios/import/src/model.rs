@@ -1,7 +1,7 @@
 //! A deployment as its files describe it, whatever their format and whatever can be simulated.
 
 use tribunal_common::settings::{self, items};
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
 use crate::remarks::Remarks;
 use crate::version::Version;
@@ -51,10 +51,14 @@ pub(crate) struct Cluster {
 pub(crate) struct Node {
     pub(crate) name: String,
     pub(crate) count: u32,
+    /// The ids that an operator or chart gives to the first of them.
+    pub(crate) ids: Vec<u32>,
     pub(crate) role: Role,
     pub(crate) racks: Racks,
     /// Its release of Kafka, if the files name one.
     pub(crate) release: Option<Version>,
+    /// The cluster's `metadata.version`, if the files name one.
+    pub(crate) metadata_version: Option<Version>,
     /// Whether its storage is deleted with its pod.
     pub(crate) is_ephemeral: bool,
     pub(crate) settings: Entries,
@@ -87,6 +91,8 @@ pub(crate) struct Topic {
     /// None if the files do not say.
     pub(crate) partitions: Option<u32>,
     pub(crate) replication: Option<u32>,
+    /// The real ids of each listed partition's replicas, the preferred leader first. No list is empty.
+    pub(crate) lists: SortedMap<u32, Vec<u32>>,
     pub(crate) settings: Entries,
 }
 
@@ -101,7 +107,49 @@ pub(crate) struct Entry {
     pub(crate) place: String,
 }
 
+impl Deployment {
+    /// Orders what single files have added by its content, so that the order of the files cannot matter.
+    pub(crate) fn sort(&mut self) {
+        self.single_nodes.stable_sort_by_key(|node| (node.id().is_none(), node.id(), node.settings.content()));
+        self.producers.stable_sort_by_key(|one| {
+            (crate::durability::rank("acks", one.get("acks").unwrap_or("all")), one.content())
+        });
+        self.consumers.stable_sort_by_key(|one| (one.get("group.id").map(str::to_owned), one.content()));
+    }
+}
+
+impl Topic {
+    /// Applies a value of `--replica-assignment`, such as `1:2,2:3`. With variables in it, only its shape counts.
+    pub(crate) fn assigned(self, assignment: &str) -> Topic {
+        let lists = Vec::from_iter(items(assignment).map(|list| Vec::from_iter(list.split(':'))));
+        let Some(shortest) = lists.iter().map(Vec::len).min() else { return self };
+        let ids = |list: &Vec<&str>| list.iter().map(|id| id.trim().parse().ok()).collect::<Option<Vec<u32>>>();
+        let partitions = Some(lists.len() as u32);
+        match (0..).zip(&lists).map(|(index, list)| Some((index, ids(list)?))).collect() {
+            Some(lists) => Topic { partitions, replication: None, lists, ..self },
+            // One variable may stand for the whole value.
+            None if !assignment.contains([',', ':']) => Topic { partitions: None, replication: None, ..self },
+            None => Topic { partitions, replication: Some(shortest as u32), ..self },
+        }
+    }
+
+    /// The replicas of the partition that has the most.
+    pub(crate) fn most_replicas(&self) -> Option<u32> {
+        let has_unlisted = self.partitions != Some(self.lists.len() as u32);
+        self.lists.values().map(|list| list.len() as u32).chain(self.replication.filter(|_| has_unlisted)).max()
+    }
+
+    /// The replicas of the partition that has the fewest.
+    pub(crate) fn fewest_replicas(&self) -> Option<u32> {
+        self.lists.values().map(|list| list.len() as u32).chain(self.replication).min()
+    }
+}
+
 impl Entries {
+    fn content(&self) -> Vec<(String, String)> {
+        self.0.iter().map(|(name, entry)| (name.clone(), entry.value.clone())).collect()
+    }
+
     pub(crate) fn of(pairs: &[(&str, &str)], place: &str) -> Entries {
         let mut entries = Entries::default();
         pairs.iter().for_each(|(name, value)| entries.set(name, value, place));
@@ -176,9 +224,11 @@ impl Node {
         let mut node = Node {
             name: name.to_owned(),
             count: 1,
+            ids: Vec::new(),
             role: role.flatten().unwrap_or(Role::Broker),
             racks: settings.get("broker.rack").map_or(Racks::None, |rack| Racks::Named(vec![rack.to_owned()])),
             release: None,
+            metadata_version: None,
             is_ephemeral: false,
             settings,
             defaults: Entries::default(),

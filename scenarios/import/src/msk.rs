@@ -118,7 +118,7 @@ fn choose<'r>(
     let is_foreign = |given: &Revision| running.is_some_and(|own| given.arn.is_some() && given.arn != own.arn);
     let is_running = |given: &Revision| running.is_some_and(|own| own.number == given.number);
     let fitting = all.iter().filter(|(given, _)| !is_foreign(given));
-    let chosen = fitting.max_by_key(|(given, _)| (is_running(given), given.number));
+    let chosen = fitting.max_by_key(|(given, node)| (is_running(given), given.number, &node.name));
     for (_, other) in all.iter().filter(|other| chosen.is_none_or(|chosen| !std::ptr::eq(*other, chosen))) {
         remarks.list("left out, because the cluster has another configuration or revision", &other.name);
     }

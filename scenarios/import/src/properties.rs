@@ -151,7 +151,7 @@ fn client(file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&
         (true, false) => "producer settings",
         (false, true) => "consumer settings",
         (false, false) => {
-            crate::settings::merge(&mut deployment.all_clients, &all, Scope::Group, &mut deployment.remarks);
+            crate::durability::merge(&mut deployment.all_clients, &all, Scope::Group, &mut deployment.remarks);
             "settings of all clients"
         }
     })

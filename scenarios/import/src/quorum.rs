@@ -85,6 +85,11 @@ impl Quorum {
     }
 }
 
+/// The ids in the longest `controller.quorum.voters`.
+pub(crate) fn voter_ids(cluster: &Cluster) -> SortedSet<u32> {
+    longest(cluster, "controller.quorum.voters", &mut Remarks::default()).iter().filter_map(|voter| voter.id).collect()
+}
+
 /// A broker cannot use the servers of an ensemble that it has no address of.
 fn connected_servers(cluster: &Cluster, remarks: &mut Remarks) -> u32 {
     let lists = || cluster.nodes.iter().filter_map(|node| node.settings.get("zookeeper.connect"));

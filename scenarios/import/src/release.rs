@@ -4,6 +4,7 @@ use tribunal_contract::SortedSet;
 
 use crate::images::Image;
 use crate::model::{Cluster, Deployment, Node};
+use crate::remarks::Remarks;
 use crate::version::Version;
 
 pub(crate) const SIMULATED: Version = Version::of(4, 1);
@@ -55,6 +56,16 @@ pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<V
         deployment.remarks.say(sentence);
     }
     releases.first().copied()
+}
+
+/// Whether a release that has eligible leader replicas by default runs without them, since its metadata version is older.
+pub(crate) fn lacks_eligible_leaders(cluster: &Cluster, release: Option<Version>, remarks: &mut Remarks) -> bool {
+    let stated = cluster.nodes.iter().filter_map(|node| node.metadata_version).min();
+    let older = stated.filter(|stated| !stated.is_at_least(4, 1) && release.unwrap_or(SIMULATED).is_at_least(4, 1));
+    let said = |older: &Version| {
+        remarks.say(format!("the metadata version is {older}, so eligible leader replicas are off (KIP-966)"))
+    };
+    older.inspect(said).is_some()
 }
 
 /// The world that runs a release. Before 3.3, Kafka needs ZooKeeper.

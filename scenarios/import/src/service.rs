@@ -46,7 +46,7 @@ pub(crate) enum Condition {
     Started,
 }
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(crate) enum Mount {
     Path(PathBuf),
     /// The name of a top-level config.
@@ -62,15 +62,38 @@ impl Service {
         [&self.from_image, &self.from_files, &self.environment].into_iter().flat_map(Variables::clone).collect()
     }
 
+    /// Whether it has an image to start from.
+    pub(crate) fn is_whole(&self) -> bool {
+        !self.image.is_empty() || self.build.is_some()
+    }
+
+    /// Whether two definitions of a service are alternatives: their order would matter, or each is whole and has
+    /// variables that the other lacks.
+    pub(crate) fn contradicts(&self, other: &Service) -> bool {
+        let texts = |of: &Service| {
+            [&of.image, &of.entrypoint, &of.command, of.replicas.as_ref().unwrap_or(&String::new())].map(String::clone)
+        };
+        let (own, others) = (self.variables(), other.variables());
+        let has_more = |one: &Variables, other: &Variables| one.keys().any(|name| !other.contains_key(name));
+        texts(self).iter().zip(&texts(other)).any(|(a, b)| !a.is_empty() && !b.is_empty() && a != b)
+            || self.build.as_ref().zip(other.build.as_ref()).is_some_and(|(a, b)| a != b)
+            || own.iter().any(|(name, value)| others.get(name).is_some_and(|other| other != value))
+            || self.mounts.iter().any(|(target, mount)| other.mounts.get(target).is_some_and(|other| other != mount))
+            || self.is_whole() && other.is_whole() && has_more(&own, &others) && has_more(&others, &own)
+    }
+
     /// Merges one key of a definition. Its paths are relative to `folder`.
     pub(crate) fn set(&mut self, key: &str, value: &Yaml, folder: &Path, variables: &Variables) {
         if matches!(value, Yaml::Replace(_)) {
             match key {
                 "build" => (self.build, self.build_args) = Default::default(),
                 "configs" => self.mounts.retain(|_, mount| !matches!(mount, Mount::Config(_))),
+                "depends_on" => self.depends_on.clear(),
                 "deploy" => (self.replicas, self.is_on_every_host) = (None, false),
                 "env_file" => (self.from_files, self.missing) = Default::default(),
                 "environment" => self.environment.clear(),
+                "healthcheck" => self.health_check.clear(),
+                "links" => self.links.clear(),
                 "profiles" => self.profiles.clear(),
                 "volumes" => self.mounts.retain(|_, mount| matches!(mount, Mount::Config(_))),
                 _ => {}
@@ -83,6 +106,9 @@ impl Service {
                 let (context, name) = self.build.take().unwrap_or((folder.to_owned(), "Dockerfile".to_owned()));
                 let context = value.text().or(value["context"].text()).map_or(context, |own| folder.join(own));
                 self.build = value.is_set().then(|| (context, owned(&value["dockerfile"]).pop().unwrap_or(name)));
+                if matches!(value["args"], Yaml::Replace(_)) {
+                    self.build_args.clear();
+                }
                 assign(&mut self.build_args, &value["args"], variables);
             }
             "command" => (self.command, self.words[1]) = (value.texts().join(" "), words()),
@@ -95,7 +121,8 @@ impl Service {
                 self.depends_on.extend(owned(value).into_iter().map(|name| (name, Condition::Started)));
                 self.depends_on.extend(value.pairs().map(|(name, of)| (name.to_owned(), condition(of))));
             }
-            "healthcheck" => {
+            "healthcheck" if value["disable"].flag() == Some(true) => self.health_check.clear(),
+            "healthcheck" if value.has_any("test") => {
                 self.health_check = match &value["test"].texts()[..] {
                     [] | ["NONE"] => Vec::new(),
                     ["CMD", words @ ..] => words.iter().map(|word| (*word).to_owned()).collect(),

@@ -6,9 +6,9 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::internal::{Scenario, Source};
 use tribunal_language::settings::{Scope, is_name};
 
-use crate::is_in;
 use crate::model::{Cluster, Deployment, Entries, Entry, Node, Role, is_unresolved};
 use crate::remarks::Remarks;
+use crate::{durability, is_in};
 
 pub(crate) const NOT_SIMULATED: &str = "not simulated, although they may affect results";
 pub(crate) const UNRESOLVED: &str = "left out, because a variable gives the value";
@@ -48,6 +48,7 @@ pub(crate) fn of_brokers(mut all: Entries, cluster: &Cluster, deployment: &mut D
     let reads =
         |node: &Node, name: &str| if is_of_controllers(name) { node.role != Role::Broker } else { node.is_broker() };
     let nodes = || cluster.nodes.iter().chain(&*single_nodes);
+    let mut of_running = Entries::default();
     for (id, entries) in &*reported {
         // A broker that is no controller reports its own value of a controller's setting, which nothing uses.
         let votes = nodes().any(|node| node.id() == Some(*id) && node.role != Role::Broker);
@@ -56,20 +57,31 @@ pub(crate) fn of_brokers(mut all: Entries, cluster: &Cluster, deployment: &mut D
         };
         let mut used = entries.clone();
         used.0.retain(|name, _| !is_overruled(name));
-        merge(&mut all, &used, Scope::Broker, remarks);
+        durability::merge(&mut of_running, &used, Scope::Broker, remarks);
     }
+    merge(&mut all, &of_running, Scope::Broker, remarks);
     merge(&mut all, reported_defaults, Scope::Broker, remarks);
+    // Without a file that lists the nodes, all properties files have one rank.
+    let (peers, others) = single_nodes.split_at(if cluster.is_partial { single_nodes.len() } else { 0 });
     for name in OF_DURABILITY.split(' ') {
-        let readers = cluster.nodes.iter().filter(|node| reads(node, name));
+        let readers = cluster.nodes.iter().chain(peers.iter().filter(|node| node.settings.has_any(name)));
+        let readers = readers.filter(|node| reads(node, name));
+        // A file that adds settings completes the nodes that lack them.
+        let is_added = peers.iter().any(|node| node.settings.has_any(name));
+        let readers = readers.filter(|node| !is_added || node.settings.has_any(name));
         if let Some(weakest) = weakest(name, readers).filter(|_| !all.has_any(name)) {
             all.0.insert(name.to_owned(), weakest);
         }
     }
     for is_read in [true, false] {
-        for node in nodes() {
-            let mut own = node.settings.clone();
-            own.0.retain(|name, _| reads(node, name) == is_read);
-            merge(&mut all, &own, Scope::Broker, remarks);
+        for rank in [Vec::from_iter(cluster.nodes.iter().chain(peers)), others.iter().collect()] {
+            let mut of_rank = Entries::default();
+            for node in rank {
+                let mut own = node.settings.clone();
+                own.0.retain(|name, _| reads(node, name) == is_read);
+                durability::merge(&mut of_rank, &own, Scope::Broker, remarks);
+            }
+            merge(&mut all, &of_rank, Scope::Broker, remarks);
         }
     }
     for (name, _) in all.0.iter().filter(|(name, entry)| Scope::Broker.uses(name, &entry.value) == Ok(true)) {
@@ -96,9 +108,7 @@ fn weakest<'n>(name: &str, nodes: impl Iterator<Item = &'n Node> + Clone) -> Opt
     nodes.clone().find(|node| node.settings.has_any(name))?;
     let default = Entry { value: settings::broker(name)?.default?.to_owned(), place: "Kafka's default".to_owned() };
     let values = nodes.map(|node| node.settings.0.get(name).or(node.defaults.0.get(name)).unwrap_or(&default));
-    values
-        .min_by_key(|entry| (!entry.value.eq_ignore_ascii_case("true"), entry.value.parse().unwrap_or(u32::MAX)))
-        .cloned()
+    values.min_by_key(|entry| durability::rank(name, &entry.value)).cloned()
 }
 
 fn placed(name: &str, entry: &Entry) -> String {

@@ -5,6 +5,7 @@ use tribunal_contract::SortedSet;
 use crate::is_in;
 use crate::model::{Entries, Topic};
 use crate::variables::{self, Variables};
+use crate::version::Version;
 
 /// The words of each simple command. Quotes are dropped, so that the commands inside `sh -c '…'` count too.
 #[derive(Default)]
@@ -28,6 +29,19 @@ fn values<'w>(words: &'w [String], flag: &'w str) -> impl Iterator<Item = &'w st
 fn settings(words: &[String], flag: &str, service: &str) -> Entries {
     let pairs = Vec::from_iter(values(words, flag).filter_map(|pair| pair.split_once('=')));
     Entries::of(&pairs, &format!("--{flag} of {service}"))
+}
+
+/// The value of `--replica-assignment`, which may have spaces around its commas and colons.
+fn replica_assignment(words: &[String]) -> String {
+    let Some(at) = words.iter().rposition(|word| word.contains("-replica-assignment")) else { return String::new() };
+    let mut list = values(&words[at..], "replica-assignment").next().unwrap_or_default().to_owned();
+    for word in words.iter().skip(at + if words[at].contains('=') { 1 } else { 2 }) {
+        if !list.ends_with([',', ':']) && !word.starts_with([',', ':']) {
+            break;
+        }
+        list += word.trim_end_matches(')');
+    }
+    list
 }
 
 impl Script {
@@ -102,6 +116,12 @@ impl Script {
         settings(&self.0.concat(), "override", service)
     }
 
+    /// The metadata version with which it formats a node's storage.
+    pub(crate) fn metadata_version(&self) -> Option<Version> {
+        let formats = self.0.iter().filter(|words| words.iter().any(|word| program(word) == "kafka-storage"));
+        formats.flat_map(|words| values(words, "release-version")).find_map(Version::parse)
+    }
+
     /// The topics that it creates, each with the address that it sends the request to.
     pub(crate) fn topics(&self, service: &str) -> Vec<(Topic, String)> {
         let (mut topics, mut looped) = (Vec::new(), None);
@@ -113,18 +133,15 @@ impl Script {
             }
             let value = |flag| values(words, flag).last();
             let (Some(_), Some(name)) = (value("create"), value("topic")) else { continue };
-            let assignment = value("replica-assignment").map(|list| Vec::from_iter(list.split(',')));
-            let number = |flag, assigned: fn(&Vec<&str>) -> usize| {
-                value(flag)
-                    .and_then(|number| number.parse().ok())
-                    .or(assignment.as_ref().map(|list| assigned(list) as u32))
-            };
+            let number = |flag| value(flag).and_then(|number| number.parse().ok());
             let topic = Topic {
                 name: name.to_owned(),
-                partitions: number("partitions", |list| list.len()),
-                replication: number("replication-factor", |list| list[0].split(':').count()),
+                partitions: number("partitions"),
+                replication: number("replication-factor"),
                 settings: settings(words, "config", service),
+                ..Topic::default()
             };
+            let topic = topic.assigned(&replica_assignment(words));
             let address = value("bootstrap-server").or(value("zookeeper")).unwrap_or_default();
             let is_plain =
                 |names: &[String]| topics.len() < 10_000 && names.iter().all(|name| !name.contains(['$', '`', '{']));

@@ -1,6 +1,11 @@
 //! Reads Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic` resources.
 
+mod repeated;
+
+use std::path::{Path, PathBuf};
+
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_language::MAX_BROKERS;
 use tribunal_language::internal::Aspect;
 
 use crate::generations::{Generation, Tool};
@@ -27,6 +32,7 @@ pub(crate) struct Resources {
     others: SortedMap<String, SortedSet<String>>,
 }
 
+#[derive(Clone)]
 struct Resource {
     path: String,
     yaml: Yaml,
@@ -34,6 +40,12 @@ struct Resource {
 
 pub(crate) fn is_resource(document: &Yaml) -> bool {
     document["kind"].text().is_some() && document.has_any("apiVersion metadata items")
+}
+
+/// Whether it is one of the resources that describe a cluster.
+pub(crate) fn is_of_cluster(document: &Yaml) -> bool {
+    is_in("Kafka KafkaNodePool KafkaTopic", document["kind"].text().unwrap_or_default())
+        && document["apiVersion"].text().is_none_or(|version| version.starts_with("kafka.strimzi.io/"))
 }
 
 impl Resource {
@@ -63,6 +75,25 @@ impl Resource {
         named.and_then(Version::parse).or_else(|| crate::release::of_image(kafka["image"].text()?))
     }
 
+    fn metadata_version(&self) -> Option<Version> {
+        let stated = [&self.yaml["spec"]["kafka"]["metadataVersion"], &self.yaml["status"]["kafkaMetadataVersion"]];
+        stated.into_iter().filter_map(Yaml::text).filter_map(Version::parse).min()
+    }
+
+    /// The ids of a pool's nodes, as far as its status or its annotation gives them.
+    fn node_ids(&self) -> Vec<u32> {
+        let running = Vec::from_iter(self.yaml["status"]["nodeIds"].items().iter().filter_map(Yaml::number));
+        if !running.is_empty() {
+            return running;
+        }
+        let next = self.yaml["metadata"]["annotations"]["strimzi.io/next-node-ids"].texts().join(",");
+        let range = |item: &str| {
+            let (first, last) = item.split_once('-').unwrap_or((item, item));
+            Some(first.trim().parse::<u32>().ok()?..=last.trim().parse().ok()?)
+        };
+        next.split(['[', ',', ']']).filter_map(range).flatten().take(MAX_BROKERS as usize).collect()
+    }
+
     fn place(&self, key: &str) -> String {
         format!("{}: {key} of {} {}", self.path, self.kind(), self.name())
     }
@@ -74,14 +105,21 @@ impl Resources {
         self.all.is_empty() && !self.others.is_empty()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Drops the resources of these files, which a kustomization has read.
+    pub(crate) fn forget(&mut self, files: &SortedSet<PathBuf>) {
+        self.all.retain(|one| !files.contains(&crate::real_path(Path::new(&one.path))));
+    }
+
     pub(crate) fn add(&mut self, path: &str, document: &Yaml) {
         let (kind, version) = (document["kind"].text().unwrap_or_default(), document["apiVersion"].text());
         if kind.ends_with("List") || kind == "Template" {
             self.others.entry(path.to_owned()).or_default();
             document["items"].items().iter().chain(document["objects"].items()).for_each(|item| self.add(path, item));
-        } else if is_in("Kafka KafkaNodePool KafkaTopic", kind)
-            && version.is_none_or(|version| version.starts_with("kafka.strimzi.io/"))
-        {
+        } else if is_of_cluster(document) {
             self.all.push(Resource { path: path.to_owned(), yaml: document.clone() });
         } else {
             self.others
@@ -108,13 +146,8 @@ impl Resources {
         if given.is_some() && self.all.is_empty() {
             return Err(STRIMZI.unused());
         }
-        let mut unique = SortedMap::new();
-        for one in &self.all {
-            if unique.insert((one.kind(), one.name(), one.namespace(), one.cluster()), one).is_some() {
-                deployment.remarks.list("repeated resources, of which the last counts", one.name());
-            }
-        }
-        let groups = group(unique.into_values(), &mut deployment.remarks)?;
+        let unique = repeated::merged(self.all, &mut deployment.remarks);
+        let groups = group(unique.iter(), &mut deployment.remarks)?;
         for members in &groups {
             let reported = members[0].yaml["status"]["operatorLastSuccessfulVersion"].text().and_then(Version::parse);
             let mut cluster = match given.or(reported) {
@@ -221,7 +254,13 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
         let spec = &pool.yaml["spec"];
         let role = Role::of(&spec["roles"].texts().join(","))
             .ok_or_else(|| pool.place("spec.roles") + " must have broker, controller or both")?;
-        pools.push((pool.name(), spec, role, spec["replicas"].count(&pool.place("spec.replicas"), None)?));
+        pools.push((
+            pool.name(),
+            pool.node_ids(),
+            spec,
+            role,
+            spec["replicas"].count(&pool.place("spec.replicas"), None)?,
+        ));
     }
     if first.kind() != "Kafka" {
         cluster
@@ -242,6 +281,7 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
         }
         pools.push((
             first.name(),
+            Vec::new(),
             kafka,
             Role::Broker,
             kafka["replicas"].count(&first.place("spec.kafka.replicas"), None)?,
@@ -249,7 +289,7 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
     } else if kafka["replicas"].is_set() {
         cluster.remarks.say("spec.kafka.replicas is not used, because node pools replace it");
     }
-    for (name, spec, role, count) in pools.into_iter().filter(|(.., count)| *count > 0) {
+    for (name, ids, spec, role, count) in pools.into_iter().filter(|(.., count)| *count > 0) {
         let volumes = spec["storage"]["volumes"].items();
         let is_ephemeral =
             volumes.iter().chain([&spec["storage"]]).any(|volume| volume["type"].text() == Some("ephemeral"));
@@ -266,7 +306,9 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
             count,
             role,
             racks: racks(&kafka["rack"], template("pod"), template("kafkaContainer")),
+            ids,
             release: first.release(),
+            metadata_version: first.metadata_version(),
             is_ephemeral,
             ..Node::new(name, settings.clone())
         });
@@ -300,5 +342,6 @@ fn topic(resource: &Resource) -> Topic {
         partitions: spec["partitions"].number(),
         replication: spec["replicas"].number(),
         settings: spec["config"].settings(&resource.path),
+        ..Topic::default()
     }
 }

@@ -1,7 +1,11 @@
 //! Imports of small files. The modules have one kind of input each.
 
+mod assignment;
 mod compose;
+mod compose_files;
 mod helm;
+mod kustomize;
+mod order;
 mod output;
 mod production;
 mod strimzi;
@@ -27,15 +31,30 @@ fn import_with(
     cluster: Option<&str>,
     versions: Versions,
 ) -> Result<Imported, String> {
+    import_paths(&Vec::from_iter(given.iter().map(|(name, _)| *name)), &[given, beside].concat(), cluster, versions)
+}
+
+fn import_paths(
+    given: &[&str],
+    tree: &[(&str, &str)],
+    cluster: Option<&str>,
+    versions: Versions,
+) -> Result<Imported, String> {
     let folder = tempfile::tempdir().unwrap();
-    for (name, text) in given.iter().chain(beside) {
+    for (name, text) in tree {
         std::fs::create_dir_all(folder.path().join(name).parent().unwrap()).unwrap();
         std::fs::write(folder.path().join(name), text).unwrap();
     }
-    let paths = Vec::from_iter(given.iter().map(|(name, _)| folder.path().join(name)));
-    let (text, said) = crate::scenario("s", &paths, cluster, versions)?;
-    let said = said.replace(&format!("{}/", folder.path().display()), "");
+    let paths = Vec::from_iter(given.iter().map(|name| folder.path().join(name)));
+    let short = |text: String| text.replace(&format!("{}/", folder.path().display()), "");
+    let (text, said) = crate::scenario("s", &paths, cluster, versions).map_err(short)?;
+    let said = short(said);
     Ok(Imported { scenario: Scenario::parse(Source::new("s", &*text)).unwrap(), text, said })
+}
+
+/// Imports the files or folders `given` from a tree of files.
+fn import_from(given: &[&str], tree: &[(&str, &str)]) -> Result<Imported, String> {
+    import_paths(given, tree, None, Versions::default())
 }
 
 fn import(given: &[(&str, &str)]) -> Imported {
@@ -44,11 +63,21 @@ fn import(given: &[(&str, &str)]) -> Imported {
 
 #[track_caller]
 fn refused(name: &str, text: &str, why: &str) {
-    let error = try_import(&[(name, text)], &[], None).map(|imported| imported.said).unwrap_err();
+    stops(try_import(&[(name, text)], &[], None), why);
+}
+
+#[track_caller]
+fn stops(result: Result<Imported, String>, why: &str) {
+    let error = result.map(|imported| imported.said).unwrap_err();
     assert!(error.contains(why), "{error}");
 }
 
 impl Imported {
+    /// The scenario without its comments, which name the files.
+    fn bare(&self) -> String {
+        Vec::from_iter(self.text.lines().filter(|line| !line.starts_with('#'))).join("\n")
+    }
+
     #[track_caller]
     fn shape(&self, brokers: u32, voters: u32, racks: &str) -> &Imported {
         let cluster = &self.scenario.cluster;

@@ -1,13 +1,16 @@
 //! Writes the scenario and the summary for one cluster of a deployment.
 
-use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_contract::{SortedSet, StableSort};
+use tribunal_language::MAX_BROKERS;
 use tribunal_language::internal::{self, Aspect, Scenario, Source};
 use tribunal_language::settings::Scope;
 
 use crate::Written;
+use crate::assignment::Assignment;
 use crate::model::{Cluster, Deployment, Entries, Entry, Topic, is_plain};
 use crate::remarks::{Remarks, counted, joined};
 use crate::settings::{self, Filter};
+use crate::topics::{self, Internal, OFFSETS, TRANSACTIONS};
 use crate::topology::Topology;
 use crate::version::Version;
 
@@ -15,6 +18,9 @@ use crate::version::Version;
 const MAX_PARTITIONS: u32 = 10_000;
 const MAX_REPLICAS: u32 = 500_000;
 const MAX_TOPIC_BYTES: usize = 3 << 20;
+
+/// Replica lists may take what the topics leave of this.
+const MAX_BYTES_WITH_LISTS: usize = 7 << 19;
 
 /// More than Kafka has settings.
 const MAX_NOT_SIMULATED: usize = 400;
@@ -31,12 +37,20 @@ pub(crate) fn scenario(
     mut deployment: Deployment,
     services: &crate::services::Services,
 ) -> Result<(Written, Option<Written>), String> {
-    let mut topics = merge_topics(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
-    let (internal, offsets_min_insync) = take_internal(&mut topics, &mut deployment.remarks);
-    let mut of_brokers = settings::of_brokers(internal, &cluster, &mut deployment);
+    let mut topics =
+        topics::merge(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
+    let mut internal = topics::take_internal(&mut topics, &mut deployment.remarks);
+    let mut of_brokers = settings::of_brokers(std::mem::take(&mut internal.settings), &cluster, &mut deployment);
+    if cluster.nodes.is_empty() && deployment.single_nodes.is_empty() && deployment.reported.is_empty() {
+        deployment.remarks.say(
+            "no file has the brokers' settings, so they have no racks, and Kafka's defaults for what the topics do not show, \
+             such as the replicas of unlisted internal topics",
+        );
+    }
     let factors = FACTORS.iter().chain(&["min.insync.replicas"]).filter_map(|name| of_brokers.number(name));
-    let replication = factors.chain(topics.values().filter_map(|topic| topic.replication)).max().unwrap_or(0);
-    let topology = Topology::of(&cluster, replication, &mut deployment);
+    let replication = factors.chain(topics.values().filter_map(Topic::most_replicas)).max().unwrap_or(0);
+    let assigned = topics.values().chain(&internal.topics).flat_map(|topic| topic.lists.values().flatten().copied());
+    let topology = Topology::of(&cluster, replication, &assigned.collect(), &mut deployment);
     let release = crate::release::remark(&cluster, &mut deployment);
     if topology.has_zookeeper {
         let default = if release.is_some_and(|release| !release.is_at_least(2, 5)) { "6000" } else { "18000" };
@@ -60,8 +74,9 @@ pub(crate) fn scenario(
         filter: Filter::default(),
     };
     writer.filter.remarks.extend(&deployment.remarks);
-    writer.cluster(offsets_min_insync);
-    let topic = writer.topics(topics.into_values().collect());
+    let lacks_eligible_leaders = crate::release::lacks_eligible_leaders(&cluster, release, &mut writer.filter.remarks);
+    writer.cluster(internal.offsets_min_insync, lacks_eligible_leaders);
+    let topic = writer.topics(topics.into_values().collect(), &internal);
     let mut remarks = Remarks::default();
     let service = services.tables(&cluster, &mut remarks).map(|apps| {
         let notes = Vec::from_iter(remarks.lines().map(|line| format!("note: {line}")));
@@ -75,55 +90,6 @@ pub(crate) fn scenario(
     });
     writer.workloads(&topic, deployment);
     Ok((writer.finish(name, &topic)?, service))
-}
-
-fn merge_topics(all: impl Iterator<Item = Topic>, remarks: &mut Remarks) -> SortedMap<String, Topic> {
-    let mut topics = SortedMap::new();
-    for Topic { name, partitions, replication, settings } in all {
-        if !name.chars().all(is_plain) || name.len() > 249 || ["", ".", ".."].contains(&name.as_str()) {
-            remarks.list("topics left out, because Kafka refuses their names", format!("`{name:.60}`"));
-            continue;
-        }
-        let topic = topics.entry(name.clone()).or_insert_with(|| Topic { name, ..Topic::default() });
-        for (kept, other) in [(&mut topic.partitions, partitions), (&mut topic.replication, replication)] {
-            if other.is_some_and(|other| other > 0 && *kept.get_or_insert(other) != other) {
-                remarks.list("topics that are described with different sizes, of which the first is used", &topic.name);
-            }
-        }
-        settings::merge(&mut topic.settings, &settings, Scope::Topic, remarks);
-    }
-    topics
-}
-
-/// Turns internal topics into the broker settings that create them, and the offsets topic's `min.insync.replicas`.
-fn take_internal(topics: &mut SortedMap<String, Topic>, remarks: &mut Remarks) -> (Entries, Option<u32>) {
-    let (mut all, mut offsets_min_insync) = (Entries::default(), None);
-    for (name, topic) in topics.extract_if(.., |name, _| name.starts_with("__")) {
-        let prefix = match name.as_str() {
-            "__consumer_offsets" => "offsets.topic",
-            "__transaction_state" => "transaction.state.log",
-            _ => {
-                remarks.list("internal topics that are left out", name);
-                continue;
-            }
-        };
-        let mut numbers = vec![("num.partitions", topic.partitions), ("replication.factor", topic.replication)];
-        for (setting, entry) in &topic.settings.0 {
-            let default = tribunal_common::settings::topic(setting).and_then(|known| known.default);
-            match (setting.as_str(), topic.settings.number(setting)) {
-                ("min.insync.replicas", least @ Some(1..)) if prefix == "offsets.topic" => offsets_min_insync = least,
-                ("min.insync.replicas", least @ Some(1..)) => numbers.push(("min.isr", least)),
-                ("segment.bytes", bytes @ Some(_)) => numbers.push(("segment.bytes", bytes)),
-                ("cleanup.policy", _) if entry.value == "compact" => {}
-                (setting, _) if setting != "cleanup.policy" && default == Some(&entry.value) => {}
-                _ => remarks.list(format!("settings of {name} that are left out"), setting),
-            }
-        }
-        for (setting, number) in numbers {
-            number.inspect(|number| all.set(&format!("{prefix}.{setting}"), &number.to_string(), &name));
-        }
-    }
-    (all, offsets_min_insync)
 }
 
 struct Writer {
@@ -141,7 +107,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn cluster(&mut self, offsets_min_insync: Option<u32>) {
+    fn cluster(&mut self, offsets_min_insync: Option<u32>, lacks_eligible_leaders: bool) {
         for name in FACTORS {
             if let Some(factor) = self.of_brokers.number(name).filter(|factor| *factor > self.topology.brokers) {
                 let factor = self.replication(name, factor);
@@ -156,28 +122,57 @@ impl Writer {
             text.extend((!racks.is_empty()).then(|| format!("{key} = {racks:?}\n")));
         }
         text += "fault_atlas = false # Faults happen as written, even if they lose data.\n";
-        let replicas = self.of_brokers.number(FACTORS[1]).filter(|factor| *factor > 0);
-        if replicas.is_none() && brokers < 3 {
-            self.filter
-                .remarks
-                .say(format!("{} is {brokers} here; Kafka's default of 3 needs more brokers", FACTORS[1]));
-            let remarks = &mut self.filter.remarks;
-            // A managed service creates its internal topics to fit.
-            if !remarks.assumed.contains(&Aspect::Brokers) && !remarks.unchangeable.contains(&Aspect::Racks) {
-                remarks.risk(
-                    "no consumer group can work unless this default is lowered outside these files, because \
-                     __consumer_offsets needs as many brokers",
-                    format!("{}=3", FACTORS[1]),
-                );
-            }
+        text.extend(lacks_eligible_leaders.then_some("features = { \"eligible.leader.replicas.version\" = 0 }\n"));
+        let replicas = self.internal_replicas(FACTORS[1], OFFSETS, "no consumer group can work");
+        let least = self.min_insync(OFFSETS, offsets_min_insync, replicas.unwrap_or(brokers.min(3)));
+        if let Some(replicas) = self.internal_replicas(FACTORS[2], TRANSACTIONS, "no transaction can start") {
+            self.min_insync(
+                TRANSACTIONS,
+                self.of_brokers.number("transaction.state.log.min.isr").or(Some(2)),
+                replicas,
+            );
         }
-        let least = self.min_insync("__consumer_offsets", offsets_min_insync, replicas.unwrap_or(brokers.min(3)));
         let settings = self.filter.table("cluster", Scope::Broker, &self.of_brokers, &format!("{TRIAL}{text}"));
         if offsets_min_insync.is_some() {
             text += &format!("offsets_min_insync = {least}\n");
         }
         self.trial = format!("{TRIAL}{text}{settings}");
         (self.head, self.text) = (text, settings);
+    }
+
+    /// The replication factor that the files give an internal topic. `harm` follows if Kafka cannot create the topic.
+    fn internal_replicas(&mut self, setting: &str, topic: &str, harm: &str) -> Option<u32> {
+        let (replicas, brokers) = (self.of_brokers.number(setting).filter(|factor| *factor > 0), self.topology.brokers);
+        if replicas.is_none() && brokers < 3 {
+            let remarks = &mut self.filter.remarks;
+            remarks.say(format!("{setting} is {brokers} here; Kafka's default of 3 needs more brokers"));
+            // A managed service creates its internal topics to fit.
+            if !remarks.assumed.contains(&Aspect::Brokers) && !remarks.unchangeable.contains(&Aspect::Racks) {
+                remarks.risk(
+                    &format!("{harm} unless this default is lowered outside these files, because {topic} needs as many brokers"),
+                    format!("{setting}=3"),
+                );
+            }
+        }
+        replicas
+    }
+
+    /// The lists of all topics, as far as they fit beside the topics' tables.
+    fn assignment(&mut self, topics: &[Topic], internal: &Internal) -> Assignment {
+        let cluster = Scenario::parse(Source::new("import", self.trial.as_str())).map(|trial| trial.cluster).ok();
+        let internal = internal.topics.iter().filter_map(|topic| {
+            let cluster = cluster.as_ref()?;
+            let transactions = cluster.settings.get("transaction.state.log.num.partitions").unwrap_or(50);
+            Some((topic, if topic.name == OFFSETS { cluster.offsets_partitions } else { transactions }))
+        });
+        let sized =
+            topics.iter().map(|topic| (topic, partitions_within_limits(topic.partitions, topic.most_replicas())));
+        let bytes = |topic: &Topic| {
+            let settings = topic.settings.0.iter().map(|(name, entry)| name.len() + entry.value.len() + 8);
+            80 + topic.name.len() + settings.sum::<usize>()
+        };
+        let room = MAX_BYTES_WITH_LISTS - topics.iter().map(bytes).sum::<usize>().min(MAX_TOPIC_BYTES);
+        Assignment::of(internal.chain(sized), room, &self.topology, &mut self.filter.remarks)
     }
 
     /// The key `deployment`, unless it would be empty.
@@ -231,7 +226,7 @@ impl Writer {
     }
 
     /// Returns the name of the topic that gets the load, which is written first.
-    fn topics(&mut self, mut topics: Vec<Topic>) -> String {
+    fn topics(&mut self, mut topics: Vec<Topic>, internal: &Internal) -> String {
         let [partitions, replication] =
             ["num.partitions", FACTORS[0]].map(|name| self.of_brokers.number(name).filter(|number| *number > 0));
         let is_example = topics.is_empty();
@@ -246,17 +241,22 @@ impl Writer {
         }
         topics.stable_sort_by_key(|topic| topic.name.starts_with('_'));
         let (mut shapes, mut all_partitions, mut replicas) = (Vec::new(), 0, 0);
+        let mut assignment = self.assignment(&topics, internal);
         let trial = format!("{}[[topic]]\nname = 'u'\n", self.trial);
         for topic @ Topic { name, settings, .. } in &topics {
             if topic.partitions.and(topic.replication).is_none() {
                 self.filter.remarks.list("topics that take the brokers' default, because their partitions or replicas are not given as a number", name);
             }
             let given = topic.partitions.or(partitions).unwrap_or(1);
-            let (partitions, replication) =
-                (given.min(MAX_PARTITIONS), self.replication(name, topic.replication.or(replication).unwrap_or(1)));
-            let partitions = partitions.min(MAX_REPLICAS / replication);
+            let [fewest, replication] = match assignment.get(name) {
+                Some(lists) => lists.lengths(),
+                None => [self.replication(name, topic.fewest_replicas().or(replication).unwrap_or(1)); 2],
+            };
+            let most = if assignment.get(name).is_some() { topic.most_replicas() } else { Some(replication) };
+            let partitions = partitions_within_limits(Some(given), most);
             if replicas + partitions * replication > MAX_REPLICAS || self.text.len() > MAX_TOPIC_BYTES {
                 self.filter.remarks.list("topics left out, because a scenario holds 500,000 replicas and 4 MiB", name);
+                assignment.remove(name);
                 continue;
             } else if partitions < given {
                 self.filter.remarks.list(
@@ -264,13 +264,15 @@ impl Writer {
                     format!("{name} (from {given})"),
                 );
             }
-            self.min_insync(name, settings.number("min.insync.replicas"), replication);
+            self.min_insync(name, settings.number("min.insync.replicas"), fewest);
             self.text +=
                 &format!("\n[[topic]]\nname = \"{name}\"\npartitions = {partitions}\nreplication = {replication}\n");
             self.text += &self.filter.table("topic", Scope::Topic, settings, &trial);
             (all_partitions, replicas) = (all_partitions + partitions, replicas + partitions * replication);
-            shapes.push(format!("{name} ({}, {})", counted(partitions, "partition"), counted(replication, "replica")));
+            let range = if fewest < replication { format!("{fewest} to {replication}") } else { fewest.to_string() };
+            shapes.push(format!("{name} ({}, {})", counted(partitions, "partition"), counted(range, "replica")));
         }
+        self.text += &assignment.table();
         if replicas > 10_000 {
             self.filter
                 .remarks
@@ -370,6 +372,10 @@ impl Writer {
         }
         Ok((text, lines.join("\n") + "\n"))
     }
+}
+
+fn partitions_within_limits(partitions: Option<u32>, replication: Option<u32>) -> u32 {
+    partitions.unwrap_or(1).min(MAX_PARTITIONS).min(MAX_REPLICAS / replication.unwrap_or(1).clamp(1, MAX_BROKERS))
 }
 
 /// A TOML comment, wrapped at 120 columns.

@@ -43,6 +43,22 @@ impl Yaml {
         if let Yaml::Text(text) = self.untagged() { Some(text) } else { None }
     }
 
+    /// The value at a path of keys. Mappings are created on the way, in place of any other value.
+    pub(crate) fn entry(&mut self, keys: &[&str]) -> &mut Yaml {
+        let Some((key, rest)) = keys.split_first() else { return self };
+        if !matches!(self, Yaml::Map(_)) {
+            *self = Yaml::Map(SortedMap::new());
+        }
+        let Yaml::Map(map) = self else { unreachable!("it has just become a mapping") };
+        map.entry((*key).to_owned()).or_default().entry(rest)
+    }
+
+    /// Roughly the bytes that a copy takes. None if it is nested more deeply than a file may be.
+    pub(crate) fn size(&self) -> Option<usize> {
+        let mut size = 0;
+        charge(self, 0, &mut size).ok().map(|()| size)
+    }
+
     /// The items of a list. Another value counts as a list of one.
     pub(crate) fn items(&self) -> &[Yaml] {
         match self.untagged() {

@@ -1,5 +1,7 @@
 //! The nodes that a version of Bitnami's chart starts: their number, roles and racks.
 
+use tribunal_language::MAX_BROKERS;
+
 use super::settings::old_setting;
 use super::versions::CHART;
 use crate::affinity;
@@ -63,7 +65,14 @@ pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Clust
         let pool = Pool { path, chart, top: values, own };
         let count = pool.count(default, &mut cluster.remarks)?;
         if count > 0 {
-            cluster.nodes.push(Node { count, ..pool.node(role, has_kraft, &mut cluster.remarks)? });
+            let (key, default) = match own.prefix {
+                "" => ("minBrokerId", 0),
+                "controller." => ("minId", 0),
+                _ => ("minId", 100),
+            };
+            let first = own.values[key].number().unwrap_or(default);
+            let ids = (first..first.saturating_add(count.min(MAX_BROKERS))).collect();
+            cluster.nodes.push(Node { count, ids, ..pool.node(role, has_kraft, &mut cluster.remarks)? });
         }
     }
     if !cluster.nodes.iter().any(Node::is_broker) {

@@ -134,8 +134,8 @@ fn a_folder_gives_the_files_that_describe_a_cluster() {
     let compose = "services: {k: {image: apache/kafka}}";
     assert!(with("README.md", "acks=1").unwrap_err().contains("no file describes a cluster"));
     assert!(with("dev.yml", compose).unwrap().contains("not taken from the folder: README.md"));
-    assert!(with("test.yml", compose).unwrap_err().contains("several compose files"));
-    assert!(with("compose.yml", compose).unwrap().contains("README.md, dev.yml, test.yml"));
+    assert!(with("test.yml", "services: {k: {image: bitnami/kafka}}").unwrap_err().contains("several compose files"));
+    assert!(with("test.yml", compose).unwrap().contains("brokers: 1"));
     assert!(with("compose.override.yml", "services: {k: {scale: 2}}").unwrap().contains("brokers: 2"));
     assert!(with("topic.yaml", "kind: KafkaTopic\nspec: [").unwrap_err().contains("topic.yaml"));
 }

@@ -1,0 +1,126 @@
+//! Finds the kustomizations that no other one builds on, and takes their Strimzi resources.
+
+mod build;
+pub(crate) mod patch;
+mod select;
+
+use std::path::{Path, PathBuf};
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use self::build::Build;
+use crate::model::Deployment;
+use crate::remarks::joined;
+use crate::strimzi::Resources;
+use crate::{read_text, real_path, refusal};
+
+const NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// Ends the errors for what only Kustomize itself can do.
+const ADVICE: &str = "import the output of `kubectl kustomize` instead";
+
+pub(crate) fn is_kustomization(path: &Path) -> bool {
+    NAMES.iter().any(|name| path.ends_with(name))
+}
+
+/// Adds what the kustomizations build, in place of the files that they read.
+pub(crate) fn read(paths: &[PathBuf], resources: &mut Resources, deployment: &mut Deployment) -> Result<(), String> {
+    let all = builds(paths)?;
+    let tops = tops(&all);
+    let mut owners = SortedMap::new();
+    for top in &tops {
+        top.error.clone().map_or(Ok(()), Err)?;
+        for identity in top.of_cluster().map(|object| object.first_identity()) {
+            if owners.insert(identity, &top.path).is_some_and(|other| *other != top.path) {
+                let folders = tops.iter().map(|top| top.path.parent().unwrap_or(&top.path).to_string_lossy());
+                return Err(format!(
+                    "there are several Kustomize overlays of the same resources: {}; give --from the folder of one",
+                    joined(folders, 20)
+                ));
+            }
+        }
+        resources.forget(&top.read);
+    }
+    if let Some(first) = all.first().filter(|_| owners.is_empty() && resources.is_empty()) {
+        let why: String = first.remarks.lines().map(|line| format!("; {line}")).collect();
+        let what = format!("a kustomization without Strimzi's Kafka, KafkaNodePool or KafkaTopic{why}");
+        return Err(refusal(&first.path.to_string_lossy(), &what));
+    }
+    for top in tops {
+        top.objects.iter().for_each(|object| resources.add(&object.path, &object.yaml));
+        deployment.remarks.extend(&top.remarks);
+        deployment.sources.push(format!("{} (Kustomize)", top.path.display()));
+    }
+    Ok(())
+}
+
+fn builds(paths: &[PathBuf]) -> Result<Vec<Build>, String> {
+    let mut work = 0;
+    let each = paths.iter().map(|path| {
+        let build = Build::of(path);
+        work += build.work;
+        match work > 4 * build::MAX_WORK {
+            true => {
+                Err(format!("{}: the kustomizations are too large together; give --from one overlay", path.display()))
+            }
+            false => Ok(build),
+        }
+    });
+    each.collect()
+}
+
+/// Those that no other one reads. The members of a cycle stay, so that their error is shown.
+fn tops(all: &[Build]) -> Vec<&Build> {
+    let is_read = |one: &Build| {
+        let path = real_path(&one.path);
+        all.iter().any(|other| other.read.contains(&path) && !one.read.contains(&real_path(&other.path)))
+    };
+    all.iter().filter(|one| !is_read(one)).collect()
+}
+
+/// The kustomizations in and below a folder.
+#[derive(Default)]
+pub(crate) struct Found {
+    /// Those to import.
+    pub(crate) tops: Vec<PathBuf>,
+    /// The real paths of the files that `tops` read.
+    pub(crate) taken: SortedSet<PathBuf>,
+    /// The real paths of the files that any kustomization of Strimzi's resources reads.
+    read: SortedSet<PathBuf>,
+    /// The folders of those kustomizations.
+    folders: Vec<PathBuf>,
+}
+
+impl Found {
+    /// `files` are all files in and below the folder.
+    pub(crate) fn in_folder(folder: &Path, files: &[PathBuf]) -> Result<Found, String> {
+        let mut all = builds(&Vec::from_iter(files.iter().filter(|path| is_kustomization(path)).cloned()))?;
+        let mentions_kafka = |path: &PathBuf| {
+            read_text(path).is_ok_and(|text| text.contains("kafka.strimzi.io/") || text.contains("kind: Kafka"))
+        };
+        // Another application's kustomization may be invalid without harm.
+        all.retain(|one| {
+            let beside = files.iter().filter(|path| path.parent() == one.path.parent());
+            one.of_cluster().next().is_some()
+                || (one.error.is_some() || one.is_component) && one.read.iter().chain(beside).any(mentions_kafka)
+        });
+        let own = all.iter().find(|one| one.path.parent() == Some(folder));
+        let mut tops = own.map_or_else(|| tops(&all), |own| vec![own]);
+        tops.retain(|top| !top.is_component || own.is_some());
+        Ok(Found {
+            taken: tops.iter().flat_map(|top| top.read.iter().cloned()).collect(),
+            tops: tops.iter().map(|top| top.path.clone()).collect(),
+            read: all.iter().flat_map(|one| one.read.iter().cloned()).collect(),
+            folders: all.iter().filter_map(|one| one.path.parent()).map(Path::to_owned).collect(),
+        })
+    }
+
+    pub(crate) fn has_read(&self, path: &Path) -> bool {
+        self.read.contains(&real_path(path))
+    }
+
+    /// Whether a manifest that no kustomization lists is in the folder of one, and so is not deployed.
+    pub(crate) fn leaves_out(&self, path: &Path) -> bool {
+        self.folders.iter().any(|folder| path.starts_with(folder))
+    }
+}
