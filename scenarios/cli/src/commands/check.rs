@@ -82,7 +82,9 @@ pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
         (exit, ci::case(&config.name, exit, &text))
     });
     let out = args.out.as_deref().unwrap_or(Path::new(OUT));
-    for (exit, case) in of_configs.chain(subjects.iter().flat_map(|subject| subject.check(args, chosen, out))) {
+    for (exit, case) in
+        of_configs.chain(std::iter::once_with(|| super::tolerance::check(&subjects, args, chosen, out)).flatten())
+    {
         cases.push(case);
         worst = match (worst, exit) {
             (Exit::Violation, _) | (_, Exit::Violation) => Exit::Violation,

@@ -30,5 +30,5 @@ pub use self::changes::{Change, Whose, candidates};
 pub use self::faults::{Action, Fault, Target, Unit};
 pub use self::harm::Harm;
 pub use self::levels::{Answer, Limits, Search, TopicAnswers, Witness};
-pub use self::subject::{Durability, Layout, Reader, Stored, Subject, Topic, Writer};
+pub use self::subject::{Durability, Layout, Reader, Stored, Subject, Topic, Writer, major_and_minor};
 pub use self::trial::{Probe, Trial};

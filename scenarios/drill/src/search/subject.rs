@@ -248,6 +248,11 @@ impl Layout {
         self.zones.iter().flatten().map(String::as_str).collect()
     }
 
+    /// Whether its transactions have the protocol from before KIP-890.
+    pub fn has_old_transactions(&self) -> bool {
+        self.transaction_version < 2
+    }
+
     /// A node in a sentence.
     pub fn name_of(&self, id: u32) -> String {
         match id.checked_sub(self.brokers) {
@@ -357,8 +362,9 @@ impl Subject {
     }
 }
 
-fn major_and_minor(release: &str) -> Option<(u32, u32)> {
-    let mut numbers = release.split(['.', '-']).map(|number| number.parse().ok());
+/// The first two numbers of a version.
+pub fn major_and_minor(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.split(['.', '-']).map(|number| number.parse().ok());
     Some((numbers.next()??, numbers.next().flatten().unwrap_or(0)))
 }
 

@@ -1,147 +1,186 @@
-//! `tribunal check` for a scenario or a deployment: what each kind of its topics tolerates.
+//! `tribunal check` for a scenario or a deployment: what each of its topics tolerates.
+//!
+//! Two searches answer together, and the smaller number of faults counts: the model checker on one partition, and the simulator
+//! on the whole cluster.
+//!
+//! | For | Open |
+//! |---|---|
+//! | the model checker's part | `partitions.rs`, and `scenario.rs` for its counterexamples |
+//! | the answers of both, and the verdict | `answers.rs` |
+//! | running and saving a counterexample | `examples.rs` |
+//! | the listed defects that lower an answer | `defects.rs` |
+//! | changes with which a topic tolerates more | `remedies.rs` |
+//! | text and JSON | `output.rs`, `summary.rs` |
 
-mod kinds;
+mod answers;
+mod defects;
+mod examples;
 mod output;
+mod partitions;
+mod remedies;
 mod scenario;
+mod summary;
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
+use std::num::NonZeroUsize;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
-use tribunal_checker::tolerance::{Answer, Counterexample, Harm, Limits, Settings, tolerance};
-use tribunal_drill::measure::{measure, record, save};
+use tribunal_checker::tolerance::Settings;
+use tribunal_contract::StableSort;
+use tribunal_drill::search::{self, Limits, Search};
 use tribunal_language::files::{FileError, LoadError};
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::internal::{Deployment, Scenario, Source};
 use tribunal_reports::cases::Case;
-use tribunal_reports::words::describe_world;
-use tribunal_world::internal::World;
 
-use self::kinds::Kind;
+use self::answers::Checked;
+use self::partitions::Partitions;
+use self::summary::Summary;
 use super::args::{CheckArgs, MessageFormat};
 use super::select::Wrong;
-use super::worlds::{self, Chosen};
+use super::worlds::Chosen;
 use super::{Exit, ci, json, print, progress, say_error};
 
-/// The kinds of topics of a scenario, ready to be checked.
+/// The whole cluster always gets every sequence of this many faults, and longer ones as far as `FURTHER_WORK` allows.
+const REQUIRED_FAULTS: u8 = 2;
+const USUAL_FAULTS: u8 = 3;
+/// About a thousand runs of a small cluster.
+const FURTHER_WORK: u64 = 12_000;
+/// The most runs, unless `--limit` gives another number.
+const RUNS: u64 = 40_000;
+
+/// A scenario, ready to be checked.
 pub(super) struct Subject {
     name: String,
-    kinds: Vec<Kind>,
+    scenario: Scenario,
+    /// The file's key `world`.
+    world: Option<String>,
+    /// What the check leaves out of the file.
+    notes: Vec<String>,
 }
 
-/// What is known about a kind of topic.
-struct Checked<'k> {
-    kind: &'k Kind,
-    /// The most faults that were tried.
-    bound: u8,
-    states: u64,
-    results: Vec<HarmResult>,
-    /// The changes towards the usual safe settings, and the harms that then need more faults.
-    safer: Option<(Vec<String>, Vec<Answer>)>,
+/// Both searches, which remember their results.
+struct Searches {
+    cluster: Search,
+    partitions: Partitions,
 }
 
-struct HarmResult {
-    answer: Answer,
-    /// The scenario of the counterexample. Its page is beside it.
-    file: Option<PathBuf>,
-    /// Each world that has run it, with the harm that showed there.
-    runs: Vec<(String, Option<String>)>,
+/// What the output of every topic refers to.
+struct Context<'c> {
+    subject: &'c search::Subject,
+    deployment: Deployment,
+    /// The number of faults that must do no harm.
+    tolerated: u8,
+    notes: Vec<String>,
+}
+
+/// Checks and prints each subject, and then one summary.
+pub(super) fn check(subjects: &[Subject], args: &CheckArgs, chosen: &Chosen<'_>, out: &Path) -> Vec<(Exit, Case)> {
+    let (mut cases, mut summary) = (Vec::new(), Summary::default());
+    for subject in subjects {
+        match subject.check(args, chosen, out, &mut summary) {
+            Ok(own) => cases.extend(own),
+            Err(error) => {
+                say_error(&error, args.output);
+                cases.push((Exit::Failed, ci::case(&subject.name, Exit::Failed, &error)));
+            }
+        }
+    }
+    match args.output.message_format {
+        _ if summary.is_empty() => {}
+        MessageFormat::Human => print(&summary.text(subjects.len() > 1)),
+        MessageFormat::Json => json::print(&summary.record()),
+    }
+    cases
 }
 
 impl Subject {
     pub(super) fn of(source: Source) -> Result<Subject, Wrong> {
-        Subject::read(source, true)
-    }
-
-    fn read(source: Source, is_written: bool) -> Result<Subject, Wrong> {
-        let path = source.name().to_owned();
-        // Only the settings matter, so the file may have apps, and needs no workload.
-        let scenario = Scenario::parse_for_apps(source.for_simulated_processes()).map_err(LoadError::from)?;
-        let kinds = kinds::of(&scenario, is_written).map_err(|why| FileError { path, why })?;
-        Ok(Subject { name: scenario.name, kinds })
+        Subject::read(source, false)
     }
 
     pub(super) fn imported(args: &CheckArgs) -> Result<Subject, Wrong> {
         let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
         let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
         remarks.lines().for_each(super::note);
-        Subject::read(Source::new("the imported scenario", text), false)
+        Subject::read(Source::new("the imported scenario", text), true)
     }
 
-    /// Checks and prints each kind.
-    pub(super) fn check(&self, args: &CheckArgs, chosen: &Chosen<'_>, out: &Path) -> Vec<(Exit, Case)> {
-        let one = |(nth, kind): (usize, &Kind)| {
-            let name = &kind.topics[0];
-            // A topic whose producers differ is of several kinds.
-            let is_first = self.kinds[..nth].iter().all(|other| other.topics[0] != *name);
-            let name = if is_first { name.clone() } else { format!("{name}+{}", nth + 1) };
-            let folder = if self.kinds.len() == 1 { out.join(&self.name) } else { out.join(&self.name).join(&name) };
-            let (exit, text) = match check(kind, args, chosen, &folder) {
-                Ok(checked) => {
-                    let (exit, text) = checked.text(args.tolerate.unwrap_or(1), chosen.brokers().is_some());
-                    match args.output.message_format {
-                        MessageFormat::Human => print(&text),
-                        MessageFormat::Json => json::print(&checked.record(exit)),
-                    }
-                    (exit, text)
-                }
-                Err(error) => {
-                    say_error(&error, args.output);
-                    (Exit::Failed, error)
-                }
-            };
-            (exit, ci::case(&format!("{}: {name}", self.name), exit, &text))
+    fn read(source: Source, is_imported: bool) -> Result<Subject, Wrong> {
+        // Only the settings matter, so the file may have apps, and needs no workload.
+        let scenario = Scenario::parse_for_apps(source.clone().for_simulated_processes()).map_err(LoadError::from)?;
+        let most = Settings::MOST_REPLICAS;
+        let why = match scenario.topics.iter().find(|topic| topic.replication > most.into()) {
+            Some(topic) => {
+                format!(
+                    "{} has {} replicas, and a check takes at most {most}: use `drill`",
+                    topic.name, topic.replication
+                )
+            }
+            None if scenario.topics.is_empty() => "it has no [[topic]]: add the one to check".to_owned(),
+            None => {
+                let root = toml::de::DeTable::parse_recoverable(source.text()).0;
+                let world = root.get_ref().get("world").and_then(|world| world.get_ref().as_str()).map(str::to_owned);
+                let notes = Vec::from_iter(
+                    (!is_imported && !scenario.faults.is_empty())
+                        .then(|| "the check chooses its own faults".to_owned()),
+                );
+                return Ok(Subject { name: scenario.name.clone(), scenario, world, notes });
+            }
         };
-        self.kinds.iter().enumerate().map(one).collect()
+        Err(FileError { path: source.name().to_owned(), why }.into())
+    }
+
+    fn check(
+        &self,
+        args: &CheckArgs,
+        chosen: &Chosen<'_>,
+        out: &Path,
+        summary: &mut Summary,
+    ) -> Result<Vec<(Exit, Case)>, String> {
+        let world = if args.world.is_given() { Some(chosen.name()) } else { self.world.as_deref() };
+        let subject = search::Subject::of(&self.scenario, world);
+        let context = Context {
+            subject: &subject,
+            deployment: self.scenario.cluster.deployment.clone().unwrap_or_default(),
+            tolerated: args.tolerate.unwrap_or(1),
+            notes: [&subject.notes[..], &self.notes].concat(),
+        };
+        let mut searches = Searches::new(args, &subject);
+        progress::stage(format!("searching the whole cluster of {}", self.name));
+        let mut all = Checked::of(&subject, &mut searches)?;
+        let searched = output::searched(&context, &searches);
+        all.stable_sort_by_key(|checked| checked.rank(context.tolerated));
+        let (is_alone, mut cases) = (all.len() == 1, Vec::new());
+        remedies::find(&mut all, &context, &mut searches)?;
+        for checked in &mut all {
+            let name = checked.topic.name.clone();
+            let folder = if is_alone { out.join(&self.name) } else { out.join(&self.name).join(&name) };
+            examples::run(checked, &subject, chosen, &folder)?;
+            let (exit, text) =
+                (checked.verdict(context.tolerated).0, checked.text(&context, chosen.brokers().is_some()));
+            match args.output.message_format {
+                MessageFormat::Human => print(&format!("{text}\n")),
+                MessageFormat::Json => json::print(&checked.record(&context)),
+            }
+            summary.add(&self.name, checked, &context);
+            cases.push((exit, ci::case(&format!("{}: {name}", self.name), exit, &(text + &searched))));
+        }
+        if args.output.message_format == MessageFormat::Human {
+            print(&format!("{searched}\n"));
+        }
+        summary.add_risks(&self.name, &context);
+        Ok(cases)
     }
 }
 
-fn check<'k>(kind: &'k Kind, args: &CheckArgs, chosen: &Chosen<'_>, folder: &Path) -> Result<Checked<'k>, String> {
-    progress::stage(format!("checking {}", kind.topics[0]));
-    let mut limits = Limits::of(&kind.settings);
-    limits.faults = limits.faults.max(args.tolerate.unwrap_or(0));
-    (limits.moves, limits.time) = (args.limit.unwrap_or(limits.moves), args.time.map(Duration::from_secs));
-    let search = |settings: Settings, harms: &[Harm], limits| {
-        tolerance(settings, harms, limits).map_err(|panic| panic.detail.clone())
-    };
-    let found = search(kind.settings, &Harm::ALL, limits)?;
-    let mut checked = Checked { kind, bound: limits.faults, states: found.states, results: Vec::new(), safer: None };
-    let (settings, changes) = kinds::safer(&kind.settings);
-    if !changes.is_empty() {
-        let broken = found.answers.iter().filter(|answer| answer.counterexample.is_some());
-        let harms = Vec::from_iter(broken.map(|answer| answer.harm));
-        checked.safer = Some((changes, search(settings, &harms, limits)?.answers));
-    }
-    for answer in found.answers {
-        let mut result = HarmResult { answer, file: None, runs: Vec::new() };
-        let file = folder.join(result.answer.harm.name()).with_extension("toml");
-        match result.answer.counterexample.clone() {
-            Some(way) => result.run(kind, &way, chosen, file)?,
-            // A counterexample of earlier settings would mislead.
-            None => [file.with_extension("html"), file].iter().for_each(|old| _ = std::fs::remove_file(old)),
-        }
-        checked.results.push(result);
-    }
-    Ok(checked)
-}
-
-impl HarmResult {
-    /// Writes the counterexample's scenario, runs it, and writes its page.
-    fn run(&mut self, kind: &Kind, way: &Counterexample, chosen: &Chosen<'_>, file: PathBuf) -> Result<(), String> {
-        let (harm, out) = (self.answer.harm, file.with_file_name("runs"));
-        let text = scenario::text(&kind.topics[0], &kind.settings, harm, way);
-        save(&file, &text).map_err(|error| error.to_string())?;
-        let source = worlds::for_world(Source::new(file.to_string_lossy(), text));
-        let parsed = Arc::new(Scenario::parse(source).map_err(|wrong| wrong.to_string())?);
-        let own: &dyn World = &tribunal_world::KernelWorld;
-        let run = measure(&parsed, 0, own, &out).map_err(|error| error.to_string())?;
-        self.runs.push((describe_world("sim", true), scenario::shown(harm, &run)));
-        if let Some(world) = chosen.world().filter(|_| chosen.name() != "sim") {
-            progress::stage(format!("running {} on {}", file.display(), chosen.description()));
-            let run = record(&parsed, 0, world, &out).map_err(|error| error.to_string())?;
-            self.runs.push((chosen.description(), scenario::shown(harm, &run)));
-        }
-        self.write_page(kind, way, &file.with_extension("html"))?;
-        self.file = Some(file);
-        Ok(())
+impl Searches {
+    fn new(args: &CheckArgs, subject: &search::Subject) -> Searches {
+        let required = args.tolerate.unwrap_or(0).max(REQUIRED_FAULTS);
+        let deadline = args.time.and_then(|seconds| Instant::now().checked_add(Duration::from_secs(seconds)));
+        let mut limits = Limits::of(required);
+        (limits.faults, limits.further_work) = (required.max(USUAL_FAULTS), FURTHER_WORK);
+        (limits.runs, limits.deadline) = (args.limit.unwrap_or(RUNS), deadline);
+        limits.jobs = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        Searches { cluster: Search::new(limits), partitions: Partitions::new(subject, required, args.limit, args.time) }
     }
 }

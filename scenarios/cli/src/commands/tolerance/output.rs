@@ -1,84 +1,200 @@
-//! What a kind of topic tolerates, for the terminal, as JSON and as pages.
-
-use std::path::Path;
+//! What some topics tolerate, for the terminal and as JSON.
 
 use serde_json::{Value, json};
-use tribunal_checker::tolerance::{Answer, Counterexample, Harm};
+use tribunal_drill::search::{Harm, Probe, Subject, Unit, Witness, Writer};
 use tribunal_language::command::CommandLine;
-use tribunal_reports::steps::{StepRecord, Steps};
+use tribunal_language::internal::Aspect;
 use tribunal_reports::words::{count, list};
 
-use super::kinds::{self, Kind};
-use super::{Checked, HarmResult};
+use super::answers::{Cell, Checked, Example, Line, faults};
+use super::defects::Defect;
+use super::{Context, Searches};
 use crate::commands::Exit;
 use crate::commands::output::line_of;
 
-fn faults(number: u8) -> String {
-    count(number.into(), "fault")
-}
+/// The most topics that a line names. JSON has all.
+const MOST_NAMES: usize = 20;
 
-/// When a harm happens.
-fn when(answer: &Answer) -> String {
-    let holds = || faults(answer.needs_faults.saturating_sub(1));
-    match (&answer.counterexample, answer.is_cut_short) {
-        (Some(way), _) if way.faults <= answer.needs_faults => format!("after {}", faults(way.faults)),
-        (Some(way), _) => format!("after {}; fewer may suffice, but not {}", faults(way.faults), holds()),
-        (None, false) => format!("never, with up to {}", holds()),
-        (None, true) => format!("not with up to {}; the search with more was cut short", holds()),
-    }
-}
-
-fn row(answer: &Answer) -> String {
-    let width = Harm::ALL.iter().map(|harm| harm.text().len()).max().unwrap_or(0);
-    format!("  {:width$}  {}", answer.harm.text(), when(answer))
-}
-
-fn run_line((world, shown): &(String, Option<String>)) -> String {
+pub(super) fn run_line((world, shown): &(String, Option<String>)) -> String {
     format!("on {world}: {}", shown.as_deref().unwrap_or("its scenario did not show that"))
 }
 
-impl Checked<'_> {
-    /// `tolerated` is the number of faults that must do no harm.
-    pub(super) fn text(&self, tolerated: u8, has_run_elsewhere: bool) -> (Exit, String) {
-        let answers = || self.results.iter().map(|result| &result.answer);
-        let fewest = answers().filter_map(|answer| Some(answer.counterexample.as_ref()?.faults)).min();
-        let (exit, word, verdict) = match fewest {
-            Some(fewest) if fewest <= tolerated => (Exit::Violation, "FAIL", format!("{} can do harm", faults(fewest))),
-            _ if answers().any(|answer| answer.is_cut_short && answer.needs_faults <= tolerated) => {
-                (Exit::Inconclusive, "INCONCLUSIVE", format!("the search with {} was cut short", faults(tolerated)))
-            }
-            _ => {
-                let harmless = answers().map(|answer| answer.needs_faults.saturating_sub(1)).min().unwrap_or(0);
-                (Exit::AllHeld, "PASS", format!("tolerates {}", faults(harmless)))
-            }
+pub(super) fn defect_line(defect: &Defect) -> String {
+    format!("after {} with {}: {}", faults(defect.faults), defect.name, defect.how)
+}
+
+/// The settings of a producer in Kafka's terms. Unusual ones are named only if they are set.
+fn writer_in_words(writer: &Writer) -> Vec<String> {
+    let kind = match writer {
+        Writer { is_transactional: true, .. } => "transactional",
+        Writer { idempotent: true, .. } => "idempotent",
+        _ => "not idempotent",
+    };
+    let mut words = vec![format!("acks={}", writer.acks_value()), kind.to_owned()];
+    let in_flight = format!("{} in flight", count(writer.max_in_flight.into(), "request"));
+    words.extend((writer.max_in_flight != Writer::USUAL.max_in_flight).then_some(in_flight));
+    words.extend((writer.retries != Writer::USUAL.retries).then(|| format!("retries={}", writer.retries)));
+    words
+}
+
+/// The lines that hold for all topics of a subject: what was searched, and the notes.
+pub(super) fn searched(context: &Context<'_>, searches: &Searches) -> String {
+    let layout = &context.subject.layout;
+    let voters = if layout.has_zookeeper { "ZooKeeper server" } else { "controller" };
+    let mut parts = vec![count(layout.brokers.into(), "broker")];
+    parts.extend(layout.voters_fail.then(|| count(layout.voters().into(), voters)));
+    parts.extend((!layout.zone_names().is_empty()).then(|| count(layout.zone_names().len() as u64, "zone")));
+    let mut lines = vec![format!(
+        "  searched {} of the whole cluster ({}), and {} of single partitions",
+        count(searches.cluster.runs(), "run"),
+        parts.join(", "),
+        count(searches.partitions.states, "state"),
+    )];
+    lines.extend(context.all_notes().iter().map(|note| format!("  note: {note}")));
+    lines.iter().map(line_of).collect()
+}
+
+impl Context<'_> {
+    fn all_notes(&self) -> Vec<String> {
+        let Subject { layout, release, topics, .. } = self.subject;
+        let why = match release {
+            _ if layout.has_zookeeper => "a cluster with ZooKeeper has none".to_owned(),
+            Some((major, minor)) if (*major, *minor) < (4, 1) => format!("Kafka {major}.{minor} has none by default"),
+            _ => "the feature levels turn them off".to_owned(),
         };
+        let mut notes = vec![match (layout.eligible_leaders, release) {
+            (false, _) => format!("checked without eligible leader replicas (KIP-966), because {why}"),
+            (true, None) => {
+                "checked with eligible leader replicas (KIP-966), as in a new cluster of Kafka 4.1; for an older one, \
+                 set deployment.release"
+                    .to_owned()
+            }
+            (true, Some(_)) => {
+                "checked with eligible leader replicas (KIP-966); a cluster that was upgraded from before Kafka 4.1 \
+                 has them only if its feature level was raised"
+                    .to_owned()
+            }
+        }];
+        notes.extend(self.deployment.assumed.iter().filter_map(|aspect| match aspect {
+            Aspect::Brokers => Some("the files do not list all brokers, so their number is assumed".to_owned()),
+            Aspect::Racks => Some(
+                "the files do not say which broker is in which zone, so the answers for zones are assumed".to_owned(),
+            ),
+            Aspect::Topics => Some("the files name no topic, so this one has the brokers' defaults".to_owned()),
+            Aspect::Producers => {
+                Some("the files have no producer's settings, so these are Kafka's defaults".to_owned())
+            }
+            Aspect::Version => {
+                Some("the version of the chart or operator is assumed, and with it the defaults".to_owned())
+            }
+            Aspect::BrokerSession | Aspect::Controllers => None,
+        }));
+        if topics.iter().any(|topic| !topic.writing_clients.is_empty() || !topic.reading_clients.is_empty()) {
+            notes.push("the runs have Tribunal's client with your library's settings; `tribunal hunt --client` tests the library".to_owned());
+        }
+        [notes, self.notes.clone()].concat()
+    }
+}
+
+impl Checked<'_> {
+    pub(super) fn names_in_words(&self) -> String {
+        match self.names.len().saturating_sub(MOST_NAMES) {
+            0 | 1 => list(&self.names),
+            more => format!("{} and {more} more", self.names[..MOST_NAMES].join(", ")),
+        }
+    }
+
+    /// The settings in Kafka's terms. Unusual ones are named only if they are set.
+    pub(super) fn settings(&self, subject: &Subject) -> Vec<String> {
+        let (stored, sizes) = (&self.topic.stored, self.topic.stored.sizes());
+        let fewest = sizes.first().filter(|_| sizes.len() > 1).map_or(String::new(), |fewest| format!("{fewest} to "));
+        let mut words = vec![
+            format!("{fewest}{}", count(stored.replication.into(), "replica")),
+            format!("min.insync.replicas={}", stored.durability.min_insync),
+        ];
+        match &self.topic.writers[..] {
+            [writer] => words.extend(writer_in_words(writer)),
+            all => words
+                .extend(all.iter().map(|writer| format!("a producer with {}", writer_in_words(writer).join(" and ")))),
+        }
+        words.extend(stored.durability.unclean_elections.then(|| "unclean elections".to_owned()));
+        words.extend(stored.durability.flushes.then(|| "flush.messages=1".to_owned()));
+        words.extend((!subject.layout.eligible_leaders).then(|| "no eligible leader replicas".to_owned()));
+        words
+    }
+
+    /// The partition of a trial, with what matters about it.
+    fn partition_in_words(&self, Witness { trial, partition, .. }: &Witness) -> String {
+        let topic = trial.probe.internal_topic().unwrap_or(&self.topic.name);
+        let name = partition.map_or(format!("a partition of {topic}"), |index| format!("{topic}/{index}"));
+        let mut text = format!(
+            "{name} on {} {}",
+            if trial.replicas.len() == 1 { "broker" } else { "brokers" },
+            list(&trial.replicas)
+        );
+        match &trial.probe {
+            Probe::Records(writer, _) if self.topic.writers.len() > 1 => {
+                text += &format!(", with {}", writer_in_words(writer).join(" and "))
+            }
+            Probe::Records(..) => {}
+            _ if trial.replicas.len() > 1 => {
+                text += &format!(", with min.insync.replicas={}", trial.durability.min_insync)
+            }
+            _ => {}
+        }
+        text
+    }
+
+    /// The steps of a counterexample.
+    fn steps(&self, subject: &Subject, example: &Example) -> Vec<String> {
+        match example {
+            Example::Cluster(witness) => witness.trial.steps(&subject.layout),
+            Example::Partition(_, way) => way.steps.iter().map(|step| step.text.clone()).collect(),
+        }
+    }
+
+    /// A counterexample on one line.
+    pub(super) fn example_in_words(&self, subject: &Subject, example: &Example) -> String {
+        let steps = self.steps(subject, example).join("; ");
+        match example {
+            Example::Cluster(witness) => format!("{}: {steps}", self.partition_in_words(witness)),
+            Example::Partition(settings, way) => {
+                let replicas = count(settings.replicas.into(), "replica");
+                let mut about = Vec::from_iter(
+                    self.topic.stored.lists.as_ref().map(|_| format!("a partition with {replicas}, numbered from 1")),
+                );
+                about.extend(way.begins_empty.then(|| "before the producer's first record".to_owned()));
+                if about.is_empty() { steps } else { format!("{}: {steps}", about.join(", ")) }
+            }
+        }
+    }
+
+    pub(super) fn text(&self, context: &Context<'_>, has_run_elsewhere: bool) -> String {
+        let (subject, (_, word, verdict)) = (context.subject, self.verdict(context.tolerated));
         let mut lines = vec![
-            format!("{word} {}: {verdict}", list(&self.kind.topics)),
-            format!("  {}", kinds::in_words(&self.kind.settings).join(", ")),
+            format!("{word} {}: {verdict}", self.names_in_words()),
+            format!("  {}", self.settings(subject).join(", ")),
             String::new(),
         ];
-        for HarmResult { answer, runs, .. } in &self.results {
-            lines.push(row(answer));
-            let steps = answer
-                .counterexample
-                .iter()
-                .map(|way| Vec::from_iter(way.steps.iter().map(|step| &step.text[..])).join("; "));
-            lines.extend(steps.chain(runs.iter().map(run_line)).map(|line| format!("      {line}")));
-        }
+        lines.extend(self.table(subject));
         lines.push(String::new());
-        lines.extend(self.safer_lines());
-        lines.push(format!(
-            "  searched {} of one partition with 3 records and up to {}; the controller never fails, and writes face only crashes",
-            count(self.states, "state"),
-            faults(self.bound)
-        ));
-        if answers().any(|answer| answer.is_cut_short) {
-            lines.push("  note: a limit has ended the search; raise --limit or --time to go further".to_owned());
+        let by_design = Vec::from_iter(
+            self.lines.iter().filter(|line| line.counts && line.by_design.is_some() && line.needs_faults() > 1),
+        );
+        if let Some(witness) = by_design.first().and_then(|line| line.by_design.as_ref()) {
+            lines.push(format!(
+                "  by Kafka's design, and so not counted: {} after 1 fault, because clients stay with a broker that they still reach ({})",
+                list(by_design.iter().map(|line| line.harm.text())),
+                self.example_in_words(subject, &Example::Cluster(witness.clone())),
+            ));
         }
-        lines.extend(self.kind.notes.iter().map(|note| format!("  note: {note}")));
-        let first =
-            self.results.iter().filter(|result| result.file.is_some()).min_by_key(|result| result.answer.needs_faults);
-        if let Some(file) = first.and_then(|result| result.file.as_ref()) {
+        lines.extend(self.remedy_lines(context.tolerated).iter().map(|line| format!("  {line}")));
+        if self.lines.iter().flat_map(Line::cells).any(|(_, cell)| cell.is_cut_short) {
+            lines.push(
+                "  note: a limit has ended the search; raise --tolerate, --limit or --budget to go further".to_owned(),
+            );
+        }
+        if let Some(file) = self.worst().and_then(|line| line.worst()?.1.file.as_ref()) {
             lines.push(format!(
                 "  steps: {}, with the other pages and scenarios beside it",
                 file.with_extension("html").display()
@@ -88,62 +204,118 @@ impl Checked<'_> {
                 (!has_run_elsewhere).then(|| format!("  on Kafka: {}", command.flag("--deterministic", true).finish())),
             );
         }
-        (exit, lines.iter().map(line_of).collect())
+        lines.iter().map(line_of).collect()
     }
 
-    /// What the usual safe settings would change, for better or worse.
-    fn safer_lines(&self) -> Vec<String> {
-        let Some((changes, answers)) = &self.safer else { return Vec::new() };
-        let own = |harm: Harm| self.results.iter().map(|result| &result.answer).find(|answer| answer.harm == harm);
-        let changed = answers.iter().filter(|answer| own(answer.harm).map(when) != Some(when(answer)));
-        match Vec::from_iter(changed.map(row)) {
-            rows if rows.is_empty() => rows,
-            rows => [vec![format!("  with {}:", list(changes))], rows, vec![String::new()]].concat(),
+    /// A row for each harm, with its counterexamples below it.
+    fn table(&self, subject: &Subject) -> Vec<String> {
+        let has_zones = !subject.layout.zone_names().is_empty();
+        let width = Harm::ALL.iter().map(|harm| harm.text().len()).max().unwrap_or(0);
+        let second = self.lines.iter().map(|line| line.brokers.when().len()).max().unwrap_or(0);
+        let row = |harm: &str, brokers: &str, zones: &str| {
+            format!("  {harm:width$}  {brokers:second$}  {}", if has_zones { zones } else { "" }).trim_end().to_owned()
+        };
+        let mut rows = Vec::from_iter(has_zones.then(|| row("", "faults of brokers", "faults of zones")));
+        for harm in Harm::ALL {
+            let Some(line) = self.lines.iter().find(|line| line.harm == harm) else {
+                let why = if harm == Harm::CommitLost { "no group reads the topic" } else { "none can start" };
+                rows.push(row(harm.text(), &format!("not checked: {why}"), ""));
+                continue;
+            };
+            rows.push(row(
+                harm.text(),
+                &line.brokers.when(),
+                &line.zones.as_ref().map_or("as for brokers".to_owned(), Cell::when),
+            ));
+            let mut below = Vec::from_iter(
+                (!line.counts).then(|| "not counted, because no producer of the topic has transactions".to_owned()),
+            );
+            for (_, cell) in line.cells() {
+                below.extend(cell.example.iter().map(|example| self.example_in_words(subject, example)));
+                below.extend(cell.runs.iter().map(run_line));
+            }
+            below.extend(line.defects.iter().map(|defect| format!("listed defect: {}", defect_line(defect))));
+            rows.extend(below.iter().map(|line| format!("      {line}")));
         }
+        rows
     }
 
-    pub(super) fn record(&self, exit: Exit) -> Value {
-        let harms = self.results.iter().map(|HarmResult { answer, file, runs }| {
-            let way = answer.counterexample.as_ref();
-            let runs =
-                runs.iter().map(|(world, shown)| json!({ "world": world, "showed": shown.is_some(), "detail": shown }));
-            json!({
-                "harm": answer.harm.name(),
-                "faults": way.map(|way| way.faults),
-                "needs_at_least": answer.needs_faults,
-                "cut_short": answer.is_cut_short,
-                "steps": way.map(|way| Vec::from_iter(way.steps.iter().map(|step| &step.text))),
-                "scenario": file.as_ref().map(|file| file.display().to_string()),
-                "runs": Vec::from_iter(runs),
-            })
-        });
+    pub(super) fn remedy_lines(&self, tolerated: u8) -> Vec<String> {
+        let (remedies, fails) = (&self.remedies, self.verdict(tolerated).0 == Exit::Violation);
+        let label = |nth: usize| {
+            if nth > 0 {
+                "or"
+            } else if fails {
+                "remedy"
+            } else {
+                "safer"
+            }
+        };
+        let found = remedies.found.iter().enumerate();
+        let mut lines = Vec::from_iter(
+            found.map(|(nth, steps)| format!("{}: {} (run: {})", label(nth), steps.join("; "), remedies.effect)),
+        );
+        lines.extend((lines.is_empty() && fails).then(|| match remedies.is_cut_short {
+            true => "remedy: the search for one was cut short; check these topics alone".to_owned(),
+            false => "remedy: none found that you can apply".to_owned(),
+        }));
+        lines
+    }
+
+    fn cell_record(&self, subject: &Subject, cell: &Cell) -> Value {
+        let runs = cell
+            .runs
+            .iter()
+            .map(|(world, shown)| json!({ "world": world, "showed": shown.is_some(), "detail": shown }));
+        let witness = cell
+            .example
+            .as_ref()
+            .and_then(|example| if let Example::Cluster(own) = example { Some(own) } else { None });
         json!({
-            "type": "tolerance",
-            "topics": self.kind.topics,
-            "settings": kinds::in_words(&self.kind.settings),
-            "exit_code": exit as u8,
-            "distinct_states": self.states,
-            "most_faults": self.bound,
-            "harms": Vec::from_iter(harms),
-            "notes": self.kind.notes,
+            "faults": cell.faults(),
+            "needs_at_least": cell.needs_faults,
+            "cut_short": cell.is_cut_short,
+            "partition": witness.map(|witness| self.partition_in_words(witness)),
+            "steps": cell.example.as_ref().map(|example| self.steps(subject, example)),
+            "scenario": cell.file.as_ref().map(|file| file.display().to_string()),
+            "runs": Vec::from_iter(runs),
         })
     }
-}
 
-impl HarmResult {
-    pub(super) fn write_page(&self, kind: &Kind, way: &Counterexample, path: &Path) -> Result<(), String> {
-        let brokers = (1..=kind.settings.replicas).map(|id| format!("broker {id}"));
-        let nodes = brokers.chain(["controller", "producer"].map(str::to_owned));
-        let start = StepRecord::new("record r1 is written to the healthy cluster".to_owned(), false, way.start.clone());
-        let steps = way.steps.iter().map(|step| {
-            let mut record = StepRecord::new(step.text.clone(), step.action.fault().is_some(), step.states.clone());
-            record.messages.extend(step.messages.iter().map(|sent| (sent.from, sent.to, sent.name.clone())));
+    pub(super) fn record(&self, context: &Context<'_>) -> Value {
+        let subject = context.subject;
+        let harms = self.lines.iter().map(|line| {
+            let mut record = self.cell_record(subject, line.worst().map_or(&line.brokers, |(_, cell)| cell));
+            record["harm"] = line.harm.name().into();
+            record["needs_at_least"] = line.needs_faults().into();
+            record["counts"] = line.counts.into();
+            record["brokers"] = self.cell_record(subject, &line.brokers);
+            let has_zones = !subject.layout.zone_names().is_empty();
+            let of_zones = line.cells().find(|(unit, _)| *unit == Unit::Zones).map_or(&line.brokers, |(_, cell)| cell);
+            record["zones"] = has_zones.then(|| self.cell_record(subject, of_zones)).into();
+            record["by_design"] = json!(line.by_design.as_ref().map(|witness| witness.trial.steps(&subject.layout)));
+            record["defects"] = line
+                .defects
+                .iter()
+                .map(|own| json!({ "name": own.name, "faults": own.faults, "how": own.how }))
+                .collect();
             record
         });
-        let title = format!("{}: {} {}", list(&kind.topics), self.answer.harm.text(), when(&self.answer));
-        let mut paragraphs = vec![format!("Settings: {}.", kinds::in_words(&kind.settings).join(", "))];
-        paragraphs.extend(self.runs.iter().map(|run| format!("As a scenario {}.", run_line(run))));
-        let steps = Steps::new(nodes.collect(), [start].into_iter().chain(steps).collect());
-        steps.write_page(path, &title, &paragraphs).map_err(|error| error.to_string())
+        let searched = self
+            .lines
+            .iter()
+            .flat_map(Line::cells)
+            .map(|(_, cell)| cell.faults().unwrap_or(cell.needs_faults.saturating_sub(1)));
+        json!({
+            "type": "tolerance",
+            "topics": self.names,
+            "settings": self.settings(subject),
+            "exit_code": self.verdict(context.tolerated).0 as u8,
+            "distinct_states": self.states,
+            "most_faults": searched.max(),
+            "harms": Vec::from_iter(harms),
+            "remedies": self.remedies.found,
+            "notes": context.all_notes(),
+        })
     }
 }

@@ -1,0 +1,227 @@
+//! The answers of both searches for topics that tolerate the same, and their verdict.
+
+use std::path::PathBuf;
+
+use tribunal_checker::tolerance::{Acks, Counterexample, Settings};
+use tribunal_drill::search::{self, Harm, Subject, Topic, TopicAnswers, Unit, Witness};
+use tribunal_reports::words::count;
+
+use super::Searches;
+use super::defects::{self, Defect};
+use super::partitions::{self, HARMS};
+use super::remedies::Remedies;
+use crate::commands::Exit;
+
+/// Topics with the same settings and the same answers.
+pub(super) struct Checked<'s> {
+    /// The first one, whose partitions the counterexamples name.
+    pub(super) topic: &'s Topic,
+    pub(super) names: Vec<&'s str>,
+    /// One for each harm that can concern the topics.
+    pub(super) lines: Vec<Line>,
+    /// The states that the model checker had visited when it had these answers.
+    pub(super) states: u64,
+    pub(super) remedies: Remedies,
+}
+
+/// What is known about one harm.
+pub(super) struct Line {
+    pub(super) harm: Harm,
+    pub(super) brokers: Cell,
+    /// `None` without zones, and where a failed request does the harm, which any fault can cause.
+    pub(super) zones: Option<Cell>,
+    /// Whether it is part of the verdict. It is not if no client of the file needs transactions.
+    pub(super) counts: bool,
+    /// A single fault with which a sound cluster has this stop too.
+    pub(super) by_design: Option<Witness>,
+    /// The listed defects with which fewer faults do it.
+    pub(super) defects: Vec<&'static Defect>,
+}
+
+/// The answer for one harm and one unit of faults.
+pub(super) struct Cell {
+    /// It does not happen with fewer faults than these.
+    pub(super) needs_faults: u8,
+    pub(super) is_cut_short: bool,
+    pub(super) example: Option<Example>,
+    /// The scenario of the example. Its page is beside it.
+    pub(super) file: Option<PathBuf>,
+    /// Each world that has run it, with the harm that showed there.
+    pub(super) runs: Vec<(String, Option<String>)>,
+}
+
+/// A counterexample.
+#[derive(Clone)]
+pub(super) enum Example {
+    Cluster(Witness),
+    Partition(Settings, Counterexample),
+}
+
+pub(super) fn faults(number: u8) -> String {
+    count(number.into(), "fault")
+}
+
+impl Example {
+    pub(super) fn faults(&self) -> u8 {
+        match self {
+            Example::Cluster(witness) => witness.trial.faults.len() as u8,
+            Example::Partition(_, way) => way.faults,
+        }
+    }
+}
+
+impl Cell {
+    fn of(answer: &search::Answer) -> Cell {
+        let example = answer.witness.clone().map(Example::Cluster);
+        Cell {
+            needs_faults: answer.needs_faults,
+            is_cut_short: answer.is_cut_short,
+            example,
+            file: None,
+            runs: Vec::new(),
+        }
+    }
+
+    /// The faults of its counterexample.
+    pub(super) fn faults(&self) -> Option<u8> {
+        self.example.as_ref().map(Example::faults)
+    }
+
+    /// When the harm happens.
+    pub(super) fn when(&self) -> String {
+        let holds = faults(self.needs_faults.saturating_sub(1));
+        match (self.faults(), self.is_cut_short) {
+            (Some(found), _) if found <= self.needs_faults => format!("after {}", faults(found)),
+            (Some(found), _) => format!("after {}; fewer may suffice, but not {holds}", faults(found)),
+            (None, false) => format!("never, with up to {holds}"),
+            (None, true) => format!("not with up to {holds}; the search with more was cut short"),
+        }
+    }
+}
+
+impl Line {
+    pub(super) fn cells(&self) -> impl Iterator<Item = (Unit, &Cell)> {
+        [(Unit::Brokers, &self.brokers)].into_iter().chain(self.zones.as_ref().map(|cell| (Unit::Zones, cell)))
+    }
+
+    /// The cell whose counterexample has the fewest faults.
+    pub(super) fn worst(&self) -> Option<(Unit, &Cell)> {
+        self.cells().filter(|(_, cell)| cell.example.is_some()).min_by_key(|(_, cell)| cell.faults())
+    }
+
+    pub(super) fn faults(&self) -> Option<u8> {
+        self.worst()?.1.faults()
+    }
+
+    pub(super) fn needs_faults(&self) -> u8 {
+        self.cells().map(|(_, cell)| cell.needs_faults).min().unwrap_or(0)
+    }
+}
+
+/// The lines of a topic. `bound` lowers that of the model checker.
+pub(super) fn lines(
+    subject: &Subject,
+    topic: &Topic,
+    of_cluster: &TopicAnswers,
+    (searches, bound): (&mut Searches, Option<u8>),
+) -> Result<Vec<Line>, String> {
+    let line = |harm: Harm| {
+        let [brokers, zones] = [Unit::Brokers, Unit::Zones].map(|unit| of_cluster.get(&(harm, unit)));
+        Some(Line {
+            harm,
+            brokers: Cell::of(brokers?),
+            zones: zones.map(Cell::of),
+            counts: harm != Harm::TransactionsStop || topic.has_transactions(),
+            by_design: brokers.iter().chain(&zones).find_map(|answer| answer.by_design.clone()),
+            defects: Vec::new(),
+        })
+    };
+    let mut lines = Vec::from_iter(Harm::ALL.into_iter().filter_map(line));
+    for settings in partitions::kinds(&subject.layout, topic) {
+        for answer in searches.partitions.answers(settings, bound)?.iter() {
+            let harm = HARMS.iter().find(|(own, _)| *own == answer.harm).map(|(_, harm)| *harm);
+            let Some(Line { brokers: cell, .. }) = lines.iter_mut().find(|line| Some(line.harm) == harm) else {
+                continue;
+            };
+            // The checker's page has every log, but its brokers are not those of a replica list.
+            let wins_tie = topic.stored.lists.is_none() && matches!(cell.example, Some(Example::Cluster(_)));
+            let is_better =
+                |way: &&Counterexample| cell.faults().is_none_or(|known| way.faults < known + u8::from(wins_tie));
+            if let Some(way) = answer.counterexample.as_ref().filter(is_better) {
+                cell.example = Some(Example::Partition(settings, way.clone()));
+            }
+            cell.needs_faults = cell.needs_faults.min(answer.needs_faults);
+            cell.is_cut_short |= answer.is_cut_short;
+        }
+    }
+    for line in &mut lines {
+        line.brokers.is_cut_short &= line.brokers.faults().is_none_or(|found| found > line.brokers.needs_faults);
+        // These need a request to be in flight, which a trial of the whole cluster does not wait for.
+        let needs_request = matches!(&line.brokers.example, Some(Example::Partition(settings, way)) if way.faults == 1
+            && (matches!(line.harm, Harm::Duplicated | Harm::Reordered) || line.harm == Harm::Lost && settings.acks != Acks::All));
+        line.zones.take_if(|zones| needs_request && zones.faults() != Some(1));
+        line.defects = defects::lowering(subject, topic, line.harm, line.needs_faults());
+    }
+    Ok(lines)
+}
+
+impl<'s> Checked<'s> {
+    pub(super) fn of(subject: &'s Subject, searches: &mut Searches) -> Result<Vec<Checked<'s>>, String> {
+        let of_cluster = searches.cluster.answers(subject).map_err(|error| error.to_string())?;
+        let mut all = Vec::<Checked<'s>>::new();
+        for (topic, answers) in subject.topics.iter().zip(&of_cluster) {
+            let lines = lines(subject, topic, answers, (searches, None))?;
+            let (names, states) = (vec![&*topic.name], searches.partitions.states);
+            let checked = Checked { topic, names, lines, states, remedies: Remedies::default() };
+            match all.iter_mut().find(|known| known.is_like(&checked)) {
+                Some(known) => known.names.push(&topic.name),
+                None => all.push(checked),
+            }
+        }
+        Ok(all)
+    }
+
+    fn is_like(&self, other: &Checked<'_>) -> bool {
+        let settings = |Checked { topic, .. }: &Checked<'_>| {
+            let clients = [&topic.writing_clients, &topic.reading_clients].map(Clone::clone);
+            (topic.stored.durability, topic.stored.sizes(), topic.writers.clone(), topic.readers.clone(), clients)
+        };
+        let numbers = |Checked { lines, .. }: &Checked<'_>| {
+            Vec::from_iter(lines.iter().flat_map(Line::cells).map(|(_, cell)| (cell.needs_faults, cell.faults())))
+        };
+        settings(self) == settings(other) && numbers(self) == numbers(other)
+    }
+
+    pub(super) fn counted(&self) -> impl Iterator<Item = &Line> {
+        self.lines.iter().filter(|line| line.counts)
+    }
+
+    /// The line of the worst of the harms that need the fewest faults.
+    pub(super) fn worst(&self) -> Option<&Line> {
+        self.counted().filter(|line| line.faults().is_some()).min_by_key(|line| (line.faults(), line.harm.rank()))
+    }
+
+    /// The exit code, its word, and the reason. `tolerated` is the number of faults that must do no harm.
+    pub(super) fn verdict(&self, tolerated: u8) -> (Exit, &'static str, String) {
+        let needed = self.counted().map(Line::needs_faults).min().unwrap_or(0);
+        match self.worst().and_then(Line::faults) {
+            Some(fewest) if fewest <= tolerated => (Exit::Violation, "FAIL", format!("{} can do harm", faults(fewest))),
+            _ if needed <= tolerated => {
+                (Exit::Inconclusive, "INCONCLUSIVE", format!("the search with {} was cut short", faults(tolerated)))
+            }
+            _ => (Exit::AllHeld, "PASS", format!("tolerates {}", faults(needed - 1))),
+        }
+    }
+
+    /// Its place in the output, where the worst is first.
+    pub(super) fn rank(&self, tolerated: u8) -> (u8, u8, u8) {
+        let verdict = match self.verdict(tolerated).0 {
+            Exit::Violation => 0,
+            Exit::Inconclusive => 1,
+            _ => 2,
+        };
+        let worst = self.worst().and_then(|line| Some((line.faults()?, line.harm.rank())));
+        let (faults, harm) = worst.unwrap_or((u8::MAX, 0));
+        (verdict, faults, harm)
+    }
+}

@@ -1,0 +1,139 @@
+//! Writes the scenario and the page of each counterexample, and runs it.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use tribunal_checker::tolerance::{Counterexample, Settings};
+use tribunal_drill::measure::{Measured, measure, record, save};
+use tribunal_drill::search::{Action, Harm, Layout, Subject, Trial};
+use tribunal_language::internal::{Scenario, Source};
+use tribunal_reports::steps::{StepRecord, Steps};
+use tribunal_reports::words::describe_world;
+use tribunal_world::internal::World;
+
+use super::answers::{Cell, Checked, Example};
+use super::{output, scenario};
+use crate::commands::progress;
+use crate::commands::worlds::{self, Chosen};
+
+/// The most brokers that a world of child processes starts.
+const MOST_REAL_BROKERS: u32 = 9;
+
+pub(super) fn run(
+    checked: &mut Checked<'_>,
+    subject: &Subject,
+    chosen: &Chosen<'_>,
+    folder: &Path,
+) -> Result<(), String> {
+    // A counterexample of earlier settings would mislead.
+    for name in Harm::ALL.into_iter().flat_map(|harm| [harm.name().to_owned(), format!("{}-zones", harm.name())]) {
+        ["html", "toml"].iter().for_each(|ending| _ = std::fs::remove_file(folder.join(&name).with_extension(ending)));
+    }
+    let (topic, names, settings) =
+        (&checked.topic.name, checked.names_in_words(), checked.settings(subject).join(", "));
+    for line in &mut checked.lines {
+        let (harm, cells) =
+            (line.harm, [Some((&mut line.brokers, "")), line.zones.as_mut().map(|cell| (cell, "-zones"))]);
+        for (cell, suffix) in cells.into_iter().flatten() {
+            let Some(example) = cell.example.clone() else { continue };
+            let file = folder.join(format!("{}{suffix}.toml", harm.name()));
+            cell.run(&example, (&subject.layout, topic, harm), chosen, &file)?;
+            let mut paragraphs = vec![format!("Settings: {settings}.")];
+            paragraphs.extend(cell.runs.iter().map(|run| format!("As a scenario {}.", output::run_line(run))));
+            let steps = match &example {
+                Example::Cluster(witness) => steps_of_cluster(&subject.layout, &witness.trial),
+                Example::Partition(settings, way) => steps_of_partition(settings, way),
+            };
+            let title = format!("{names}: {} {}", harm.text(), cell.when());
+            steps.write_page(&file.with_extension("html"), &title, &paragraphs).map_err(|error| error.to_string())?;
+            cell.file = Some(file);
+        }
+    }
+    Ok(())
+}
+
+impl Cell {
+    fn run(
+        &mut self,
+        example: &Example,
+        (layout, topic, harm): (&Layout, &str, Harm),
+        chosen: &Chosen<'_>,
+        file: &Path,
+    ) -> Result<(), String> {
+        let text = match example {
+            Example::Cluster(witness) => witness.trial.text(layout, topic, harm),
+            Example::Partition(settings, way) => scenario::text(topic, settings, harm, way),
+        };
+        let shown = |run: &Measured| match example {
+            Example::Cluster(witness) => witness.trial.shown(harm, topic, run),
+            Example::Partition(_, way) => harm.shown(run, topic, scenario::stop(way)),
+        };
+        save(file, &text).map_err(|error| error.to_string())?;
+        let (source, out) = (worlds::for_world(Source::new(file.to_string_lossy(), text)), file.with_file_name("runs"));
+        let parsed = Arc::new(Scenario::parse(source).map_err(|wrong| wrong.to_string())?);
+        let own: &dyn World = &tribunal_world::KernelWorld;
+        let run = measure(&parsed, 0, own, &out).map_err(|error| error.to_string())?;
+        self.runs.push((describe_world("sim", true), shown(&run)));
+        let fits =
+            chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
+        if let Some(world) = chosen.world().filter(|_| chosen.name() != "sim" && fits) {
+            progress::stage(format!("running {} on {}", file.display(), chosen.description()));
+            let run = record(&parsed, 0, world, &out).map_err(|error| error.to_string())?;
+            self.runs.push((chosen.description(), shown(&run)));
+        } else if !fits {
+            crate::commands::note(format!(
+                "note: {} does not run on {}, which has at most {MOST_REAL_BROKERS} brokers",
+                file.display(),
+                chosen.name()
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn steps_of_partition(settings: &Settings, way: &Counterexample) -> Steps {
+    let brokers = (1..=settings.replicas).map(|id| format!("broker {id}"));
+    let nodes = brokers.chain(["controller", "producer"].map(str::to_owned));
+    let start = if way.begins_empty {
+        "the cluster is healthy, and has no record yet"
+    } else {
+        "record r1 is written to the healthy cluster"
+    };
+    let steps = way.steps.iter().map(|step| {
+        let mut record = StepRecord::new(step.text.clone(), step.action.fault().is_some(), step.states.clone());
+        record.messages.extend(step.messages.iter().map(|sent| (sent.from, sent.to, sent.name.clone())));
+        record
+    });
+    Steps::new(
+        nodes.collect(),
+        [StepRecord::new(start.to_owned(), false, way.start.clone())].into_iter().chain(steps).collect(),
+    )
+}
+
+/// The replicas and the voters after each fault. The report of the scenario's run has their logs.
+fn steps_of_cluster(layout: &Layout, trial: &Trial) -> Steps {
+    let nodes = Vec::from_iter(layout.nodes().filter(|id| trial.replicas.contains(id) || layout.votes(*id)));
+    let states = |faults: usize| {
+        Vec::from_iter(nodes.iter().map(|id| {
+            let last = trial.faults[..faults].iter().rfind(|fault| fault.target.nodes(layout).contains(id));
+            let state = last.map_or("up", |fault| match fault.action {
+                Action::Crash => "down",
+                Action::PowerLoss => "down, without what it had not synced",
+                Action::Isolation => "isolated",
+                Action::ReplicationCut => "reaches only controllers and clients",
+            });
+            let roles =
+                [trial.replicas.contains(id).then_some("replica"), layout.votes(*id).then_some("voter"), Some(state)];
+            Vec::from_iter(roles.into_iter().flatten()).join(" · ")
+        }))
+    };
+    let start = StepRecord::new("the healthy cluster takes records and commits".to_owned(), false, states(0));
+    let faults = (1..)
+        .zip(&trial.faults)
+        .map(|(nth, fault)| StepRecord::new(fault.text(layout, trial.replicas[0]), true, states(nth)));
+    let end = StepRecord::new("all faults end".to_owned(), false, states(0));
+    Steps::new(
+        nodes.iter().map(|id| layout.name_of(*id)).collect(),
+        [start].into_iter().chain(faults).chain([end]).collect(),
+    )
+}

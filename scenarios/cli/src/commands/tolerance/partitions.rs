@@ -1,0 +1,104 @@
+//! The model checker's answers for one partition of each kind.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use tribunal_checker::tolerance::{self as checker, Acks, Answer, Limits, Settings, tolerance};
+use tribunal_drill::search::{Harm, Layout, Subject, Topic, Writer};
+use tribunal_language::internal;
+
+use crate::commands::progress;
+
+/// Each harm of the model checker, with its name in the search of the whole cluster.
+pub(super) const HARMS: [(checker::Harm, Harm); 5] = [
+    (checker::Harm::Lost, Harm::Lost),
+    (checker::Harm::Duplicated, Harm::Duplicated),
+    (checker::Harm::Reordered, Harm::Reordered),
+    (checker::Harm::OffsetChanged, Harm::OffsetChanged),
+    (checker::Harm::WritesStop, Harm::WritesStop),
+];
+
+/// The model checker's searches, each made once.
+pub(super) struct Partitions {
+    /// The faults that every kind gets, however many kinds there are.
+    required: u8,
+    /// `--limit`.
+    moves: Option<u64>,
+    time: Option<Duration>,
+    /// The number of kinds, which share the moves beyond the required faults.
+    kinds: u64,
+    /// By the settings, and the most faults unless the search has its usual bound.
+    known: Vec<((Settings, Option<u8>), Rc<Vec<Answer>>)>,
+    pub(super) states: u64,
+}
+
+/// The distinct kinds of a topic's partitions and producers.
+pub(super) fn kinds(layout: &Layout, topic: &Topic) -> Vec<Settings> {
+    let sizes = topic.stored.sizes();
+    let all =
+        sizes.iter().flat_map(|replicas| topic.writers.iter().map(|writer| settings(layout, topic, *replicas, writer)));
+    distinct(all)
+}
+
+fn distinct(all: impl Iterator<Item = Settings>) -> Vec<Settings> {
+    all.fold(Vec::new(), |mut kept, one| {
+        kept.extend((!kept.contains(&one)).then_some(one));
+        kept
+    })
+}
+
+fn settings(layout: &Layout, topic: &Topic, replicas: u32, writer: &Writer) -> Settings {
+    let (durability, mut settings) = (topic.stored.durability, Settings::default());
+    (settings.replicas, settings.min_insync) = (replicas as u8, durability.min_insync.min(replicas) as u8);
+    (settings.unclean_elections, settings.eligible_leaders) = (durability.unclean_elections, layout.eligible_leaders);
+    // The search of the whole cluster knows which brokers lose their storage, unless all do.
+    settings.flushes = durability.flushes && layout.ephemeral.len() < layout.brokers as usize;
+    settings.acks = match writer.acks {
+        internal::Acks::All => Acks::All,
+        internal::Acks::Leader => Acks::Leader,
+        internal::Acks::None => Acks::None,
+    };
+    (settings.idempotent, settings.retries) = (writer.idempotent, writer.retries);
+    settings.max_in_flight = writer.max_in_flight.min(255) as u8;
+    settings
+}
+
+impl Partitions {
+    pub(super) fn new(subject: &Subject, required: u8, moves: Option<u64>, seconds: Option<u64>) -> Partitions {
+        let kinds = distinct(subject.topics.iter().flat_map(|topic| kinds(&subject.layout, topic))).len() as u64;
+        Partitions { required, moves, time: seconds.map(Duration::from_secs), kinds, known: Vec::new(), states: 0 }
+    }
+
+    /// The answers for each of [`HARMS`]. `faults` lowers the bound of the search.
+    pub(super) fn answers(&mut self, settings: Settings, faults: Option<u8>) -> Result<Rc<Vec<Answer>>, String> {
+        if let Some((_, known)) = self.known.iter().find(|(own, _)| *own == (settings, faults)) {
+            return Ok(known.clone());
+        }
+        progress::stage(format!("checking one partition of kind {}", self.known.len() + 1));
+        let mut limits = Limits::of(&settings);
+        (limits.faults, limits.time) = (faults.unwrap_or(limits.faults.max(self.required)), self.time);
+        limits.moves = self.moves.unwrap_or(limits.moves);
+        let shares_moves = faults.is_none() && self.kinds > 2 && limits.faults > self.required;
+        let mut first = limits;
+        first.faults = if shares_moves { self.required } else { limits.faults };
+        let mut answers = self.search(settings, &checker::Harm::ALL, first)?;
+        if shares_moves {
+            limits.moves /= self.kinds;
+            let is_open = |answer: &&mut Answer| answer.counterexample.is_none() && !answer.is_cut_short;
+            let mut open = Vec::from_iter(answers.iter_mut().filter(is_open));
+            for mut deeper in self.search(settings, &Vec::from_iter(open.iter().map(|answer| answer.harm)), limits)? {
+                let known = open.iter_mut().find(|known| known.harm == deeper.harm).expect("it was asked about");
+                deeper.needs_faults = deeper.needs_faults.max(known.needs_faults);
+                **known = deeper;
+            }
+        }
+        self.known.push(((settings, faults), Rc::new(answers)));
+        self.answers(settings, faults)
+    }
+
+    fn search(&mut self, settings: Settings, harms: &[checker::Harm], limits: Limits) -> Result<Vec<Answer>, String> {
+        let found = tolerance(settings, harms, limits).map_err(|panic| panic.detail.clone())?;
+        self.states += found.states;
+        Ok(found.answers)
+    }
+}
