@@ -7,8 +7,7 @@ use tribunal_reports::words::list;
 
 use crate::draft::{Draft, Place, table};
 use crate::risks::distinct;
-use crate::schedule::OBJECTIVES;
-use crate::{load, reduce};
+use crate::{key_use, load, reduce};
 
 const REPLICATED_EXAMPLE: &str = "replicated-example";
 
@@ -45,6 +44,7 @@ impl Base {
             scenario,
             notes: Vec::new(),
         };
+        base.notes = key_use::notes(key_use::Command::Drill, &source, &base.scenario, origin == Origin::Imported);
         if origin == Origin::Written {
             base.remove_own_faults();
         }
@@ -134,28 +134,10 @@ impl Base {
         }
     }
 
+    /// The draft never has the tables of faults, sweeps and programs. `key_use` names all that is left out.
     fn remove_own_faults(&mut self) {
-        let Base { draft, scenario, notes, .. } = self;
-        let mut removed = Vec::new();
-        removed.extend((!scenario.faults.is_empty()).then_some("[[fault]]"));
-        removed.extend(scenario.sweep.is_some().then_some("[sweep]"));
-        removed.extend(
-            draft.cluster.remove("fault_atlas").filter(|_| scenario.cluster.fault_atlas).map(|_| "fault_atlas"),
-        );
-        removed.extend(draft.cluster.remove("join_later").map(|_| "join_later"));
-        removed.extend(["must", "sometimes", "at_most"].into_iter().filter(|key| draft.expect.remove(key).is_some()));
-        if !removed.is_empty() {
-            notes.push(format!("left out, because a drill has its own faults: {}", removed.join(", ")));
-        }
-        if !scenario.live.commands().is_empty() {
-            notes.push("a drill starts none of the file's programs; `tribunal hunt` tests them".to_owned());
-        }
-        if OBJECTIVES.iter().any(|key| draft.expect.contains_key(key)) {
-            notes.push("the objectives do not apply to the failures of two or more replicas".to_owned());
-        }
-        if ["allow", "allow_on", "excuse", "never"].iter().any(|key| draft.expect.contains_key(key)) {
-            notes.push("a lost record fails a drill even where [expect] allows it".to_owned());
-        }
+        self.draft.cluster.remove("join_later");
+        self.draft.expect.retain(|key, _| !["must", "sometimes", "at_most"].contains(&key));
     }
 
     /// The rows' files are in another folder than the user's.

@@ -13,6 +13,7 @@
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs` |
 //! | the fewest faults that harm a topic, for `check` and for zones | `search/mod.rs` |
 //! | the result | `risks.rs`, `causes.rs`, `output.rs`, `table.rs`, `files.rs` |
+//! | what `check`, `drill` and `compare` do with each key | `key_use/table.rs`, `key_use/mod.rs` |
 
 mod base;
 mod causes;
@@ -23,6 +24,8 @@ mod failures;
 mod figures;
 mod files;
 mod harm;
+#[doc(hidden)]
+pub mod key_use;
 mod load;
 pub mod measure;
 mod output;
