@@ -3,6 +3,8 @@
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+use tribunal_drill::key_use::{self, Command};
 use tribunal_hunt::internal::SweepRequest;
 use tribunal_language::files::LoadError;
 use tribunal_language::internal::{Scenario, Seeds, Sweep, SweepPoint};
@@ -12,10 +14,9 @@ use tribunal_reports::{ReportError, ReportOptions};
 use tribunal_world::internal::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
-use super::output::{line_of, note};
-use super::report::say_written;
+use super::output::{line_of, note, print_line};
 use super::select::{self, Wrong};
-use super::{Exit, complain, print, progress, recording, say_error, terminal, worlds};
+use super::{Exit, complain, json, print, progress, recording, say_error, terminal, worlds};
 
 /// More different settings are only on the page.
 const SHOWN_SETTINGS: usize = 8;
@@ -32,6 +33,12 @@ pub(super) struct Request<'r> {
     pub(super) world: &'r dyn World,
     /// Whether the standard output has only the path of the page, for scripts.
     pub(super) prints_only_path: bool,
+}
+
+#[derive(Serialize)]
+struct Written<'p> {
+    path: &'p Path,
+    notes: Vec<String>,
 }
 
 pub(super) fn compare(request: &Request<'_>) -> Exit {
@@ -64,7 +71,13 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
     written.map_or_else(
         |exit| exit,
         |page| {
-            say_written(&page, request.output);
+            match request.output.message_format {
+                MessageFormat::Human => print_line(page.display()),
+                MessageFormat::Json => {
+                    let notes = notes.iter().map(|text| shown_note(text)).collect();
+                    json::print(&json::Tagged { r#type: "written", value: Written { path: &page, notes } });
+                }
+            }
             Exit::AllHeld
         },
     )
@@ -84,31 +97,26 @@ fn is_scenario(path: &Path) -> bool {
 /// Runs the seeds of each file, and adds its name and notes to `notes`. The mistakes of all files are reported before anything runs.
 fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<String>)>) -> Result<Comparison, Exit> {
     let jobs = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
-    let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64), Wrong> {
+    let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64, Vec<String>), Wrong> {
         let source = worlds::for_world(select::files(std::slice::from_ref(path))?.remove(0));
         let mut scenario = Scenario::parse(source.clone()).map_err(LoadError::from)?;
-        if let Some(Sweep { knob, .. }) = &scenario.sweep {
-            let path = path.display();
-            note(format!(
-                "note: {path} runs only at its own value of {knob}; `tribunal sweep {path}` tries the others"
-            ));
-        }
+        let of_keys = key_use::notes(Command::Compare, &source, &scenario, false);
         scenario.sweep =
             Some(Sweep { knob: String::new(), points: vec![SweepPoint { value: scenario.name.clone(), source }] });
         let sweep = SweepRequest { scenario, seeds: request.seeds, jobs, out: out.to_owned() };
         let runs = sweep.runs().map_err(|error| Wrong::Usage(error.to_string()))?;
-        Ok((sweep, runs))
+        Ok((sweep, runs, of_keys))
     };
     let sweeps = Result::<Vec<_>, _>::from_iter(request.paths.iter().map(sweep_of));
     let sweeps = sweeps.map_err(|wrong| complain(&wrong, request.output))?;
     let (bar, mut groups) =
-        (progress::bar(sweeps.iter().map(|(_, runs)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
-    for ((sweep, _), path) in sweeps.iter().zip(request.paths) {
+        (progress::bar(sweeps.iter().map(|(_, runs, _)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
+    for ((sweep, _, of_keys), path) in sweeps.into_iter().zip(request.paths) {
         let (outcome, own) = sweep.run_with_notes(request.world, &|| bar.inc(1)).map_err(|error| {
             say_error(error, request.output);
             Exit::Failed
         })?;
-        notes.push((path.display().to_string(), own));
+        notes.push((path.display().to_string(), [of_keys, own].concat()));
         groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
     }
     bar.finish_and_clear();

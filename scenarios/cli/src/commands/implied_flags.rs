@@ -191,9 +191,12 @@ pub(super) fn complete(words: Vec<OsString>) -> Result<Vec<OsString>, String> {
         }
     };
     if !["drill", "hunt", "replay", "run", "serve", "shrink", "sweep"].contains(&command) {
-        [("time", "simulated"), ("world", "sim")]
-            .iter()
-            .for_each(|(key, usual)| note_unused(key, usual, &format!("`{command}` follows only its flags")));
+        // A comparison names these keys beside its result.
+        if command != "compare" && !has("compare") {
+            [("time", "simulated"), ("world", "sim")]
+                .iter()
+                .for_each(|(key, usual)| note_unused(key, usual, &format!("`{command}` follows only its flags")));
+        }
         let has_processes = |file: &Outline| file.has_programs() || !clients::drivers_of(&file.table).is_empty();
         if command == "compare" && !has("world") && !has("deterministic") && files.iter().any(has_processes) {
             words.insert(2, DETERMINISTIC.into());

@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use tribunal_contract::StableSort;
-use tribunal_language::{Seeds, files, parse_seeds};
+use tribunal_drill::key_use;
+use tribunal_language::{Seeds, Source, files, parse_seeds};
 use tribunal_reports::words::{count, describe_brokers};
 use tribunal_reports::{ReportOptions, RunFolder};
 use tribunal_world::capabilities::Capabilities;
@@ -19,7 +20,7 @@ use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, par
 use super::output::print_line;
 use super::select::Wrong;
 use super::worlds::{Chosen, WorldArgs, runs_in_real_time};
-use super::{Exit, comparison, complain, json, say_error, select};
+use super::{Exit, comparison, complain, json, print, say_error, select, terminal};
 
 const SIM: &str = "sim";
 const TOLERANCE: u32 = 20;
@@ -79,6 +80,8 @@ struct Comparison<'r> {
     rows: Vec<Row>,
     /// The folders that have the runs of the simulator, and those of the other world.
     folders: Vec<String>,
+    /// The keys and settings of the file that the comparison does not follow.
+    notes: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -113,8 +116,8 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
         );
         return Exit::Usage;
     };
-    let requests = match requests(args) {
-        Ok(requests) => requests,
+    let (requests, sources) = match requests(args) {
+        Ok(both) => both,
         Err(wrong) => return complain(&wrong, args.output),
     };
     if let Err(why) = chosen.install(&[]) {
@@ -134,7 +137,13 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
             reason: refusal(runs, chosen),
             rows: Vec::new(),
             folders: Vec::new(),
+            notes: Vec::new(),
         };
+        if comparison.reason.is_none()
+            && let Some(source) = sources.iter().find(|source| source.name() == comparison.path)
+        {
+            comparison.notes = key_use::notes_of_worlds(source, &runs[0].subject.plan());
+        }
         if comparison.reason.is_none()
             && let Err(error) = comparison.run(args, runs, [sim, other])
         {
@@ -142,23 +151,27 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
         }
         outcomes.push(comparison.outcome);
         match args.output.message_format {
-            MessageFormat::Human => comparison.print(runs.len() == requests.len()),
+            MessageFormat::Human => {
+                comparison.print(runs.len() == requests.len());
+                print(&terminal::notes(&comparison.notes));
+            }
             MessageFormat::Json => json::print(&json::Tagged { r#type: "comparison", value: comparison }),
         }
     }
     summarize(&outcomes, args.output)
 }
 
-/// The runs, with those of each file together.
-fn requests(args: &CompareArgs) -> Result<Vec<RunRequest>, Wrong> {
+/// The runs, with those of each file together, and the files.
+fn requests(args: &CompareArgs) -> Result<(Vec<RunRequest>, Vec<Source>), Wrong> {
     let seeds = args.seeds.or(args.seed.range).unwrap_or(Seeds { start: 0, end: 3 });
     if seeds.count() > MAX_SEEDS {
         return Err(Wrong::Usage(format!("a comparison takes at most {MAX_SEEDS} seeds: narrow --seeds")));
     }
-    let sources = if args.paths.is_empty() { files::catalog().collect() } else { select::files(&args.paths)? };
-    let mut all = select::runs_of(sources, &SeedArgs { seed: None, seeds: Some(seeds) })?;
+    let sources: Vec<Source> =
+        if args.paths.is_empty() { files::catalog().collect() } else { select::files(&args.paths)? };
+    let mut all = select::runs_of(sources.clone(), &SeedArgs { seed: None, seeds: Some(seeds) })?;
     all.stable_sort_by(|a, b| a.subject.path().cmp(b.subject.path()));
-    Ok(all)
+    Ok((all, sources))
 }
 
 /// Why one of the worlds cannot make these runs.
