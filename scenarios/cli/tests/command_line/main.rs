@@ -26,6 +26,7 @@ mod idle_faults;
 mod implied_flags;
 mod inputs;
 mod installs;
+mod key_use;
 mod limits;
 mod live_faults;
 mod manual;
