@@ -7,6 +7,7 @@ use clap::{Arg, Command, CommandFactory};
 use tribunal_checker::config::KEYS;
 use tribunal_checker::world::Budget;
 use tribunal_clusters::processes::Brokers;
+use tribunal_drill::key_use::{self, Reason, Use};
 use tribunal_language::internal::Expect;
 use tribunal_language::{faults, reference};
 use tribunal_model::{Property, PropertyKind};
@@ -27,6 +28,7 @@ pub(super) fn write(folder: &Path) -> Result<(), String> {
         ("checker-keys.md", checker_page()),
         ("commands.md", commands_page()),
         ("faults.md", faults_page()),
+        ("key-use.md", key_use_page()),
         ("observations.md", observations_page()),
         ("properties.md", properties_page()),
         ("scenario-keys.md", keys_page()),
@@ -197,6 +199,39 @@ fn keys_page() -> String {
         }
     }
     page
+}
+
+fn key_use_page() -> String {
+    const INTRODUCTION: &str = "# What `check`, `drill` and `compare` do with each key\n\n\
+        For each of these commands, a [scenario key](scenario-keys.md) is *used*, *cannot matter*, or is *named*. A named key takes \
+        no effect, or only some.\nIf your file sets one, a note beside the verdict says so, and JSON output has it in `notes`. A value \
+        that asks for nothing, such as\n`cleanup = \"delete\"`, gets no note. The example load and fault of an import get none either.\n\n\
+        A listener also has the keys of a group. A drill [lowers rates and partition counts](drills.md#changes-to-your-scenario) \
+        to save time, and says so.\n`report --compare` treats scenario files as `compare` does.\n";
+    const SETTINGS: &str = "\n## Settings by Kafka's names\n\n\
+        A setting in `settings` or `settings_file` that stands for a key has the answer of that key, and a note has the name that you wrote.\n\
+        `drill` and `compare` pass the other settings on to their runs, and list those without effect. `check` treats them as follows.\n\n\
+        | Setting | `check` |\n|---|---|\n\
+        | `offsets.topic.replication.factor`, `transaction.state.log.replication.factor`, `transaction.state.log.min.isr` | used |\n\
+        | Any setting of brokers or topics that has Kafka's default value | no note |\n\
+        | Timeouts, sizes, thread counts, serializers, compression, `client.id` and `group.id` | cannot matter |\n\
+        | Retention, expiration, a group's maximum size, `flush.ms`, and `flush.messages` above 1 | **named** |\n\
+        | All others | **named** |\n";
+    let answer = |answer| match answer {
+        Use::Used => "used".to_owned(),
+        Use::CannotMatter(why) => format!("cannot matter: {why}"),
+        Use::Named(Reason { why, instead }) => format!("**named**: {why}; {instead}"),
+        Use::NamedWithWorld(Reason { why, instead }) => format!("used, but **named** with `--world`: {why}; {instead}"),
+        Use::NamedElsewhere(how) => format!("**named**: {how}"),
+    };
+    let keys = |(table, keys): (&str, Vec<&str>)| match keys[..] {
+        ["*"] => format!("**{}**: all keys", key_use::title(table)),
+        _ => format!("**{}**: {}", key_use::title(table), Vec::from_iter(keys.into_iter().map(code)).join(", ")),
+    };
+    let rows = key_use::ROWS.iter().map(|row| {
+        [Vec::from_iter(row.tables().map(keys)).join("<br>"), answer(row.check), answer(row.drill), answer(row.compare)]
+    });
+    format!("{INTRODUCTION}{}{SETTINGS}", table(["Keys", "`check`", "`drill`", "`compare`"], rows))
 }
 
 fn faults_page() -> String {
