@@ -183,7 +183,7 @@ impl Service {
         let (mut awaits_stage, mut given, mut most_members) = (false, CommandInputs::default(), 0_usize);
         let (mut relevance, mut is_slowed, mut needs_query, mut has_faults) =
             (Relevance::default(), false, false, false);
-        let mut changes = self.cluster.changes(Subject::Anything).await;
+        let (mut changes, mut is_recovering) = (self.cluster.changes(Subject::Anything).await, false);
         loop {
             // On a loaded machine a look takes long, and says nothing about the time since it began.
             let looked = clock::now();
@@ -229,12 +229,15 @@ impl Service {
             let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
             let has_moved = reader.records > before || committed != offsets || has_new_input;
             let (mut recovery, is_active) = (Duration::ZERO, self.has_episodes && (is_busy || !is_fed));
+            // A group may catch up between two looks, and has then needed the excuse all the same.
+            let was_recovering = is_recovering;
             if self.has_episodes {
                 let is_behind = is_read && !self.has_chosen_within && has_begun_and_is_behind(&groups, &reader);
                 recovery = self
                     .cluster
                     .with(move |context, _| if is_behind { context.time_to_recover() } else { context.recovery() })
                     .await;
+                is_recovering = is_behind && !recovery.is_zero();
                 if self.is_brief && is_done && !groups.is_empty() {
                     recovery = recovery.min(BRIEF_RECOVERY);
                 }
@@ -286,7 +289,7 @@ impl Service {
                 .iter_mut()
                 .for_each(|check| check.note_look(looked, has_progressed, overtime::lacking(&compared)));
             let is_late = standstills.as_ref().is_some_and(|check| check.first.is_some());
-            if has_news && quiet >= looked && silence > within && !recovery.is_zero() && !is_late {
+            if has_news && quiet >= looked && silence > within && (was_recovering || !recovery.is_zero()) && !is_late {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
             }
             let is_certain =
