@@ -3,10 +3,12 @@
 
 alone+=(example_hunts)
 # In real time, the mistakes of scenarios/examples are found, no corrected twin is blamed, and a hunt injects most single faults.
+# The excuse `recovery` ends at its limit.
 part_example_hunts() {
     tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs postgresql
     rows 1 python3 tests/interop/runner/examples.py --twin-budget 30s
     rows 1 scenarios/bench/hunts/fault_coverage.py
+    check python3 tests/interop/runner/recovery.py
 }
 
 # In simulated time, programs in each language repeat, each example's mistake is found and replays, and no corrected twin is blamed.
