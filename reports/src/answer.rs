@@ -57,6 +57,8 @@ pub struct Answer {
 pub struct TopicFigures {
     /// The lost records, except those that were sent with `acks=0`.
     pub lost: u64,
+    /// The offsets that were committed, and that a later leader lacked. Internal topics have this too. Only Tribunal's brokers show it.
+    pub lost_offsets: u64,
     /// The longest write outage of its partitions.
     pub write_outage: Option<Outage>,
     /// Their longest consumer stall.

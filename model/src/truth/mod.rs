@@ -194,6 +194,13 @@ impl Truth {
         self.partitions().filter_map(|id| self.get(id)).any(|known| known.committed.first_void().is_some())
     }
 
+    /// The number of offsets that a partition had committed, and that a later leader lacked.
+    #[doc(hidden)]
+    pub fn lost_offsets(&self, partition: TopicIdPartition) -> u64 {
+        self.get(partition)
+            .map_or(0, |known| known.committed.void.iter().map(|lost| (lost.end - lost.start) as u64).sum())
+    }
+
     /// Whether the node's log has all committed records, and not others at their offsets.
     pub fn holds_committed(&self, partition: TopicIdPartition, node: NodeId) -> bool {
         self.get(partition).is_none_or(|known| known.holding(node, known.committed.end()) == Holding::All)

@@ -191,8 +191,8 @@ pub(super) fn complete(words: Vec<OsString>) -> Result<Vec<OsString>, String> {
         }
     };
     if !["drill", "hunt", "replay", "run", "serve", "shrink", "sweep"].contains(&command) {
-        // A comparison names these keys beside its result.
-        if command != "compare" && !has("compare") {
+        // `docs/reference/key-use.md` says what these commands do with the two keys.
+        if !["check", "compare"].contains(&command) && !has("compare") {
             [("time", "simulated"), ("world", "sim")]
                 .iter()
                 .for_each(|(key, usual)| note_unused(key, usual, &format!("`{command}` follows only its flags")));

@@ -79,7 +79,7 @@ impl Harm {
 
     /// The harm with its figure, if the run shows it at this topic. A stop must last from before `stop[0]` until `stop[1]`, in seconds.
     ///
-    /// A commit counts as lost if a record is processed again, so the run may have only groups that commit before they process.
+    /// A lost commit shows as a record that a group gets again, so the run's groups must commit before they process.
     pub fn shown(self, measured: &Measured, topic: &str, stop: [u64; 2]) -> Option<String> {
         let (figures, own) = (&measured.figures, measured.topics.get(topic));
         let some = |records: u64| (records > 0).then_some(records);

@@ -154,9 +154,8 @@ impl Asked {
     }
 
     fn ways(&self, sequences: &[Sequence]) -> Vec<Way> {
-        // A cut of replication loses nothing until another fault follows.
-        let complete =
-            sequences.iter().filter(|own| own.last().is_some_and(|(last, _)| *last != Action::ReplicationCut));
+        // A cut of replication stops writes by design, and loses nothing until another fault follows.
+        let complete = sequences.iter().filter(|own| own.len() == 1 || own[own.len() - 1].0 != Action::ReplicationCut);
         let orders = |own: &Sequence| {
             // Only an unclean election takes a replica because it has returned first.
             let has_order = self.durability.unclean_elections && own.iter().any(|(_, target)| *target != own[0].1);

@@ -103,13 +103,7 @@ impl Trial {
 
     fn shown_with(&self, hold: u64, harm: Harm, topic: &str, measured: &Measured) -> Option<String> {
         let last = self.last_fault();
-        let is_committed =
-            || measured.run.violations.iter().any(|one| one.property.name() == "no-committed-record-lost");
-        match (&self.probe, harm) {
-            // The offset of a record that only the leader had was acknowledged, but not read.
-            (Probe::Records(writer, _), Harm::OffsetChanged) if writer.acks != Acks::All && !is_committed() => None,
-            _ => harm.shown(measured, topic, [last + hold / 2, last + hold]),
-        }
+        harm.shown(measured, topic, [last + hold / 2, last + hold])
     }
 
     fn last_fault(&self) -> u64 {
@@ -124,7 +118,13 @@ impl Trial {
                 Scenario::parse(Source::new("a trial", text)).map_err(|why| RunError::new(why.to_string()))?;
             let simulator: &dyn World = &tribunal_world::KernelWorld;
             let measured = measure(&Arc::new(scenario), seed, simulator, "".as_ref())?;
-            let shows = |harm: &Harm| self.shown_with(hold, *harm, "topic", &measured).is_some();
+            let has_lost = |topic| measured.topics.get(topic).is_some_and(|own| own.lost_offsets > 0);
+            // Clients see the same after a commit or a write that was never committed, so the logs must confirm these two.
+            let shows = |harm: &Harm| match harm {
+                Harm::CommitLost if !has_lost(Assignment::OFFSETS) => false,
+                Harm::OffsetChanged if !has_lost("topic") => false,
+                _ => self.shown_with(hold, *harm, "topic", &measured).is_some(),
+            };
             Ok::<_, RunError>(Vec::from_iter(self.probe.harms().iter().copied().filter(shows)))
         };
         let mut harms = run(HOLD_S, 0)?;

@@ -122,6 +122,11 @@ impl<'p> Run<'p> {
         };
         let mut answer = Answer::default();
         answer.topics = facts.topic_figures(|wait| self.outage(wait));
+        let truth = observer.checks.invariants.truth();
+        for id in truth.partitions().filter(|id| truth.lost_offsets(*id) > 0) {
+            let Some(topic) = self.names.of_topic(id) else { continue };
+            answer.topics.entry(topic.to_owned()).or_default().lost_offsets += truth.lost_offsets(id);
+        }
         answer.findings = facts.findings(found, told);
         self.served.results.explain(&mut answer.findings);
         figures.iter().for_each(|figures| facts.add_whole_loss(&mut answer.findings, figures));

@@ -150,8 +150,9 @@ pub(super) fn lines(
             if let Some(way) = answer.counterexample.as_ref().filter(is_better) {
                 cell.example = Some(Example::Partition(settings, way.clone()));
             }
-            cell.needs_faults = cell.needs_faults.min(answer.needs_faults);
-            cell.is_cut_short |= answer.is_cut_short;
+            // A limit matters only in the search that has got less far.
+            (cell.needs_faults, cell.is_cut_short) =
+                (cell.needs_faults, cell.is_cut_short).min((answer.needs_faults, answer.is_cut_short));
         }
     }
     for line in &mut lines {

@@ -27,6 +27,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_checker::tolerance::Settings;
 use tribunal_contract::StableSort;
+use tribunal_drill::key_use::{self, Command};
 use tribunal_drill::search::{self, Limits, Search};
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::internal::{Deployment, Scenario, Source};
@@ -120,10 +121,7 @@ impl Subject {
             None => {
                 let root = toml::de::DeTable::parse_recoverable(source.text()).0;
                 let world = root.get_ref().get("world").and_then(|world| world.get_ref().as_str()).map(str::to_owned);
-                let notes = Vec::from_iter(
-                    (!is_imported && !scenario.faults.is_empty())
-                        .then(|| "the check chooses its own faults".to_owned()),
-                );
+                let notes = key_use::notes(Command::Check, &source, &scenario, is_imported);
                 return Ok(Subject { name: scenario.name.clone(), scenario, world, notes });
             }
         };
