@@ -33,10 +33,11 @@ def replica_lists(draw: random.Random, brokers: int, replicas: int, partitions: 
     return [draw.sample(range(1, brokers + 1), size) for size in sizes]
 
 
-def clients(draw: random.Random, topic: str) -> list[dict[str, object]]:
+def clients(draw: random.Random, topic: str, pace: int) -> list[dict[str, object]]:
     unusual: list[dict[str, object]] = [{"acks": 1}, {"idempotent": False}, {"transactional_id": f"to-{topic}", "transaction_records": 2}]
     own = draw.choice(unusual) if draw.random() < 0.3 else {}
-    producer: dict[str, object] = {"kind": "producer", "topic": topic, "rate": "8/s", "start": "1s", **own}
+    # A group that begins at the log end skips what is written before it has formed.
+    producer: dict[str, object] = {"kind": "producer", "topic": topic, "rate": "8/s", "start": f"{2 * pace}s", **own}
     group: dict[str, object] = {"kind": "group", "group": f"of-{topic}", "topics": [topic], "members": draw.randint(1, 2)}
     group |= {"commit": draw.choice(["after", "after", "auto", "before"]), "from": draw.choice(["earliest", "latest"])}
     group |= {"protocol": draw.choice(["classic", "classic", "consumer"])}
@@ -65,13 +66,16 @@ def generate(seed: int) -> Deployment:
         topic: dict[str, object] = {"name": name, "partitions": partitions, "replication": replicas}
         topic |= {"min_insync": min(replicas, draw.choice([1, 2, 2, 2, 2, 3])), "unclean_election": draw.random() < 0.1}
         topics.append(topic | {"flush": "every-write" if draw.random() < 0.1 else None})
-        workloads += clients(draw, name)
+        workloads += clients(draw, name, pace)
     if draw.random() < 0.15:
         assignment["__consumer_offsets"] = replica_lists(draw, brokers, offsets, 3)
     settings = {"offsets.topic.replication.factor": offsets, "transaction.state.log.replication.factor": states,
                 "transaction.state.log.min.isr": min(states, draw.choice([1, 2, 2])), "offsets.topic.num.partitions": 3,
                 "unclean.leader.election.enable": draw.random() < 0.1}
+    # `check` takes the short session for Kafka's, which outlasts a controller's failover. One that the file states counts as it is.
+    sessions = {"session_timeout": draw.choice(["6s"] * 5 + ["2100ms"])} if pace == 1 else {}
     cluster = {
+        **sessions,
         "defaults": "kafka" if pace > 1 else None, "fault_atlas": False, "brokers": brokers, "controllers": combined,
         "dedicated_controllers": dedicated or None, "racks": racks or None, "controller_racks": controller_racks or None,
         "offsets_min_insync": min(offsets, draw.choice([1, 2, 2])), "settings": settings, "assignment": assignment or None,

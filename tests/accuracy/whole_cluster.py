@@ -29,7 +29,7 @@ from rotation import todays
 MOST_CPU_SECONDS = 120
 MOST_MIB = 2048
 # With the short timeouts: the seconds for which all faults last together, if a run is to show a stop.
-HOLD = 40
+HOLD = 48
 TOPIC = "topic = [{ name = 'orders', replication = 3, min_insync = 2 }]\n"
 TWO_ZONES = "brokers = 4, racks = ['east', 'west'], dedicated_controllers = 3, controller_racks = ['east', 'west', 'witness']"
 # A cluster for each kind of counterexample, and the file of that kind.
@@ -86,13 +86,13 @@ def draw_trial(draw: random.Random, deployment: Deployment, unit: str, faults: i
         by_target.setdefault(name if unit == "brokers" else str(zone), []).append(name)
     pace, lasts = deployment.pace, draw.random() < 0.5
     # A group that has never committed has no offset to keep.
-    starts = sorted(pace * (3 + draw.choice([0.2, 3, 8]) * faults * draw.random()) for _ in range(faults))
+    starts = sorted(pace * (5 + draw.choice([0.2, 4, 12]) * faults * draw.random()) for _ in range(faults))
     until = starts[-1] + pace * HOLD
     ends = [until + pace * draw.uniform(0, 12) if lasts else start + pace * draw.choice([0.5, 4, 20]) * draw.uniform(0.1, 1) for start in starts]
     kinds = [draw.choice(["crash", "power", "power", "isolate", "pause"]) for _ in starts]
     targets = [draw.choice(list(by_target.values())) for _ in starts]
     text = "".join(fault(deployment, *one) for one in zip(kinds, targets, zip(starts, ends, strict=True), strict=True))
-    stop = (until - pace * HOLD * 0.75, until) if lasts and "isolate" not in kinds else None
+    stop = (until - pace * HOLD * 0.5, until) if lasts and "isolate" not in kinds else None
     return Trial(unit, faults, f"duration = '{int(max(ends) + pace * 8)}s'\n{deployment.text}{text}", stop)
 
 

@@ -28,6 +28,8 @@ pub enum Change {
     SpreadBrokers(usize),
     /// So do the dedicated controllers.
     SpreadControllers(usize),
+    /// Kafka's `broker.session.timeout.ms` and timeouts of the quorum.
+    UsualSessions,
     /// Storage that outlives a pod.
     Volumes,
     /// Eligible leader replicas (KIP-966).
@@ -69,6 +71,7 @@ pub fn candidates(subject: &Subject, faults: u8, unchangeable: &[Aspect]) -> Vec
                     (replicas <= layout.brokers || may(Aspect::Brokers)).then_some(Change::Replicas(whose, replicas)),
                 );
             }
+            set.extend(may(Aspect::BrokerSession).then_some(Change::UsualSessions));
             set.push(Change::Volumes);
             if may(Aspect::Controllers) && layout.voters_fail {
                 set.push(Change::Voters(majority));
@@ -165,6 +168,9 @@ impl Change {
                 let nodes = layout.brokers as usize..layout.zones.len();
                 spread(subject, zones, nodes).map(|zones| format!("{who} spread over {zones} zones"))
             }
+            Change::UsualSessions => layout.short_sessions.take().map(|_| {
+                "Kafka's defaults for broker.session.timeout.ms and the timeouts of the controller quorum".to_owned()
+            }),
             Change::Volumes => (!std::mem::take(&mut layout.ephemeral).is_empty())
                 .then(|| "persistent volumes for the brokers".to_owned()),
             Change::EligibleLeaders => (!std::mem::replace(&mut layout.eligible_leaders, true)).then(|| {

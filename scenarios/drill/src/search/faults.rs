@@ -134,15 +134,41 @@ pub(super) type Sequence = Vec<(Action, usize)>;
 /// A sequence without the names of its targets: each fault with the first one that has the same target, and that target's role.
 pub(super) type Shape = Vec<(Action, usize, Role)>;
 
-pub(super) fn shape(sequence: &Sequence, roles: &[Role]) -> Shape {
+/// Sequences have one shape if they differ only in votes that do not matter, because a majority of the voters is left.
+pub(super) fn shape(sequence: &Sequence, roles: &[Role], votes_matter: bool) -> Shape {
     let first = |target: usize| sequence.iter().take_while(|(_, other)| *other != target).count();
-    sequence.iter().map(|&(action, target)| (action, first(target), roles[target])).collect()
+    let keeps_votes = votes_matter || hits_quorum(sequence, roles);
+    let role = |target: usize| Role { voters: if keeps_votes { roles[target].voters } else { 0 }, ..roles[target] };
+    sequence.iter().map(|&(action, target)| (action, first(target), role(target))).collect()
+}
+
+/// Whether the targets of a sequence have at least half of the votes.
+fn hits_quorum(sequence: &[(Action, usize)], roles: &[Role]) -> bool {
+    let is_hit =
+        |target: &usize| sequence.iter().any(|(action, own)| own == target && *action != Action::ReplicationCut);
+    let votes = |target: usize| u32::from(roles[target].voters);
+    let hit: u32 = (0..roles.len()).filter(is_hit).map(votes).sum();
+    hit > 0 && hit * 2 >= (0..roles.len()).map(votes).sum()
+}
+
+/// Whether a sequence can do more than a shorter one.
+pub(super) fn is_worth_running(sequence: &Sequence, roles: &[Role]) -> bool {
+    // A cut of replication stops writes by design, and loses nothing until another fault follows.
+    let is_complete = sequence.len() == 1 || sequence[sequence.len() - 1].0 != Action::ReplicationCut;
+    is_complete && (hits_quorum(sequence, roles) || sequence.iter().all(|(_, target)| roles[*target].replicas > 0))
+}
+
+/// Whether a sequence is the power loss of a target that has a replica, and may have the active controller.
+pub(super) fn silences_controller(sequence: &Sequence, roles: &[Role]) -> bool {
+    matches!(sequence[..], [(Action::PowerLoss, target)] if roles[target].replicas > 0 && roles[target].voters > 0)
 }
 
 /// One sequence of each shape that has one more fault than those given.
 ///
-/// It has no crash, because a power loss does all that a crash does, and more. Only a target that still runs gets a second fault.
+/// It has no crash, because a power loss does all that a crash does, and more. Beside other faults the same holds for an isolation,
+/// unless its target has so many votes that it can fence the other brokers. Only a target that still runs gets a second fault.
 pub(super) fn extend(shorter: &[Sequence], roles: &[Role], cuts_replication: bool) -> Vec<Sequence> {
+    let adds_to_others = |fault: &(Action, usize)| fault.0 != Action::Isolation || hits_quorum(&[*fault], roles);
     let (mut all, mut shapes) = (Vec::new(), BTreeSet::new());
     for action in [Action::PowerLoss, Action::Isolation, Action::ReplicationCut] {
         for (sequence, target) in shorter.iter().flat_map(|own| (0..roles.len()).map(move |target| (own, target))) {
@@ -160,7 +186,10 @@ pub(super) fn extend(shorter: &[Sequence], roles: &[Role], cuts_replication: boo
                 }
             };
             let next = [&sequence[..], &[(action, target)]].concat();
-            if is_possible && shapes.insert(shape(&next, roles)) {
+            if is_possible
+                && (next.len() == 1 || next.iter().all(adds_to_others))
+                && shapes.insert(shape(&next, roles, true))
+            {
                 all.push(next);
             }
         }

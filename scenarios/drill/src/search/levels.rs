@@ -1,5 +1,6 @@
 //! Runs the trials with one fault, then those with two and so on, so that the first one with a harm has the fewest.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,6 +16,9 @@ use super::trial::{Probe, Trial};
 
 /// What a run costs beside its nodes, as a number of nodes.
 const COST_OF_CLIENTS: u64 = 6;
+
+/// The seeds for a race between a controller's failover and the brokers' sessions.
+const SEEDS_OF_RACE: u64 = 48;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
@@ -99,6 +103,8 @@ struct Situation {
     unit: Unit,
     shape: Shape,
     returns_in_order: bool,
+    seed: u64,
+    is_long: bool,
 }
 
 /// A partition of one topic.
@@ -119,8 +125,15 @@ struct Asked {
     roles: Vec<Role>,
 }
 
-/// A trial without the names of its nodes: its faults, and whether their targets return in that order.
-type Way = (Sequence, bool);
+/// A trial without the names of its nodes.
+#[derive(Clone)]
+struct Way {
+    faults: Sequence,
+    returns_in_order: bool,
+    seed: u64,
+    /// Whether its faults last long enough to confirm a stop.
+    is_long: bool,
+}
 
 struct Question {
     asked: Asked,
@@ -136,32 +149,35 @@ struct Question {
 }
 
 impl Asked {
-    fn trial(&self, partition: &Partition, (sequence, returns_in_order): &Way) -> Trial {
+    fn trial(&self, partition: &Partition, way: &Way) -> Trial {
         let fault = |&(action, at): &(Action, usize)| Fault { action, target: partition.targets[at].clone() };
         Trial {
             probe: self.probe.clone(),
             durability: self.durability,
             replicas: partition.replicas.clone(),
-            faults: sequence.iter().map(fault).collect(),
-            returns_in_order: *returns_in_order,
+            faults: way.faults.iter().map(fault).collect(),
+            returns_in_order: way.returns_in_order,
+            seed: way.seed,
         }
     }
 
-    fn situation(&self, (sequence, returns_in_order): &Way) -> Situation {
-        let Asked { durability, unit, replicas, .. } = *self;
-        let shape = faults::shape(sequence, &self.roles);
-        Situation { probe: self.probe.clone(), durability, replicas, unit, shape, returns_in_order: *returns_in_order }
+    fn situation(&self, layout: &Layout, way: &Way) -> Situation {
+        let (&Asked { durability, unit, replicas, .. }, &Way { returns_in_order, seed, is_long, .. }) = (self, way);
+        let shape = faults::shape(&way.faults, &self.roles, layout.short_sessions.is_some());
+        Situation { probe: self.probe.clone(), durability, replicas, unit, shape, returns_in_order, seed, is_long }
     }
 
-    fn ways(&self, sequences: &[Sequence]) -> Vec<Way> {
-        // A cut of replication stops writes by design, and loses nothing until another fault follows.
-        let complete = sequences.iter().filter(|own| own.len() == 1 || own[own.len() - 1].0 != Action::ReplicationCut);
-        let orders = |own: &Sequence| {
+    fn ways(&self, layout: &Layout, sequences: &[Sequence]) -> Vec<Way> {
+        let mut all = Vec::new();
+        for own in sequences.iter().filter(|own| faults::is_worth_running(own, &self.roles)) {
+            let way = Way { faults: own.clone(), returns_in_order: false, seed: 0, is_long: false };
+            let is_race = layout.short_sessions.is_some() && faults::silences_controller(own, &self.roles);
+            all.extend((0..if is_race { SEEDS_OF_RACE } else { 1 }).map(|seed| Way { seed, ..way.clone() }));
             // Only an unclean election takes a replica because it has returned first.
             let has_order = self.durability.unclean_elections && own.iter().any(|(_, target)| *target != own[0].1);
-            [Some((own.clone(), false)), has_order.then(|| (own.clone(), true))]
-        };
-        complete.flat_map(orders).flatten().collect()
+            all.extend(has_order.then_some(Way { returns_in_order: true, ..way }));
+        }
+        all
     }
 }
 
@@ -280,7 +296,7 @@ impl Search {
     fn deepen(&mut self, layout: &Layout, question: &mut Question, work: &mut u64) -> Result<(), RunError> {
         let (asked, first) = (&question.asked, &question.first);
         let sequences = faults::extend(&question.sequences, &asked.roles, self.limits.cuts_replication);
-        let mut ways = asked.ways(&sequences);
+        let mut ways = asked.ways(layout, &sequences);
         let mut unlimited = u64::MAX;
         let work = if question.depth < self.limits.required { &mut unlimited } else { work };
         if let Probe::RestartedGroup(_) = asked.probe {
@@ -296,12 +312,36 @@ impl Search {
         {
             if harm.is_stop() && asked.trial(first, way).stops_by_design() {
                 question.by_design.entry(harm).or_insert_with(|| way.clone());
-            } else if !question.found.contains_key(&harm) {
+            } else if !question.found.contains_key(&harm) && self.shows(layout, (asked, first), way, harm)? {
                 question.found.insert(harm, self.mildest(layout, (asked, first), way.clone(), harm)?);
             }
         }
         (question.sequences, question.depth) = (sequences, question.depth + 1);
         Ok(())
+    }
+
+    /// Whether a way does a harm. A stop must outlast faults of any length. No limit ends these few runs.
+    fn shows(
+        &mut self,
+        layout: &Layout,
+        (asked, partition): (&Asked, &Partition),
+        way: &Way,
+        harm: Harm,
+    ) -> Result<bool, RunError> {
+        let known = self.known.entry(layout.clone()).or_default();
+        for is_long in [false].into_iter().chain(harm.is_stop().then_some(true)) {
+            let harms = match known.entry(asked.situation(layout, &Way { is_long, ..way.clone() })) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(unknown) => {
+                    self.runs += 1;
+                    unknown.insert(asked.trial(partition, way).harms(layout, is_long)?)
+                }
+            };
+            if !harms.contains(&harm) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Replaces each power loss of a node by a crash, where the harm remains.
@@ -312,21 +352,13 @@ impl Search {
         mut way: Way,
         harm: Harm,
     ) -> Result<Way, RunError> {
-        let with_crashes = |way: &Way, places: std::ops::Range<usize>| {
-            let mut milder = way.clone();
-            milder.0[places]
-                .iter_mut()
-                .filter(|(own, _)| *own == Action::PowerLoss)
-                .for_each(|(own, _)| *own = Action::Crash);
-            milder
-        };
-        let length = if of.0.unit == Unit::Brokers { way.0.len() } else { 0 };
+        let length = if of.0.unit == Unit::Brokers { way.faults.len() } else { 0 };
         for places in std::iter::once(0..length).chain((0..length).map(|at| at..at + 1)) {
-            let milder = with_crashes(&way, places);
-            if self
-                .run(layout, of, std::slice::from_ref(&milder), &mut { u64::MAX })?
-                .is_some_and(|harms| harms[0].contains(&harm))
-            {
+            let mut milder = way.clone();
+            for (action, _) in milder.faults[places].iter_mut().filter(|(own, _)| *own == Action::PowerLoss) {
+                *action = Action::Crash;
+            }
+            if self.shows(layout, of, &milder, harm)? {
                 way = milder;
             }
         }
@@ -342,10 +374,14 @@ impl Search {
         work: &mut u64,
     ) -> Result<Option<Vec<Vec<Harm>>>, RunError> {
         let (known, limits) = (self.known.entry(layout.clone()).or_default(), self.limits);
-        let situations = Vec::from_iter(ways.iter().map(|way| asked.situation(way)));
-        let new = ways.iter().zip(&situations).filter(|(_, situation)| !known.contains_key(situation));
+        let situations = Vec::from_iter(ways.iter().map(|way| asked.situation(layout, way)));
+        let mut seen = HashSet::new();
+        let new = ways
+            .iter()
+            .zip(&situations)
+            .filter(|(_, situation)| !known.contains_key(situation) && seen.insert(*situation));
         let new = Vec::from_iter(new.map(|(way, situation)| (asked.trial(partition, way), situation, OnceLock::new())));
-        let cost = new.len() as u64 * (u64::from(*layout.nodes().end()) + COST_OF_CLIENTS);
+        let cost = new.len() as u64 * (u64::from(layout.voters()) + asked.replicas as u64 + COST_OF_CLIENTS);
         if cost > *work || !new.is_empty() && self.runs + new.len() as u64 > limits.runs {
             return Ok(None);
         }
@@ -357,7 +393,7 @@ impl Search {
                     while limits.deadline.is_none_or(|deadline| Instant::now() < deadline)
                         && let Some((trial, _, harms)) = new.get(next.fetch_add(1, Ordering::Relaxed))
                     {
-                        harms.get_or_init(|| trial.harms(layout));
+                        harms.get_or_init(|| trial.harms(layout, false));
                     }
                 });
             }
@@ -375,7 +411,9 @@ impl Search {
         let mut answers = TopicAnswers::new();
         for (question, partition) in asked.iter().map(|(at, partition)| (&questions[*at], partition)) {
             let Asked { probe, unit, .. } = &question.asked;
-            let concerns = |harm: &&Harm| *probe != Probe::Transactions || harm.is_stop() || topic.has_transactions();
+            let concerns = |harm: &&Harm| {
+                *probe != Probe::Transactions || **harm == Harm::TransactionsStop || topic.has_transactions()
+            };
             let witness =
                 |way: &Way| Witness { trial: question.asked.trial(partition, way), partition: partition.index };
             for harm in probe.harms().iter().filter(concerns) {
@@ -390,10 +428,10 @@ impl Search {
                 // The other questions about a group go on where this one ends.
                 let searched =
                     if matches!(probe, Probe::Group(_)) && question.depth > 0 { u8::MAX } else { question.depth + 1 };
-                answer.needs_faults = answer.needs_faults.min(found.map_or(searched, |(faults, _)| faults.len() as u8));
+                answer.needs_faults = answer.needs_faults.min(found.map_or(searched, |way| way.faults.len() as u8));
                 answer.is_cut_short |= found.is_none() && question.depth < question.bound;
-                if found.is_some_and(|(own, _)| {
-                    answer.witness.as_ref().is_none_or(|known| own.len() < known.trial.faults.len())
+                if found.is_some_and(|own| {
+                    answer.witness.as_ref().is_none_or(|known| own.faults.len() < known.trial.faults.len())
                 }) {
                     answer.witness = found.map(witness);
                 }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{FlushPolicy, TruncationMode};
+use tribunal_contract::Span;
 use tribunal_language::internal::{
-    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Features, Group, Isolation, Producer, Protocol, Scenario,
-    Workload,
+    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Defaults, Features, Group, Isolation, Producer, Protocol,
+    Scenario, Workload,
 };
 
 const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
@@ -48,10 +49,15 @@ pub struct Layout {
     pub has_zookeeper: bool,
     /// Whether it has eligible leader replicas (KIP-966).
     pub eligible_leaders: bool,
+    /// The user's timeouts, if a broker's session can end before it has found the successor of a silent controller.
+    pub(super) short_sessions: Option<Timeouts>,
     pub(super) truncates_by_lookup: bool,
     pub(super) transaction_version: u32,
     pub(super) verifies_transactions: bool,
 }
+
+/// The timeouts of the brokers' sessions and of the quorum, by their keys.
+pub(super) type Timeouts = [(&'static str, Span); 5];
 
 /// The settings of a topic that decide when it acknowledges a record, and who may lead it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -280,6 +286,7 @@ impl Layout {
             voters_fail: true,
             has_zookeeper,
             eligible_leaders: cluster.has_eligible_leaders() && (is_stated || is_new),
+            short_sessions: short_sessions(cluster).filter(|_| !has_zookeeper),
             truncates_by_lookup: cluster.truncation == TruncationMode::Lookup,
             transaction_version: if release.is_some_and(|release| release < (4, 0)) {
                 0
@@ -306,6 +313,17 @@ impl Layout {
                 .push("the files do not name the zones of the controllers, so no fault of a zone hits them".to_owned());
         }
         layout
+    }
+
+    /// The same cluster with only these nodes, which have their ids by their order. They include every voter.
+    pub(super) fn with_only(&self, nodes: &[u32]) -> Layout {
+        let kept = || (1..).zip(nodes.iter().copied());
+        Layout {
+            brokers: nodes.len() as u32 - self.dedicated,
+            zones: kept().map(|(_, id)| self.zones[id as usize - 1].clone()).collect(),
+            ephemeral: kept().filter(|(_, id)| self.ephemeral.contains(id)).map(|(new, _)| new).collect(),
+            ..self.clone()
+        }
     }
 
     /// Raises the number of brokers. The new ones take the zones in turn.
@@ -360,6 +378,26 @@ impl Subject {
         let (layout, offsets, transactions) = (self.layout.clone(), self.offsets.clone(), self.transactions.clone());
         Subject { layout, offsets, transactions, topics: vec![topic.clone()], release: self.release, notes: Vec::new() }
     }
+}
+
+/// Tribunal's own short timeouts do not count: they stand for Kafka's, with which a session outlasts that search by far.
+fn short_sessions(cluster: &Cluster) -> Option<Timeouts> {
+    let timeouts = |own: &Cluster| {
+        [
+            ("session_timeout", own.session_timeout),
+            ("heartbeat_interval", own.heartbeat_interval),
+            ("election_timeout", own.election_timeout),
+            ("fetch_timeout", own.fetch_timeout),
+            ("request_timeout", own.request_timeout),
+        ]
+    };
+    let is_stated = cluster.defaults == Some(Defaults::Kafka) || timeouts(cluster) != timeouts(&Cluster::default());
+    let search = cluster.fetch_timeout + cluster.request_timeout + cluster.election_timeout;
+    // Trials have the user's proportions, and no timeout above those that their steps wait for.
+    let longest = timeouts(cluster).iter().map(|(_, span)| span.as_millis()).max()?.max(3_000);
+    let scaled =
+        timeouts(cluster).map(|(key, span)| (key, Span::from_millis((span.as_millis() * 3_000 / longest).max(1))));
+    (is_stated && cluster.session_timeout < search).then_some(scaled)
 }
 
 /// The first two numbers of a version.

@@ -12,13 +12,15 @@ use crate::measure::{Measured, measure};
 
 /// The second of the first fault. Before it, groups form and commit.
 const START_S: u64 = 8;
-/// The seconds between two steps, in which the short timeouts expire and a broker of Kafka starts.
-const STEP_S: u64 = 8;
-/// The seconds for which all faults last together. A failover takes a quarter of that.
-const HOLD_S: u64 = 16;
+/// The seconds between two steps, in which the timeouts expire and a broker of Kafka starts.
+const STEP_S: u64 = 12;
+/// The seconds for which all faults last together. A failover takes half of that at most.
+const HOLD_S: u64 = 28;
 /// The same where a stop is confirmed: a client may have waited for several silent brokers in turn.
-const LONG_HOLD_S: u64 = 90;
-const RECORDS_PER_S: u64 = 4;
+const LONG_HOLD_S: u64 = 120;
+/// As Kafka's do, a session outlasts a broker's search for the successor of a silent controller.
+const SESSIONS: &str = "session_timeout = \"6s\"\nheartbeat_interval = \"1500ms\"\n";
+const RECORDS_PER_S: u64 = 2;
 /// The topic of the group that is restarted, beside one that reads on.
 const SECOND_TOPIC: &str = "read-after-a-restart";
 /// The settings of a partition that a trial needs but does not ask about.
@@ -53,6 +55,8 @@ pub struct Trial {
     pub faults: Vec<Fault>,
     /// Whether the first target to fail also returns first. Otherwise the last one does.
     pub returns_in_order: bool,
+    /// The seed of its run.
+    pub seed: u64,
 }
 
 impl Probe {
@@ -63,7 +67,7 @@ impl Probe {
             Probe::Records(..) => &[Lost, Duplicated, Reordered, OffsetChanged, WritesStop, Skipped, ConsumersStop],
             Probe::Commits => &[CommitLost, ConsumersStop],
             Probe::Group(_) | Probe::RestartedGroup(_) => &[Skipped],
-            Probe::Transactions => &[Lost, Duplicated, TransactionsStop],
+            Probe::Transactions => &[Lost, Duplicated, ConsumersStop, TransactionsStop],
         }
     }
 
@@ -86,6 +90,8 @@ impl Trial {
     /// The steps in words.
     pub fn steps(&self, layout: &Layout) -> Vec<String> {
         let mut steps = Vec::from_iter(self.faults.iter().map(|fault| fault.text(layout, self.replicas[0])));
+        let needs_seed = self.seed > 0 && layout.short_sessions.is_some();
+        steps.extend(needs_seed.then(|| "other brokers' sessions end before they find the new controller".to_owned()));
         steps.extend(self.returns_in_order.then(|| "they return in that order".to_owned()));
         steps.extend(matches!(self.probe, Probe::RestartedGroup(_)).then(|| "the group restarts".to_owned()));
         steps
@@ -110,31 +116,42 @@ impl Trial {
         START_S + STEP_S * (self.faults.len() as u64).saturating_sub(1)
     }
 
-    /// Runs it in the simulator, and returns its harms. A stop counts only if a longer run with another seed has it too.
-    pub(super) fn harms(&self, layout: &Layout) -> Result<Vec<Harm>, RunError> {
-        let run = |hold: u64, seed: u64| {
-            let text = Writing { trial: self, layout, topic: "topic", harm: None, hold }.text();
-            let scenario =
-                Scenario::parse(Source::new("a trial", text)).map_err(|why| RunError::new(why.to_string()))?;
-            let simulator: &dyn World = &tribunal_world::KernelWorld;
-            let measured = measure(&Arc::new(scenario), seed, simulator, "".as_ref())?;
-            let has_lost = |topic| measured.topics.get(topic).is_some_and(|own| own.lost_offsets > 0);
+    /// Runs it in the simulator, and returns its harms. With `is_long` its faults last long enough to confirm a stop.
+    pub(super) fn harms(&self, layout: &Layout, is_long: bool) -> Result<Vec<Harm>, RunError> {
+        let ((trial, layout), hold) = (&self.without_idle_brokers(layout), if is_long { LONG_HOLD_S } else { HOLD_S });
+        let text = Writing { trial, layout, topic: "topic", harm: None, hold }.text();
+        let scenario = Scenario::parse(Source::new("a trial", text)).map_err(|why| RunError::new(why.to_string()))?;
+        let simulator: &dyn World = &tribunal_world::KernelWorld;
+        let measured = measure(&Arc::new(scenario), self.seed, simulator, "".as_ref())?;
+        let has_lost = |topic| measured.topics.get(topic).is_some_and(|own| own.lost_offsets > 0);
+        let shows = |harm: &Harm| match harm {
             // Clients see the same after a commit or a write that was never committed, so the logs must confirm these two.
-            let shows = |harm: &Harm| match harm {
-                Harm::CommitLost if !has_lost(Assignment::OFFSETS) => false,
-                Harm::OffsetChanged if !has_lost("topic") => false,
-                _ => self.shown_with(hold, *harm, "topic", &measured).is_some(),
-            };
-            Ok::<_, RunError>(Vec::from_iter(self.probe.harms().iter().copied().filter(shows)))
+            Harm::CommitLost if !has_lost(Assignment::OFFSETS) => false,
+            Harm::OffsetChanged if !has_lost("topic") => false,
+            _ if harm.is_stop() && self.stops_by_design() && self.faults.len() > 1 => false,
+            _ => self.shown_with(hold, *harm, "topic", &measured).is_some(),
         };
-        let mut harms = run(HOLD_S, 0)?;
-        if self.stops_by_design() {
-            harms.retain(|harm| !harm.is_stop() || self.faults.len() == 1);
-        } else if harms.iter().any(|harm| harm.is_stop()) {
-            let again = run(LONG_HOLD_S, 1)?;
-            harms.retain(|harm| !harm.is_stop() || again.contains(harm));
-        }
-        Ok(harms)
+        Ok(self.probe.harms().iter().copied().filter(shows).collect())
+    }
+
+    /// The replicas of a partition that the trial needs but does not ask about: those of the asked one, and a broker without a fault.
+    fn safe_replicas(&self, layout: &Layout) -> Vec<u32> {
+        let hit = Vec::from_iter(self.faults.iter().flat_map(|fault| fault.target.nodes(layout)));
+        let spare = (1..=layout.brokers).find(|id| !hit.contains(id));
+        self.replicas.iter().copied().chain(spare.filter(|id| !self.replicas.contains(id))).collect()
+    }
+
+    /// A broker with neither a replica nor a vote only makes a run slower. It stays where the result depends on the seed.
+    fn without_idle_brokers(&self, layout: &Layout) -> (Trial, Layout) {
+        let replicas = self.safe_replicas(layout);
+        let is_kept = |id: &u32| layout.short_sessions.is_some() || layout.votes(*id) || replicas.contains(id);
+        let (kept, mut trial) = (Vec::from_iter(layout.nodes().filter(is_kept)), self.clone());
+        let targets = trial.faults.iter_mut().filter_map(|fault| match &mut fault.target {
+            Target::Node(id) => Some(id),
+            Target::Zone(_) => None,
+        });
+        trial.replicas.iter_mut().chain(targets).for_each(|id| *id = kept.partition_point(|other| other <= id) as u32);
+        (trial, layout.with_only(&kept))
     }
 }
 
@@ -152,7 +169,9 @@ impl Writing<'_> {
     fn text(&self) -> String {
         let (name, about) = self.harm.map_or(("trial", "a trial"), |harm| (harm.name(), harm.text()));
         let head = format!(
-            "name = \"{name}\"\nabout = \"A counterexample for the whole cluster: {about}.\"\nseeds = \"0..1\"\nduration = \"{}s\"\n",
+            "name = \"{name}\"\nabout = \"A counterexample for the whole cluster: {about}.\"\nseeds = \"{}..{}\"\nduration = \"{}s\"\n",
+            self.trial.seed,
+            self.trial.seed + 1,
             self.all_returned() + STEP_S + STEP_S / 2
         );
         [head, self.cluster(), self.load(), self.faults(), self.expectation()].concat()
@@ -168,13 +187,6 @@ impl Writing<'_> {
         self.layout.combined > 0 && self.trial.faults.iter().any(|fault| fault.action == Action::ReplicationCut)
     }
 
-    /// The replicas of a partition that the trial needs but does not ask about: those of the asked one, and a broker without a fault.
-    fn safe_replicas(&self) -> Vec<u32> {
-        let hit = Vec::from_iter(self.trial.faults.iter().flat_map(|fault| fault.target.nodes(self.layout)));
-        let spare = (1..=self.layout.brokers).find(|id| !hit.contains(id));
-        self.trial.replicas.iter().copied().chain(spare.filter(|id| !self.trial.replicas.contains(id))).collect()
-    }
-
     /// The replicas and settings of a partition of this internal topic, or else of the user's.
     fn partition(&self, internal_topic: Option<&str>) -> (Vec<u32>, Durability) {
         let Trial { probe, durability, replicas, .. } = self.trial;
@@ -183,7 +195,7 @@ impl Writing<'_> {
                 replicas.clone(),
                 Durability { min_insync: durability.min_insync.min(replicas.len() as u32), ..*durability },
             ),
-            false => (self.safe_replicas(), SAFE),
+            false => (self.trial.safe_replicas(self.layout), SAFE),
         }
     }
 
@@ -206,6 +218,10 @@ impl Writing<'_> {
         text.extend(
             (!layout.eligible_leaders).then(|| format!("features = {{ \"{}\" = 0 }}\n", Features::ELIGIBLE_LEADERS)),
         );
+        match layout.short_sessions {
+            Some(timeouts) => text.extend(timeouts.map(|(key, span)| format!("{key} = \"{}ms\"\n", span.as_millis()))),
+            None => text += SESSIONS,
+        }
         text.extend(layout.truncates_by_lookup.then_some("truncation = \"lookup\"\n"));
         let [(offsets, of_offsets), (states, of_states)] =
             [Assignment::OFFSETS, Assignment::TRANSACTIONS].map(|topic| self.partition(Some(topic)));
@@ -265,7 +281,7 @@ impl Writing<'_> {
                 durability.unclean_elections,
                 flush(durability),
             );
-            text.extend(writer.is_transactional.then_some("transactional_id = \"writer\"\ntransaction_records = 2\n"));
+            text.extend(writer.is_transactional.then_some("transactional_id = \"writer\"\ntransaction_records = 5\n"));
             for reader in readers {
                 groups += 1;
                 text += &format!(
@@ -349,9 +365,13 @@ impl Writing<'_> {
         let line = match self.harm {
             Some(harm @ (Harm::Lost | Harm::Duplicated | Harm::Skipped)) => none(harm.name()),
             Some(Harm::CommitLost) => none("redelivered"),
-            Some(Harm::WritesStop) if !self.has_transactions() => format!("longest_outage = \"{STEP_S}s\""),
-            Some(Harm::WritesStop | Harm::ConsumersStop | Harm::TransactionsStop) => {
-                format!("delivery_latency = {{ max = \"{STEP_S}s\" }}")
+            // The records that wait in a transaction are aborted, and so never delivered.
+            Some(harm) if harm.is_stop() && self.has_transactions() => {
+                format!("latency = {{ max = \"{}s\" }}", HOLD_S / 2)
+            }
+            Some(Harm::WritesStop) => format!("longest_outage = \"{}s\"", HOLD_S / 2),
+            Some(Harm::ConsumersStop | Harm::TransactionsStop) => {
+                format!("delivery_latency = {{ max = \"{}s\" }}", HOLD_S / 2)
             }
             Some(Harm::Reordered | Harm::OffsetChanged) | None => return String::new(),
         };

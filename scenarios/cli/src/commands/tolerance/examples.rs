@@ -72,13 +72,13 @@ impl Cell {
         let (source, out) = (worlds::for_world(Source::new(file.to_string_lossy(), text)), file.with_file_name("runs"));
         let parsed = Arc::new(Scenario::parse(source).map_err(|wrong| wrong.to_string())?);
         let own: &dyn World = &tribunal_world::KernelWorld;
-        let run = measure(&parsed, 0, own, &out).map_err(|error| error.to_string())?;
+        let run = measure(&parsed, parsed.seeds.start, own, &out).map_err(|error| error.to_string())?;
         self.runs.push((describe_world("sim", true), shown(&run)));
         let fits =
             chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
         if let Some(world) = chosen.world().filter(|_| chosen.name() != "sim" && fits) {
             progress::stage(format!("running {} on {}", file.display(), chosen.description()));
-            let run = record(&parsed, 0, world, &out).map_err(|error| error.to_string())?;
+            let run = record(&parsed, parsed.seeds.start, world, &out).map_err(|error| error.to_string())?;
             self.runs.push((chosen.description(), shown(&run)));
         } else if !fits {
             crate::commands::note(format!(

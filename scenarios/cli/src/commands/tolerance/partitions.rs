@@ -83,7 +83,7 @@ impl Partitions {
         first.faults = if shares_moves { self.required } else { limits.faults };
         let mut answers = self.search(settings, &checker::Harm::ALL, first)?;
         if shares_moves {
-            limits.moves /= self.kinds;
+            limits.moves /= 2 * self.kinds;
             let is_open = |answer: &&mut Answer| answer.counterexample.is_none() && !answer.is_cut_short;
             let mut open = Vec::from_iter(answers.iter_mut().filter(is_open));
             for mut deeper in self.search(settings, &Vec::from_iter(open.iter().map(|answer| answer.harm)), limits)? {
