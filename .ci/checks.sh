@@ -20,6 +20,11 @@ small_configurations() {
     echo "${#files[@]} configurations hold, and have their recorded numbers of states"
 }
 
+# Requires that no random search does harm with fewer faults than `check` reports, for three generated deployments.
+generated_deployments() {
+    tests/accuracy/whole_cluster.py "$release" "$work/deployments" 5..8 --limit 400 --runs 40
+}
+
 # Requires that a counterexample breaks the same property in the kernel.
 counterexamples() {
     local check bug status

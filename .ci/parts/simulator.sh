@@ -152,6 +152,16 @@ tolerance_on_kafka() {
     tests/accuracy/tolerance.py "$release" "$work/tolerance" --world kafka:4.1.1 "$1"
 }
 
+# No random search does harm with fewer faults than `check` reports for the day's deployments, whose imports do not depend on how their
+# files are split. A large cluster gets its answer in time, and a counterexample of the whole cluster shows on Apache Kafka.
+builds[whole_cluster]="release tests"
+part_whole_cluster() {
+    check tests/accuracy/whole_cluster.py "$release" "$work/generated" "$((DAY * 10))..$((DAY * 10 + 10))"
+    check tests/accuracy/whole_cluster.py "$release" "$work/large" large
+    rows 1 tests/accuracy/whole_cluster.py "$release" "$work/on-kafka" kafka
+    check env IMPORT_SEEDS="$((DAY * 200))..$((DAY * 200 + 200))" cargo test --workspace --locked --lib tests::generated::
+}
+
 builds[mutants]=none
 alone+=(mutants)
 # The catalog, a hunt or a test notices each of the day's mutants, or survivors.toml says why none can.

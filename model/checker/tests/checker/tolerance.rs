@@ -55,6 +55,13 @@ fn unclean_elections() {
 }
 
 #[test]
+fn the_last_replica_standing_loses_records_without_eligible_leaders() {
+    let settings = settings(3, 2, |own| own.eligible_leaders = false);
+    let found = tolerance(settings, &[Harm::Lost], Limits::of(&settings)).unwrap();
+    assert_eq!(found.answers[0].counterexample.as_ref().map(|way| way.faults), Some(2), "{found:#?}");
+}
+
+#[test]
 fn every_write_is_synced() {
     check(settings(3, 2, |own| own.flushes = true), [0, 0, 0, 0, 2], 0);
 }

@@ -273,7 +273,7 @@ pub(crate) struct CheckArgs {
     pub(crate) cluster: Option<String>,
     #[command(flatten)]
     pub(crate) versions: tribunal_import::Versions,
-    /// Exit with 100 if so many faults can harm a topic [default: 1]
+    /// Exit with 100 if so many faults of brokers or zones can harm a topic [default: 1]
     #[arg(long, value_name = "FAULTS", value_parser = clap::value_parser!(u8).range(..=10), help_heading = "Checking")]
     pub(crate) tolerate: Option<u8>,
     /// Also the large configurations, which take up to an hour each
@@ -285,10 +285,10 @@ pub(crate) struct CheckArgs {
     /// Order in which states are visited [default: depth; breadth with --bug]
     #[arg(long, value_enum, help_heading = "Checking")]
     pub(crate) order: Option<CheckOrder>,
-    /// Stop after this many generated states [default: the configuration's own limit; 40,000 for a topic]
+    /// Stop after this many generated states, or runs of a whole cluster [default: the configuration's own limit; 40,000 for a topic]
     #[arg(long, value_name = "STATES", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Checking")]
     pub(crate) limit: Option<u64>,
-    /// Time limit for each configuration, such as 5m
+    /// Time limit for each search, such as 5m
     #[arg(long = "budget", visible_alias = "time", value_name = "TIME", value_parser = parse_seconds, help_heading = "Checking")]
     pub(crate) time: Option<u64>,
     /// Show the states of one configuration in a browser instead of checking it

@@ -59,6 +59,7 @@ mod topologies;
 mod usage;
 mod verdict_notes;
 mod verdicts;
+mod whole_cluster;
 mod whole_harm;
 mod workloads;
 mod worlds;

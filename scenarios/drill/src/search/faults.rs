@@ -27,6 +27,8 @@ pub enum Action {
     Isolation,
     /// Its brokers reach no other broker, but all of them reach the controllers.
     ReplicationCut,
+    /// A commit takes effect, but its member is told that it no longer belongs to the group. Any fault of a coordinator can cause that.
+    FailedCommit,
 }
 
 /// A node by its id, or a zone by its name.
@@ -79,6 +81,7 @@ impl Fault {
         };
         let is_ephemeral = self.target.nodes(layout).iter().any(|id| layout.ephemeral.contains(id));
         match (self.action, &self.target) {
+            (Action::FailedCommit, _) => "a commit is written, but the member gets an error for it".to_owned(),
             (Action::Crash, _) => format!("{who} crashes"),
             (Action::PowerLoss, _) if is_ephemeral => format!("{who} loses power, and its ephemeral storage"),
             (Action::PowerLoss, _) => format!("{who} loses power"),
@@ -176,7 +179,7 @@ pub(super) fn extend(shorter: &[Sequence], roles: &[Role], cuts_replication: boo
                 |target: usize| sequence.iter().filter(move |(_, own)| *own == target).map(|(action, _)| *action);
             let is_possible = match action {
                 Action::Crash | Action::PowerLoss => !earlier(target).any(Action::stops_target),
-                Action::Isolation => earlier(target).next().is_none(),
+                Action::Isolation | Action::FailedCommit => earlier(target).next().is_none(),
                 // At a follower it would do no more than a power loss.
                 Action::ReplicationCut => {
                     let may_lead = roles[target].leads || roles[target].replicas > 0 && earlier(0).next().is_some();

@@ -169,6 +169,9 @@ impl Asked {
 
     fn ways(&self, layout: &Layout, sequences: &[Sequence]) -> Vec<Way> {
         let mut all = Vec::new();
+        if matches!(self.probe, Probe::Group(_)) && self.unit == Unit::Brokers {
+            all.push(Way { faults: vec![(Action::FailedCommit, 0)], returns_in_order: false, seed: 0, is_long: false });
+        }
         for own in sequences.iter().filter(|own| faults::is_worth_running(own, &self.roles)) {
             let way = Way { faults: own.clone(), returns_in_order: false, seed: 0, is_long: false };
             let is_race = layout.short_sessions.is_some() && faults::silences_controller(own, &self.roles);

@@ -1,8 +1,8 @@
 //! Finds the fewest faults of brokers and of zones that harm each topic, by running the whole cluster in the simulator.
 //!
 //! A *trial* is one sequence of faults against one partition: of the topic, of `__consumer_offsets` or of `__transaction_state`. It
-//! has all of the user's nodes, and the cluster settles after each fault. Trials that differ only in the names of nodes with the same
-//! roles run once. `docs/design/drills.md` has the reasons.
+//! has the user's controllers and zones, and the cluster settles after each fault. Trials that differ only in the names of nodes with
+//! the same roles run once. `docs/design/model-checker.md` has the reasons.
 //!
 //! ```text
 //! let subject = Subject::of(&scenario, release);

@@ -304,7 +304,8 @@ impl Writing<'_> {
             // The link returns after the machine, so that the controller learns of the restart first.
             let end = if is_last_of_target { end } else { end + STEP_S / 2 };
             for (action, ending) in self.actions(fault) {
-                text += &format!("\n[[fault]]\nat = \"{}s\"\n{action}\n{ending} = \"{}s\"\n", at, end - at);
+                text += &format!("\n[[fault]]\nat = \"{at}s\"\n{action}\n");
+                text.extend(ending.map(|key| format!("{key} = \"{}s\"\n", end - at)));
             }
         }
         let restarted = match self.trial.probe {
@@ -322,17 +323,24 @@ impl Writing<'_> {
     }
 
     /// The lines of a fault's actions, each with the key that ends it.
-    fn actions(&self, fault: &Fault) -> Vec<(String, &'static str)> {
+    fn actions(&self, fault: &Fault) -> Vec<(String, Option<&'static str>)> {
         let (layout, nodes) = (self.layout, fault.target.nodes(self.layout));
         let others = Vec::from_iter(layout.nodes().filter(|id| !nodes.contains(id)));
         let cut = |sides: [Vec<String>; 2]| match sides.iter().any(Vec::is_empty) {
             true => Vec::new(),
-            false => vec![(format!("partition = {{ groups = {sides:?} }}"), "heal_after")],
+            false => vec![(format!("partition = {{ groups = {sides:?} }}"), Some("heal_after"))],
         };
-        let crash = |target: &str, keys: &str| (format!("crash = {{ broker = \"{target}\"{keys} }}"), "restart_after");
+        let crash =
+            |target: &str, keys: &str| (format!("crash = {{ broker = \"{target}\"{keys} }}"), Some("restart_after"));
         let power = if fault.action == Action::PowerLoss { ", power = \"lost\"" } else { "" };
         let wipes = |id: &u32| fault.action == Action::PowerLoss && layout.ephemeral.contains(id);
         match (fault.action, &fault.target) {
+            (Action::FailedCommit, _) => {
+                vec![(
+                    "request = { api = \"OffsetCommit\", error = \"UNKNOWN_MEMBER_ID\", applied = true }".to_owned(),
+                    None,
+                )]
+            }
             (Action::Isolation, _) => {
                 cut([&nodes, &others].map(|side| side.iter().flat_map(|id| self.names(*id)).collect()))
             }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use tribunal_checker::tolerance::{Acks, Counterexample, Settings};
-use tribunal_drill::search::{self, Harm, Subject, Topic, TopicAnswers, Unit, Witness};
+use tribunal_drill::search::{self, Action, Harm, Subject, Topic, TopicAnswers, Unit, Witness};
 use tribunal_reports::words::count;
 
 use super::Searches;
@@ -158,8 +158,14 @@ pub(super) fn lines(
     for line in &mut lines {
         line.brokers.is_cut_short &= line.brokers.faults().is_none_or(|found| found > line.brokers.needs_faults);
         // These need a request to be in flight, which a trial of the whole cluster does not wait for.
-        let needs_request = matches!(&line.brokers.example, Some(Example::Partition(settings, way)) if way.faults == 1
-            && (matches!(line.harm, Harm::Duplicated | Harm::Reordered) || line.harm == Harm::Lost && settings.acks != Acks::All));
+        let needs_request = match &line.brokers.example {
+            Some(Example::Partition(settings, way)) if way.faults == 1 => {
+                matches!(line.harm, Harm::Duplicated | Harm::Reordered)
+                    || line.harm == Harm::Lost && settings.acks != Acks::All
+            }
+            Some(Example::Cluster(witness)) => witness.trial.faults[0].action == Action::FailedCommit,
+            _ => false,
+        };
         line.zones.take_if(|zones| needs_request && zones.faults() != Some(1));
         line.defects = defects::lowering(subject, topic, line.harm, line.needs_faults());
     }

@@ -119,6 +119,7 @@ fn steps_of_cluster(layout: &Layout, trial: &Trial) -> Steps {
             let state = last.map_or("up", |fault| match fault.action {
                 Action::Crash => "down",
                 Action::PowerLoss => "down, without what it had not synced",
+                Action::FailedCommit => "up",
                 Action::Isolation => "isolated",
                 Action::ReplicationCut => "reaches only controllers and clients",
             });
