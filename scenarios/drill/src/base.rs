@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use tribunal_language::internal::{Aspect, Diagnostics, Scenario, Source, Topic, Workload};
+use tribunal_language::internal::{Aspect, Cluster, Diagnostics, Scenario, Source, Topic, Workload};
 use tribunal_reports::words::list;
 
+use crate::chosen::Chosen;
 use crate::draft::{Draft, Place, table};
+use crate::placement::Internal;
 use crate::risks::distinct;
 use crate::{key_use, load, reduce};
 
@@ -28,6 +30,9 @@ pub(crate) struct Base {
     pub(crate) scenario: Scenario,
     /// The topics, with those that a large cluster leaves out.
     pub(crate) all_topics: Vec<Topic>,
+    /// The cluster as the user has it, with the replica lists of all topics.
+    pub(crate) whole: Cluster,
+    pub(crate) chosen: Chosen,
     /// Whatever differs from the user's input.
     pub(crate) notes: Vec<String>,
 }
@@ -41,6 +46,8 @@ impl Base {
             name: scenario.name.clone(),
             draft: Draft::of(&source),
             all_topics: scenario.topics.clone(),
+            whole: scenario.cluster.clone(),
+            chosen: Chosen::of(&scenario, origin),
             scenario,
             notes: Vec::new(),
         };
@@ -48,6 +55,10 @@ impl Base {
         if origin == Origin::Written {
             base.remove_own_faults();
         }
+        let cluster = &base.scenario.cluster;
+        base.chosen.has_controllers =
+            !base.draft.cluster.contains_key("controllers") && (1..cluster.brokers).contains(&cluster.controllers);
+        base.state_sizes();
         base.draft.cluster.insert("fault_atlas", false.into());
         base.resolve_paths(Path::new(source.name()).parent().unwrap_or(Path::new("")));
         if !is_whole {
@@ -76,6 +87,7 @@ impl Base {
     /// Whether the only topic is the import's example, which the user's cluster does not have.
     pub(crate) fn has_example_topic(&self) -> bool {
         self.all_topics.len() == 1
+            && self.whole.replicas_of(&self.all_topics[0].name).is_none()
             && self.scenario.cluster.deployment.iter().any(|known| known.assumed.contains(&Aspect::Topics))
     }
 
@@ -134,6 +146,16 @@ impl Base {
         }
     }
 
+    /// Writes down the sizes that follow from replica lists, so that a variant can be read before its lists are known.
+    fn state_sizes(&mut self) {
+        for (topic, table) in self.scenario.topics.iter().zip(&mut self.draft.topics) {
+            if self.whole.replicas_of(&topic.name).is_some() {
+                table.insert("partitions", i64::from(topic.partitions).into());
+                table.insert("replication", i64::from(topic.replication).into());
+            }
+        }
+    }
+
     /// The draft never has the tables of faults, sweeps and programs. `key_use` names all that is left out.
     fn remove_own_faults(&mut self) {
         self.draft.cluster.remove("join_later");
@@ -171,7 +193,8 @@ impl Base {
 
     /// A scenario's `__transaction_state` has no more replicas than there are voters, whereas Kafka's default is 3.
     fn replicate_transaction_log(&mut self) {
-        let (cluster, [replicas, least]) = (&self.scenario.cluster, self.scenario.cluster.transaction_replicas());
+        let (cluster, [replicas, least]) =
+            (&self.scenario.cluster, Internal::Transactions.replicas(&self.scenario.cluster));
         if cluster.dedicated() == 0 && cluster.controllers < replicas.min(3) {
             let settings = self.draft.of_cluster("settings");
             settings.get_or_insert("transaction.state.log.replication.factor", i64::from(replicas));

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use tribunal_language::internal::Topic;
-use tribunal_reports::words::count;
+use tribunal_reports::words::{count, list};
 use tribunal_world::internal::Remedy;
 
 use crate::base::Base;
-use crate::changes::Edit;
-use crate::settings::{
-    BROKER_SESSION, MIN_INSYNC, OFFSETS_REPLICAS, Stated, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS,
-};
+use crate::changes::{Edit, Goal};
+use crate::placement::{Flaw, Internal, WeakPartition, Weakness, weak_partitions, zones};
+use crate::settings::{BROKER_SESSION, MIN_INSYNC, Stated};
 
 /// Of two risks with the same harm, the earlier cause ranks first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -24,6 +23,8 @@ pub(crate) enum Cause {
     UncleanElections,
     MinInsyncOne,
     NoSpareReplica,
+    /// A partition has fewer replicas than others of its topic.
+    FewerReplicas,
     FewControllers,
     QuorumInOneZone,
     ReplicasInOneZone,
@@ -81,18 +82,21 @@ pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (
         }
         (Edit::Setting(stated), _) => of_setting(base, stated, &topics),
         (Edit::Replicas(_), _) => {
-            let setting = if base.has_example_topic() { "default.replication.factor=" } else { "replication factor " };
+            let replicas = topics[0].replication;
+            let setting = match base.has_example_topic() {
+                _ if edit.is_of_lowered_factor(base) => format!("the cluster has {}", count(replicas.into(), "broker")),
+                true => format!("default.replication.factor={replicas}"),
+                false => format!("replication factor {replicas}"),
+            };
             match (topics[0].replication, topics[0].min_insync) {
-                (1, _) => (Cause::OneReplica, format!("a partition has one replica ({setting}1)")),
-                (_, 1) => (Cause::Setting, format!("a partition has only two replicas ({setting}2)")),
+                (1, _) => (Cause::OneReplica, format!("a partition has one replica ({setting})")),
+                (_, 1) => (Cause::Setting, format!("a partition has only two replicas ({setting})")),
                 _ => no_spare(topics[0]),
             }
         }
-        (Edit::OffsetsTopic, _) => offsets_topic(base),
-        (Edit::TransactionLog, _) => {
-            let names = [TRANSACTION_REPLICAS, TRANSACTION_MIN_INSYNC];
-            (Cause::TransactionLog, internal("__transaction_state", names, cluster.transaction_replicas()))
-        }
+        (Edit::Reassign(weakness), _) => weak_lists(base, *weakness),
+        (Edit::OffsetsTopic, _) => internal(base, Internal::Offsets),
+        (Edit::TransactionLog, _) => internal(base, Internal::Transactions),
         (Edit::SpreadBrokers, _) if zone.is_none() || cluster.controllers == 0 => {
             (Cause::ReplicasInOneZone, "one zone holds too many replicas or controllers (broker.rack)".to_owned())
         }
@@ -111,6 +115,7 @@ pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (
         }
         (Edit::CommitAfter(_), _) => (Cause::EarlyCommit, Remedy::CommitAfterProcessing.cause().to_owned()),
         (Edit::Tuning(remedy), _) => (Cause::Timeouts, remedy.cause().to_owned()),
+        (Edit::ForZones(_), _) => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
     }
 }
 
@@ -119,7 +124,7 @@ fn of_setting(base: &Base, stated: &Stated, topics: &[&Topic]) -> (Cause, String
     let (cause, words) = match (stated.name.as_str(), stated.value.as_str()) {
         ("acks", "0") => return (Cause::WeakAcks, Remedy::AcksAllForNone.cause().to_owned()),
         ("acks", "1") => return (Cause::WeakAcks, Remedy::AcksAllForLeader.cause().to_owned()),
-        (MIN_INSYNC, _) if topics.is_empty() => return offsets_topic(base),
+        (MIN_INSYNC, _) if topics.is_empty() => return internal(base, Internal::Offsets),
         (MIN_INSYNC, "1") => (Cause::MinInsyncOne, "a leader may acknowledge alone"),
         (MIN_INSYNC, _)
             if let Some(topic) = topics.iter().find(|own| (2..=own.min_insync).contains(&own.replication)) =>
@@ -150,17 +155,62 @@ fn no_spare(Topic { replication, min_insync, .. }: &Topic) -> (Cause, String) {
     )
 }
 
-fn offsets_topic(base: &Base) -> (Cause, String) {
-    (
-        Cause::OffsetsTopic,
-        internal("__consumer_offsets", [OFFSETS_REPLICAS, MIN_INSYNC], base.scenario.cluster.offsets_replicas()),
-    )
+impl Internal {
+    fn cause(self) -> Cause {
+        match self {
+            Internal::Offsets => Cause::OffsetsTopic,
+            Internal::Transactions => Cause::TransactionLog,
+        }
+    }
 }
 
-fn internal(topic: &str, [factor, minimum]: [&str; 2], [replicas, least]: [u32; 2]) -> String {
-    match replicas {
-        1 => format!("{topic} has 1 replica ({factor}=1)"),
-        _ => format!("{topic} has {replicas} replicas and needs {least} ({factor}={replicas}, {minimum}={least})"),
+fn internal(base: &Base, internal: Internal) -> (Cause, String) {
+    let (cluster, topic, [factor, minimum]) = (&base.scenario.cluster, internal.name(), internal.settings());
+    let [replicas, least] = internal.replicas(cluster);
+    let reason = match cluster.replicas_of(topic) {
+        Some(_) if base.whole.broker_settings().get(factor) != Some(replicas) => "by its replica lists".to_owned(),
+        None if base.chosen.in_force(factor).is_some() => {
+            format!("the cluster has {}", count(replicas.into(), "broker"))
+        }
+        _ => format!("{factor}={replicas}"),
+    };
+    let why = base.chosen.why_missing(internal, cluster.brokers).unwrap_or_else(|| match replicas {
+        1 => format!("{topic} has 1 replica ({reason})"),
+        _ => format!("{topic} has {replicas} replicas and needs {least} ({reason}, {minimum}={least})"),
+    });
+    (internal.cause(), why)
+}
+
+/// The user's partitions with a weakness, also those that a large cluster leaves out, and their names.
+fn partitions_with(base: &Base, weakness: Weakness) -> (Vec<WeakPartition<'_>>, String) {
+    let mut all = weak_partitions(&base.whole, &base.all_topics);
+    all.retain(|one| one.weakness == weakness);
+    let names = list(all.iter().map(|one| format!("{}/{}", one.topic, one.index)));
+    (all, names)
+}
+
+fn weak_lists(base: &Base, weakness: Weakness) -> (Cause, String) {
+    let ((all, names), Weakness { replicas, least, .. }) = (partitions_with(base, weakness), weakness);
+    let [has, needs] = if all.len() == 1 { ["has", "needs"] } else { ["have", "need"] };
+    let (cause, words) = match weakness.flaw {
+        Flaw::Short if replicas == 1 => (Cause::OneReplica, "one replica".to_owned()),
+        Flaw::Short => (Cause::FewerReplicas, format!("only {replicas} replicas and {needs} {least}")),
+        Flaw::InOneZone(held) => {
+            let fullest = BTreeSet::from_iter(all.iter().map(|one| zones(&base.whole, one.list)[0].1));
+            let zone = fullest.first().filter(|_| fullest.len() == 1);
+            let zone = zone.map_or("one zone".to_owned(), |zone| format!("zone {zone}"));
+            (Cause::ReplicasInOneZone, format!("{held} of {replicas} replicas in {zone}"))
+        }
+    };
+    (weakness.internal.map_or(cause, Internal::cause), format!("{names} {has} {words}"))
+}
+
+/// The step of a remedy that repairs a weakness.
+pub(crate) fn reassignment(base: &Base, weakness: Weakness) -> String {
+    let (_, names) = partitions_with(base, weakness);
+    match weakness.flaw {
+        Flaw::Short => format!("a reassignment that gives {names} as many replicas as the other partitions"),
+        Flaw::InOneZone(_) => format!("a reassignment that spreads the replicas of {names} over the zones"),
     }
 }
 
@@ -177,7 +227,9 @@ pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
             ("request.timeout.ms", true) => Remedy::RequestTimeout,
             _ => return None,
         },
-        Edit::Replicas(_) => Remedy::ThreeReplicas,
+        Edit::Replicas(_) | Edit::ForZones(Goal::OutlastZone) => Remedy::ThreeReplicas,
+        Edit::Reassign(_) => return Some("a reassignment copies each partition to its new brokers"),
+        Edit::ForZones(Goal::AcknowledgeInTwoZones) => return Some("with two zones, writes stop while either is away"),
         Edit::OffsetsTopic => Remedy::OffsetsReplicas,
         Edit::TransactionLog => Remedy::TransactionReplicas,
         Edit::Controllers if base.has_zookeeper() => return None,

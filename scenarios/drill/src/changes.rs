@@ -1,7 +1,8 @@
 //! The changes that lead from the user's cluster to the sound one.
 //!
 //! The sound cluster has Kafka's defaults, at least three replicas of which two must be in sync, at least three controllers, three
-//! zones if it has any, and persistent storage. Whether a difference does harm is not decided here.
+//! zones if it has any, replicas that are spread over them as the controller would, and persistent storage. Whether a difference
+//! does harm is not decided here.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,8 @@ use crate::base::Base;
 use crate::causes::Cause;
 use crate::draft::Place;
 use crate::load::groups;
-use crate::settings::{BROKER_SESSION, OFFSETS_REPLICAS, Stated, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};
+use crate::placement::{Internal, Weakness, weak_partitions};
+use crate::settings::{BROKER_SESSION, OFFSETS_REPLICAS, Stated};
 use crate::variant::Variant;
 use crate::{causes, settings};
 
@@ -35,6 +37,8 @@ pub(crate) enum Edit {
     Setting(Stated),
     /// Three replicas for the topics at these indexes.
     Replicas(Vec<usize>),
+    /// New replica lists for the partitions with this weakness.
+    Reassign(Weakness),
     OffsetsTopic,
     TransactionLog,
     Controllers,
@@ -45,6 +49,17 @@ pub(crate) enum Edit {
     CommitAfter(Vec<usize>),
     /// A step beyond Kafka's defaults, which the sound cluster does not take.
     Tuning(Remedy),
+    /// Other numbers of replicas, for a cluster that cannot have the zones of the sound one.
+    ForZones(Goal),
+}
+
+/// What each partition is to do. With two zones, no numbers of replicas give both.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Goal {
+    /// It has `min.insync.replicas` replicas outside each zone.
+    OutlastZone,
+    /// No zone has that many.
+    AcknowledgeInTwoZones,
 }
 
 /// What an experiment applies or leaves as a whole.
@@ -58,7 +73,7 @@ pub(crate) struct Change {
 }
 
 pub(crate) struct Changes {
-    /// The resets, and then the tunings.
+    /// The resets, and then the changes that the sound cluster lacks.
     pub(crate) all: Vec<Change>,
 }
 
@@ -78,12 +93,14 @@ impl Changes {
         all.stable_sort_by_key(|change| change.cause);
         let sound = Variant::of(base, all.iter()).map_or_else(|| keep_valid(base, &mut all), |sound| sound.scenario);
         all.extend(TUNINGS.into_iter().filter_map(|remedy| Change::of(base, Edit::Tuning(remedy))));
+        let goals = [Goal::OutlastZone, Goal::AcknowledgeInTwoZones];
+        all.extend(goals.into_iter().filter_map(|goal| Change::of(base, Edit::ForZones(goal))));
         (Changes { all }, sound)
     }
 
     /// The changes that give the sound cluster.
     pub(crate) fn resets(&self) -> Set {
-        self.matching(|change| !matches!(change.edits[..], [Edit::Tuning(_)]))
+        self.matching(|change| !matches!(change.edits[..], [Edit::Tuning(_) | Edit::ForZones(_)]))
     }
 
     pub(crate) fn matching(&self, test: impl Fn(&Change) -> bool) -> Set {
@@ -114,8 +131,8 @@ fn topology(base: &Base) -> Vec<Edit> {
     let kinds = BTreeSet::from_iter(topics.iter().filter(|topic| topic.replication < 3).map(kind));
     let replicas =
         kinds.into_iter().map(|own| Edit::Replicas((0..topics.len()).filter(|at| kind(&topics[*at]) == own).collect()));
-    let ([offsets, least], [transactions, transactions_least]) =
-        (cluster.offsets_replicas(), cluster.transaction_replicas());
+    let weaknesses = BTreeSet::from_iter(weak_partitions(cluster, topics).iter().map(|one| one.weakness));
+    let [[offsets, least], [transactions, transactions_least]] = Internal::BOTH.map(|own| own.replicas(cluster));
     let zones = BTreeSet::from_iter(&cluster.racks).len();
     let with_three =
         Cluster { controllers: cluster.controllers.max(3u32.saturating_sub(cluster.dedicated())), ..cluster.clone() };
@@ -133,7 +150,8 @@ fn topology(base: &Base) -> Vec<Edit> {
         (!cluster.ephemeral_brokers().is_empty(), Edit::Volumes),
         (!early.is_empty(), Edit::CommitAfter(early)),
     ];
-    replicas.chain(others.into_iter().filter_map(|(applies, edit)| applies.then_some(edit))).collect()
+    let others = others.into_iter().filter_map(|(applies, edit)| applies.then_some(edit));
+    replicas.chain(weaknesses.into_iter().map(Edit::Reassign)).chain(others).collect()
 }
 
 impl Change {
@@ -143,6 +161,10 @@ impl Change {
         let of_workload = |at: &usize| scenario.workloads[*at].topics().to_vec();
         let topics = match &edit {
             Edit::Replicas(all) => all.iter().map(|at| scenario.topics[*at].name.clone()).collect(),
+            Edit::Reassign(weakness) if weakness.internal.is_none() => {
+                let all = weak_partitions(&base.whole, &base.all_topics).into_iter();
+                all.filter(|one| one.weakness == *weakness).map(|one| one.topic.to_owned()).collect()
+            }
             Edit::CommitAfter(all) => all.iter().flat_map(of_workload).collect(),
             Edit::Setting(stated) => {
                 let mut draft = base.draft.clone();
@@ -209,7 +231,7 @@ impl Edit {
                 Place::Topic(_) => Some(Aspect::Topics),
                 Place::Workload(_) => stated.is_of_producers.then_some(Aspect::Producers),
             },
-            Edit::Replicas(_) => Some(Aspect::Topics),
+            Edit::Replicas(_) | Edit::Reassign(_) | Edit::ForZones(_) => Some(Aspect::Topics),
             Edit::Controllers | Edit::SpreadControllers => Some(Aspect::Controllers),
             Edit::SpreadBrokers => Some(Aspect::Racks),
             _ => None,
@@ -217,9 +239,31 @@ impl Edit {
         own.into_iter().chain(self.adds_brokers(cluster).then_some(Aspect::Brokers))
     }
 
+    /// Whether it may move the harm of losing one zone to another zone.
+    pub(crate) fn moves_between_zones(&self) -> bool {
+        matches!(
+            self,
+            Edit::Controllers | Edit::ForZones(_) | Edit::Reassign(_) | Edit::SpreadBrokers | Edit::SpreadControllers
+        )
+    }
+
+    /// Whether it raises a replication factor that Tribunal has lowered to the number of brokers.
+    pub(crate) fn is_of_lowered_factor(&self, base: &Base) -> bool {
+        let is_lowered = |own: Internal| base.chosen.in_force(own.settings()[0]).is_some();
+        match self {
+            Edit::Replicas(all) => {
+                all.iter().any(|at| base.chosen.is_lowered(&base.scenario.topics[*at], base.whole.brokers))
+            }
+            Edit::OffsetsTopic => is_lowered(Internal::Offsets),
+            Edit::TransactionLog => is_lowered(Internal::Transactions),
+            _ => false,
+        }
+    }
+
     /// Kafka's names of the settings that it resets.
     pub(crate) fn names(&self, base: &Base) -> Vec<&str> {
         match self {
+            _ if self.is_of_lowered_factor(base) => Vec::new(),
             Edit::Setting(stated) => vec![stated.shown_name(base)],
             Edit::Replicas(all) => {
                 let is_own = all.iter().any(|at| base.draft.topics[*at].contains_key("replication"));
@@ -229,9 +273,9 @@ impl Edit {
                     "default.replication.factor"
                 }]
             }
-            Edit::OffsetsTopic if base.scenario.cluster.offsets_replicas()[0] < 3 => vec![OFFSETS_REPLICAS],
+            Edit::OffsetsTopic if Internal::Offsets.replicas(&base.scenario.cluster)[0] < 3 => vec![OFFSETS_REPLICAS],
             Edit::OffsetsTopic => vec![settings::MIN_INSYNC],
-            Edit::TransactionLog => vec![TRANSACTION_REPLICAS, TRANSACTION_MIN_INSYNC],
+            Edit::TransactionLog => Internal::Transactions.settings().to_vec(),
             Edit::SpreadBrokers => vec!["broker.rack"],
             _ => Vec::new(),
         }

@@ -153,16 +153,16 @@ impl<'e> Experiment<'e> {
     fn other_zones(&self, changes: &Set) -> Vec<Failure> {
         let (own, drill) = (self.failure, self.runner.drill);
         let mut edits = drill.changes.of_set(changes).flat_map(|change| &change.edits);
-        let moves = own.kind == Kind::ZoneLoss
-            && !self.harm.is_relative(own.kind)
-            && edits.any(|edit| matches!(edit, Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers));
+        let moves =
+            own.kind == Kind::ZoneLoss && !self.harm.is_relative(own.kind) && edits.any(Edit::moves_between_zones);
         let all = moves
             .then(|| self.runner.variant(changes))
             .flatten()
             .into_iter()
             .flat_map(|variant| failures::all(&variant.scenario));
         let others = all.filter(|other| other.kind == own.kind && other.target != own.target);
-        others.map(|other| Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other }).collect()
+        let moved = |other: Failure| Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other };
+        others.map(moved).collect()
     }
 
     fn shown(&self, changes: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {

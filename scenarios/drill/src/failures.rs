@@ -2,13 +2,13 @@
 
 use clap::ValueEnum;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Aspect, Commit, Scenario, Topic};
+use tribunal_language::internal::{Commit, Scenario};
 
+use crate::aims::{self, Aim, Partition};
 use crate::causes::Cause;
 use crate::load::{groups, producers, weak_acks};
-
-/// The topic and the transactional id with which a drill tries transactions if the user's clients have none.
-pub(crate) const ADDED_TRANSACTIONS: &str = "drill-transactions";
+use crate::placement::Internal;
+use crate::probes::Probe;
 
 /// A kind of failure. `docs/reference/drills.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -44,6 +44,8 @@ pub(crate) struct Failure {
     pub(crate) name: String,
     pub(crate) title: String,
     pub(crate) target: Target,
+    /// The clients that it adds to the load.
+    pub(crate) probes: Vec<Probe>,
     /// How many times as long as usual its faults last.
     pub(crate) stretch: u64,
     /// Why the chosen world cannot inject it.
@@ -55,21 +57,35 @@ pub(crate) enum Target {
     /// A zone, in a cluster that has none.
     NoZone,
     Broker(u32),
-    /// The leader of this topic's first partition.
-    Leader(String),
+    Leader(Partition),
     /// The coordinator of this group or transactional id.
     Coordinator(String),
     /// The coordinator of this group, and later its members.
     CoordinatorAndMembers(String),
     Zone(String),
-    /// Whatever must fail so that this cause loses records of this topic.
-    Loss(Cause, String),
+    /// Whatever must fail so that this cause loses records of this partition.
+    Loss(Cause, Partition),
+}
+
+impl Target {
+    /// The zone that fails first.
+    pub(crate) fn zone(&self) -> Option<&str> {
+        match self {
+            Target::Zone(zone) => Some(zone),
+            _ => None,
+        }
+    }
 }
 
 impl Kind {
     /// Whether several replicas of a partition may be away, in different zones.
     pub(crate) fn hits_several(self) -> bool {
         matches!(self, Kind::BrokerMaintenance | Kind::LaggingFollower | Kind::LossSearch)
+    }
+
+    /// Whether it takes so much away that only its losses say something about the cluster.
+    pub(crate) fn seeks_loss(self) -> bool {
+        self == Kind::LossSearch
     }
 
     /// Whether a sound cluster may stop too.
@@ -113,32 +129,42 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
             // The name of a rack or topic need not be a valid name of a scenario.
             let name =
                 if nth > 1 || matches!(target, Target::Zone(_)) { format!("{word}-{nth}") } else { word.clone() };
-            all.push(Failure { kind, name, title: kind.title(&who), target, stretch: 1, refusal: None });
+            let probes = probes(&target, scenario);
+            all.push(Failure { kind, name, title: kind.title(&who), target, probes, stretch: 1, refusal: None });
         }
     }
     all
 }
 
+fn probes(target: &Target, Scenario { cluster, .. }: &Scenario) -> Vec<Probe> {
+    match target {
+        Target::Zone(zone) => Probe::of_zone(cluster, zone),
+        Target::Coordinator(name) | Target::CoordinatorAndMembers(name) => {
+            let all = Internal::BOTH.into_iter().filter_map(|internal| Probe::on_smallest(cluster, internal));
+            all.chain([Probe::anywhere(Internal::Transactions)]).filter(|probe| probe.name == *name).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
 /// Each target, with the words for it.
 fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
-    let (cluster, mut topics) = (&scenario.cluster, kinds_of_topics(scenario));
+    let (cluster, mut aims) = (&scenario.cluster, aims::all(scenario));
     if kind == Kind::BrokerIsolated {
-        topics.stable_sort_by_key(|topic| topic.replication == 1 || weak_acks(scenario, &topic.name).is_none());
+        aims.stable_sort_by_key(|aim| aim.replicas == 1 || weak_acks(scenario, &aim.topic.name).is_none());
     } else if matches!(kind, Kind::BrokerMaintenance | Kind::LaggingFollower) {
-        topics.stable_sort_by_key(|topic| topic.replication == 1);
+        aims.stable_sort_by_key(|aim| aim.replicas == 1);
     }
-    let leader =
-        |topic: &&Topic| (Target::Leader(topic.name.clone()), format!("a leader of {}", called(scenario, topic)));
-    let mut all = vec![(topics.first().map_or(Target::Broker(1), |topic| leader(topic).0), "a broker".to_owned())];
-    let others = topics.iter().skip(1);
+    let leader = |aim: &Aim<'_>| (Target::Leader(aim.partition()), format!("a leader of {}", aim.called(scenario)));
+    let mut all = vec![(aims.first().map_or(Target::Broker(1), |aim| leader(aim).0), "a broker".to_owned())];
+    let others = aims.iter().skip(1);
     match kind {
         Kind::BrokerCrash | Kind::BrokerIsolated | Kind::BrokerPowerLoss => {
-            // Every broker leads a partition of a larger topic.
-            all.extend(others.filter(|topic| topic.partitions < cluster.brokers).map(leader));
+            all.extend(others.filter(|aim| !aim.is_everywhere(scenario)).map(leader));
             all.extend(other_kind_of_broker(kind, scenario));
         }
         Kind::BrokerMaintenance | Kind::LaggingFollower => {
-            all.extend(others.filter(|topic| topic.replication > 1).map(leader))
+            all.extend(others.filter(|aim| aim.replicas > 1).map(leader))
         }
         // With three voters on brokers, this is the maintenance of a broker.
         Kind::ControllerMaintenance if cluster.dedicated() == 0 => all.clear(),
@@ -151,11 +177,9 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
         Kind::GroupCoordinatorCrash => return group_coordinators(scenario),
         Kind::TransactionCoordinatorCrash => return transaction_coordinators(scenario),
         Kind::LossSearch => {
-            let allowed = topics.iter().flat_map(|topic| losses(scenario, topic).map(move |cause| (cause, topic)));
+            let allowed = aims.iter().flat_map(|aim| aim.losses(scenario).map(move |cause| (cause, aim)));
             return allowed
-                .map(|(cause, topic)| {
-                    (Target::Loss(cause, topic.name.clone()), search_title(cause, called(scenario, topic)))
-                })
+                .map(|(cause, aim)| (Target::Loss(cause, aim.partition()), search_title(cause, &aim.called(scenario))))
                 .collect();
         }
         _ => {}
@@ -163,51 +187,9 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
     all
 }
 
-/// A topic in a title. The name of an example would mean nothing to the user.
-fn called<'t>(scenario: &Scenario, topic: &'t Topic) -> &'t str {
-    match scenario.cluster.deployment.iter().any(|known| known.assumed.contains(&Aspect::Topics)) {
-        true if topic.replication > 1 => "a replicated topic",
-        true => "a topic",
-        false => &topic.name,
-    }
-}
-
-/// The losses that a topic's settings allow, each of which needs its own sequence of faults.
-fn losses(scenario: &Scenario, topic: &Topic) -> impl Iterator<Item = Cause> {
-    let is_replicated = topic.replication > 1;
-    let all = [
-        (Cause::OneReplica, !is_replicated),
-        (Cause::WeakAcks, is_replicated && weak_acks(scenario, &topic.name).is_some()),
-        (Cause::UncleanElections, is_replicated && topic.unclean_election),
-        (Cause::MinInsyncOne, is_replicated && topic.min_insync == 1),
-        (Cause::EphemeralStorage, scenario.cluster.ephemeral_brokers().len() >= topic.replication as usize),
-    ];
-    all.into_iter().filter_map(|(cause, is_allowed)| is_allowed.then_some(cause))
-}
-
 /// Whether a write needs every replica.
 pub(crate) fn has_no_spare([replicas, least]: [u32; 2]) -> bool {
     replicas <= least
-}
-
-/// Whether failures do the same to both topics.
-pub(crate) fn is_same_kind(scenario: &Scenario, a: &Topic, b: &Topic) -> bool {
-    let kind = |topic: &Topic| {
-        (topic.replication, topic.min_insync, topic.unclean_election, topic.flush, weak_acks(scenario, &topic.name))
-    };
-    kind(a) == kind(b)
-}
-
-/// One topic of each kind, the one with the fewest spare replicas first.
-fn kinds_of_topics(scenario: &Scenario) -> Vec<&Topic> {
-    let mut kinds: Vec<&Topic> = Vec::new();
-    for topic in &scenario.topics {
-        if !kinds.iter().any(|known| is_same_kind(scenario, known, topic)) {
-            kinds.push(topic);
-        }
-    }
-    kinds.stable_sort_by_key(|topic| (topic.replication.saturating_sub(topic.min_insync), topic.replication));
-    kinds
 }
 
 /// The kind of broker that the other rows hit only by chance.
@@ -240,7 +222,9 @@ fn group_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
     }
     // Members may read on without a coordinator while their leaders stay, but they cannot join again.
     if scenario.cluster.brokers > 1 && has_no_spare(scenario.cluster.offsets_replicas()) {
-        let target = groups(scenario).next().map(|(_, group)| Target::CoordinatorAndMembers(group.group.clone()));
+        let added = Probe::on_smallest(&scenario.cluster, Internal::Offsets).map(|probe| probe.name);
+        let own = groups(scenario).next().map(|(_, group)| group.group.clone());
+        let target = added.or(own).map(Target::CoordinatorAndMembers);
         all.extend(target.map(|target| (target, "the coordinator of restarting consumers".to_owned())));
     }
     all
@@ -249,7 +233,9 @@ fn group_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
 fn transaction_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
     let own = producers(&scenario.workloads).find_map(|(_, producer)| producer.transactional_id.clone());
     let is_weak = scenario.cluster.brokers > 1 && has_no_spare(scenario.cluster.transaction_replicas());
-    let id = own.or_else(|| (is_weak || has_transactions(scenario)).then(|| ADDED_TRANSACTIONS.to_owned()));
+    let weakest = Probe::on_smallest(&scenario.cluster, Internal::Transactions).filter(|_| is_weak);
+    let added = (is_weak || has_transactions(scenario)).then(|| Probe::anywhere(Internal::Transactions).name);
+    let id = weakest.map(|probe| probe.name).or(own).or(added);
     Vec::from_iter(id.map(|id| (Target::Coordinator(id), "a transaction coordinator".to_owned())))
 }
 

@@ -5,19 +5,21 @@
 //!
 //! | Step | Files |
 //! |---|---|
-//! | the user's cluster under load | `base.rs`, `draft.rs`, `load.rs`, `reduce.rs` |
-//! | how it differs from the sound cluster | `changes.rs`, `settings.rs`, `variant.rs` |
-//! | the failures | `failures.rs`, `schedule.rs` |
-//! | their runs | `runner.rs`, `measure.rs`, `runs.rs`, `row.rs` |
+//! | the user's cluster under load | `base.rs`, `draft.rs`, `load.rs`, `reduce.rs`, `chosen.rs` |
+//! | how it differs from the sound cluster | `changes.rs`, `settings.rs`, `placement.rs`, `variant.rs` |
+//! | the failures | `failures.rs`, `aims.rs`, `probes.rs`, `schedule.rs` |
+//! | their runs | `runner.rs`, `measure.rs`, `runs.rs`, `stops.rs`, `row.rs` |
 //! | what is clearly worse | `figures.rs`, `harm.rs` |
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs` |
 //! | the fewest faults that harm a topic, for `check` and for zones | `search/mod.rs` |
 //! | the result | `risks.rs`, `causes.rs`, `output.rs`, `table.rs`, `files.rs` |
 //! | what `check`, `drill` and `compare` do with each key | `key_use/table.rs`, `key_use/mod.rs` |
 
+mod aims;
 mod base;
 mod causes;
 mod changes;
+mod chosen;
 mod draft;
 mod experiment;
 mod failures;
@@ -29,6 +31,8 @@ pub mod key_use;
 mod load;
 pub mod measure;
 mod output;
+mod placement;
+mod probes;
 mod reduce;
 mod remedies;
 mod risks;
@@ -39,6 +43,7 @@ mod schedule;
 #[doc(hidden)]
 pub mod search;
 mod settings;
+mod stops;
 mod table;
 mod variant;
 

@@ -1,18 +1,21 @@
 //! Makes sure that every topic is written and read throughout a drill.
 
+use std::collections::BTreeMap;
+
 use toml_edit::{Array, InlineTable};
-use tribunal_contract::Span;
-use tribunal_language::internal::{Acks, Group, Producer, SCHEMAS, Scenario, Workload};
+use tribunal_contract::{Span, StableSort};
+use tribunal_language::internal::{Acks, Commit, From, Group, Producer, SCHEMAS, Scenario, Workload};
 use tribunal_reports::words::list;
 
 use crate::base::{Base, Origin};
-use crate::draft::{Draft, seconds, set, table};
-use crate::failures::ADDED_TRANSACTIONS;
+use crate::draft::{seconds, set, table};
 
 /// Records per second of all producers, unless the partitions are more. An outage is exact to the time between two records.
 const RATE: f64 = 30.0;
 /// Enough keys that compaction hides no loss.
-const KEYS: i64 = 1_000_000;
+pub(crate) const KEYS: i64 = 1_000_000;
+/// The producers or groups that are added for all topics together, unless that is fewer than two for each topic.
+const MAX_ADDED: usize = 48;
 /// With one of these keys, the rate decides the result.
 const DEPENDS_ON_RATE: &str = "bandwidth calibration consumer_lag disk_throughput machine_bandwidth processing";
 /// The keys that describe a client, as opposed to its load.
@@ -46,13 +49,11 @@ pub(crate) fn groups(scenario: &Scenario) -> impl Iterator<Item = (usize, &Group
     })
 }
 
-/// The weakest `acks` of a topic's producers, unless that is `all`. A topic that a large cluster leaves out has the first producer's.
+/// The weakest `acks` of a topic's producers, unless that is `all`. A topic that a large cluster leaves out has every producer.
 pub(crate) fn weak_acks(scenario: &Scenario, topic: &str) -> Option<Acks> {
     let is_kept = scenario.topics.iter().any(|kept| kept.name == topic);
-    let own = producers(&scenario.workloads)
-        .enumerate()
-        .filter(|(nth, (_, own))| if is_kept { own.topic == topic } else { *nth == 0 });
-    own.map(|(_, (_, own))| own.acks).filter(|acks| *acks != Acks::All).max_by_key(|acks| *acks == Acks::None)
+    let own = producers(&scenario.workloads).filter(|(_, own)| !is_kept || own.topic == topic);
+    own.map(|(_, own)| own.acks).filter(|acks| *acks != Acks::All).max_by_key(|acks| *acks == Acks::None)
 }
 
 /// The longest that a client waits for a response.
@@ -66,19 +67,6 @@ pub(crate) fn request_timeout(scenario: &Scenario) -> Span {
     timeouts.max().unwrap_or_default()
 }
 
-/// Adds a transactional producer, on a topic that outlasts the crash of a broker.
-pub(crate) fn add_transactions(draft: &mut Draft, scenario: &Scenario) {
-    let (name, replicas) = (ADDED_TRANSACTIONS, i64::from(scenario.cluster.brokers.min(3)));
-    // The file of an earlier drill has it already.
-    if scenario.topics.iter().all(|topic| topic.name != name) {
-        draft.topics.push(table! { "name" => name, "partitions" => 1, "replication" => replicas, "min_insync" => (replicas - 1).max(1) });
-        draft.workloads.push(table! {
-            "kind" => "producer", "topic" => name, "transactional_id" => name, "rate" => "10/s", "keys" => KEYS,
-            "start" => seconds(start(scenario)),
-        });
-    }
-}
-
 /// Whether a producer can go on for any time, unlike one that sends a list of records.
 fn is_steady(producer: &Producer) -> bool {
     producer.file.is_none() && producer.at.is_none()
@@ -86,16 +74,21 @@ fn is_steady(producer: &Producer) -> bool {
 
 pub(crate) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
     let mut notes = Vec::new();
+    if origin == Origin::Imported {
+        forget_order(base);
+    }
     notes.extend(run_throughout(base));
     if !is_whole {
         notes.extend(lower_rates(base));
     }
-    notes.extend(add_producers(base));
-    notes.extend(add_group(base, origin));
+    let mut left_out = Vec::new();
+    notes.extend(add_producers(base, is_whole, &mut left_out));
+    notes.extend(add_groups(base, origin, is_whole, &mut left_out));
+    base.notes.append(&mut left_out);
     match origin {
         Origin::Written => base.notes.append(&mut notes),
         Origin::Imported => base.notes.push(
-            "every topic gets a light load, with the imported client settings or else Kafka's defaults (acks=all)"
+            "every topic gets a light load, with the settings of each imported client or else Kafka's defaults (acks=all)"
                 .to_owned(),
         ),
     }
@@ -149,61 +142,138 @@ fn lower_rates(base: &mut Base) -> Option<String> {
         .then(|| format!("the rate is lowered to {}, so a loss is smaller than yours; --whole keeps it", list(lowered)))
 }
 
-/// A workload with `own` keys, and the client settings of the workload at index `like`.
-fn workload(base: &Base, mut own: InlineTable, like: Option<usize>) -> InlineTable {
-    let mut client = like.map(|at| base.draft.workloads[at].clone()).unwrap_or_default();
+/// The keys of a workload that describe its client.
+fn client(table: &InlineTable) -> InlineTable {
+    let mut client = table.clone();
     client.retain(|key, _| CLIENT_KEYS.split(' ').any(|known| known == key));
-    set(&mut own, client);
-    own
+    client.sort_values();
+    client.fmt();
+    client
 }
 
-fn settings_of(like: Option<usize>, kind: &str) -> String {
-    like.map_or("Kafka's default settings".to_owned(), |_| format!("the settings of the first {kind}"))
+/// Equal for two workloads with the same client, and smaller for a client that is likely to suffer more.
+fn client_rank(workload: &Workload, table: &InlineTable) -> impl Ord + Clone + use<> {
+    let weakness = match workload {
+        Workload::Producer(own) => (
+            0,
+            own.acks == Acks::All,
+            own.acks != Acks::None,
+            own.idempotent != Some(false),
+            own.transactional_id.is_none(),
+        ),
+        Workload::Group(own) => (1, own.commit != Commit::Before, own.from == From::Earliest, false, false),
+        Workload::Consumer(_) | Workload::Registry(_) => (2, false, false, false, false),
+    };
+    (weakness, client(table).to_string())
 }
 
-fn add_producers(base: &mut Base) -> Option<String> {
-    let workloads = &base.scenario.workloads;
-    let first = producers(workloads).next();
-    let (like, mut added) = (first.map(|(at, _)| at), Vec::new());
-    for name in base.scenario.topics.iter().map(|topic| &topic.name) {
-        if is_reserved(workloads, name) || producers(workloads).any(|(_, own)| own.topic == *name && is_steady(own)) {
-            continue;
-        }
-        let rate = format!("{}/s", rate_of(base, name));
-        let mut table =
-            workload(base, table! { "kind" => "producer", "topic" => name, "rate" => rate, "keys" => KEYS }, like);
-        // Producers with one transactional id would fence each other.
-        if first.is_some_and(|(_, first)| first.transactional_id.is_some()) {
-            table.insert("transactional_id", format!("drill-{}", added.len()).into());
-        }
-        base.draft.workloads.push(table);
-        added.push(name);
+/// An import has its workloads in the order of their files, which must not change a run.
+fn forget_order(Base { draft, scenario, .. }: &mut Base) {
+    let mut all = Vec::from_iter(scenario.workloads.drain(..).zip(draft.workloads.drain(..)));
+    all.stable_sort_by_key(|(workload, table)| client_rank(workload, table));
+    (scenario.workloads, draft.workloads) = all.into_iter().unzip();
+}
+
+/// One of these workloads for each distinct client, as far as so many topics allow. A note names the others.
+fn distinct_clients(
+    base: &Base,
+    workloads: impl Iterator<Item = usize>,
+    (topics, kind): (usize, &str),
+    is_whole: bool,
+    notes: &mut Vec<String>,
+) -> Vec<usize> {
+    let mut by_rank = BTreeMap::new();
+    for at in workloads {
+        by_rank.entry(client_rank(&base.scenario.workloads[at], &base.draft.workloads[at])).or_insert(at);
     }
-    (!added.is_empty())
-        .then(|| format!("a producer with {} is added for {}", settings_of(like, "producer"), list(added)))
+    let most = if is_whole { usize::MAX } else { (MAX_ADDED / topics).max(2) };
+    notes.extend((by_rank.len() > most).then(|| {
+        format!(
+            "of {} {kind}s with different settings, the {most} least durable are tried on every topic, and the others on \
+             their own; --whole tries all",
+            by_rank.len()
+        )
+    }));
+    by_rank.into_values().take(most).collect()
 }
 
-fn add_group(base: &mut Base, origin: Origin) -> Option<String> {
+/// The note for the clients that are added like these workloads.
+fn added(like: &[usize], kind: &str, topics: &[String]) -> String {
+    let topics = list(topics);
+    match like {
+        [] => format!("a {kind} with Kafka's default settings is added for {topics}"),
+        [_] => format!("a {kind} with the settings of yours is added for {topics}"),
+        _ => format!("a {kind} for each of your {} kinds of {kind} is added for {topics}", like.len()),
+    }
+}
+
+fn add_producers(base: &mut Base, is_whole: bool, notes: &mut Vec<String>) -> Option<String> {
+    let workloads = &base.scenario.workloads;
+    let mut unwritten = Vec::from_iter(base.scenario.topics.iter().map(|topic| topic.name.clone()));
+    unwritten.retain(|name| {
+        !is_reserved(workloads, name) && !producers(workloads).any(|(_, own)| own.topic == *name && is_steady(own))
+    });
+    if unwritten.is_empty() {
+        return None;
+    }
+    let all = producers(workloads).map(|(at, _)| at);
+    let like = distinct_clients(base, all, (unwritten.len(), "producer"), is_whole, notes);
+    let mut ids = (0..).map(|number| format!("drill-{number}"));
+    for name in &unwritten {
+        let rate = format!("{}/s", rate_of(base, name).div_ceil(like.len().max(1) as u64));
+        let plain = table! { "kind" => "producer", "topic" => name, "rate" => rate, "keys" => KEYS };
+        base.draft.workloads.extend(like.is_empty().then(|| plain.clone()));
+        for at in &like {
+            let mut table = plain.clone();
+            set(&mut table, client(&base.draft.workloads[*at]));
+            // Producers with one transactional id would fence each other.
+            if matches!(&workloads[*at], Workload::Producer(own) if own.transactional_id.is_some()) {
+                table.insert("transactional_id", ids.next()?.into());
+            }
+            base.draft.workloads.push(table);
+        }
+    }
+    base.chosen.with_copied_clients.extend(unwritten.iter().filter(|_| !like.is_empty()).cloned());
+    Some(added(&like, "producer", &unwritten))
+}
+
+fn add_groups(base: &mut Base, origin: Origin, is_whole: bool, notes: &mut Vec<String>) -> Option<String> {
     let workloads = &base.scenario.workloads;
     let is_read =
         |name| workloads.iter().any(|one| !matches!(one, Workload::Producer(_)) && one.topics().contains(name));
     let names = || base.scenario.topics.iter().map(|topic| &topic.name).filter(|name| !is_reserved(workloads, name));
-    let unread: Vec<_> = names().filter(|name| !is_read(name)).collect();
-    let like = workloads.iter().position(|one| matches!(one, Workload::Group(group) if group.to.is_none()));
-    match like {
-        _ if unread.is_empty() => return None,
-        Some(at) if origin == Origin::Imported => {
-            base.draft.workloads[at].insert("topics", Array::from_iter(names()).into());
-        }
-        _ => {
-            let topics = Array::from_iter(unread.iter().copied());
-            let mut own = table! { "kind" => "group", "group" => "drill-readers", "topics" => topics };
-            if like.is_none() {
-                set(&mut own, table! { "commit" => "auto", "from" => "latest" });
-            }
-            let table = workload(base, own, like);
+    let unread = Vec::from_iter(names().filter(|name| !is_read(name)).cloned());
+    let all = || groups(&base.scenario).filter(|(_, group)| group.to.is_none()).map(|(at, _)| at);
+    base.chosen.has_default_group = origin == Origin::Imported && all().any(|at| is_example(&base.draft.workloads[at]));
+    if unread.is_empty() {
+        return None;
+    }
+    let like = distinct_clients(base, all(), (unread.len(), "group"), is_whole, notes);
+    let plain = |name: &str| table! { "kind" => "group", "group" => name, "topics" => Array::from_iter(&unread) };
+    if like.is_empty() {
+        let mut table = plain("drill-readers");
+        set(&mut table, table! { "commit" => "auto", "from" => "latest" });
+        base.draft.workloads.push(table);
+        base.chosen.has_default_group = true;
+    }
+    for (nth, at) in (1..).zip(&like) {
+        if origin == Origin::Imported {
+            base.draft.workloads[*at].insert("topics", Array::from_iter(names()).into());
+        } else {
+            let mut table = plain(&if nth == 1 { "drill-readers".to_owned() } else { format!("drill-readers-{nth}") });
+            set(&mut table, client(&base.draft.workloads[*at]));
             base.draft.workloads.push(table);
         }
     }
-    Some(format!("a group with {} is added for {}", settings_of(like, "group"), list(unread)))
+    base.chosen.with_copied_clients.extend(unread.iter().filter(|_| !like.is_empty()).cloned());
+    Some(added(&like, "group", &unread))
+}
+
+/// Whether an imported group has only the two defaults that the import gives a consumer without settings.
+fn is_example(group: &InlineTable) -> bool {
+    group.get("settings").and_then(|settings| settings.as_inline_table()).is_some_and(|settings| {
+        settings.len() == 2
+            && settings.get("auto.offset.reset").and_then(|reset| reset.as_str()) == Some("latest")
+            && settings.get("enable.auto.commit").and_then(|commits| commits.as_bool()) == Some(true)
+    })
 }

@@ -266,24 +266,40 @@ impl Report<'_> {
         [sound].into_iter().chain(self.imported.iter().cloned()).chain(own).collect()
     }
 
-    /// The verdict and the ranked risks.
-    fn answer(&self) -> Vec<String> {
-        let summary = self.summary();
-        let mut lines = vec![format!("{} {}: {}", self.verdict(), self.runner.drill.name(), summary[0])];
-        lines.extend(summary[1..].iter().map(|line| format!("  {line}")));
+    /// The ranked risks and the other results, each block after an empty line.
+    fn details(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         for (rank, (title, rest)) in (1..).zip(self.risks.iter().map(|risk| self.paragraph(risk, IN_TERMINAL))) {
             lines.push(String::new());
             lines.extend(indented((format!("{rank}. {title}"), rest)));
         }
-        let mut others = Vec::from_iter(self.not_simulated(IN_TERMINAL).map(|line| (line, Vec::new())));
-        others.extend(self.other_results(IN_TERMINAL));
+        let others = self.other_results(IN_TERMINAL);
         lines.extend((!others.is_empty()).then(String::new));
         lines.extend(others.into_iter().flat_map(indented));
         lines
     }
 
+    /// The verdict, a line for each risk with its remedy, and what the verdict does not cover.
+    fn conclusion(&self) -> Vec<String> {
+        let summary = self.summary();
+        let risks = (1..).zip(&self.risks).map(|(rank, risk)| {
+            let remedy = match &risk.remedy {
+                Some(remedy) => format!("; remedy: {}", remedy.steps.join(", ")),
+                None if self.runner.options.tries_remedies && !risk.effects.is_empty() => {
+                    "; no remedy found".to_owned()
+                }
+                None => String::new(),
+            };
+            format!("risk {rank}: {}{remedy}", risk.title())
+        });
+        let rest = risks.chain(self.not_simulated(IN_TERMINAL)).chain(summary[2..].iter().cloned());
+        let verdict = format!("{} {}: {}", self.verdict(), self.runner.drill.name(), summary[0]);
+        [verdict].into_iter().chain(rest.map(|line| format!("  {line}"))).collect()
+    }
+
     /// The lines of the terminal and of the step summary.
     pub fn lines(&self) -> Vec<String> {
+        let about = vec![format!("drill of {}: {}", self.runner.drill.name(), self.summary()[1])];
         let notes = self.notes().iter().map(|note| format!("  {note}")).collect();
         let files = vec![
             format!("scenario files: {}", self.runner.options.out.display()),
@@ -291,7 +307,7 @@ impl Report<'_> {
         ];
         let table =
             if self.rows.all.is_empty() { Vec::new() } else { table::lines(&self.rows, !self.runner.drill.is_sound()) };
-        let mut blocks = vec![self.answer(), table, notes, files];
+        let mut blocks = vec![[about, self.details()].concat(), table, notes, files, self.conclusion()];
         blocks.retain(|block| !block.is_empty());
         blocks.join(&String::new())
     }
@@ -359,6 +375,7 @@ impl Report<'_> {
             lines.push(format!("replay: {}", row.worst().measured.run.replay_command()));
             (row.failure.title.as_str(), self.outcome_of(row), lines)
         });
-        [("risks", self.outcome(), self.answer())].into_iter().chain(rows).collect()
+        let answer = [self.conclusion(), vec![format!("  {}", self.summary()[1])], self.details()].concat();
+        [("risks", self.outcome(), answer)].into_iter().chain(rows).collect()
     }
 }

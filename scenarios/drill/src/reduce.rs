@@ -7,14 +7,15 @@ use tribunal_reports::words::{count, list};
 
 use crate::base::{Base, Origin};
 use crate::load::is_reserved;
+use crate::placement::{Placement, assign, longest};
 
 /// A cluster with more partitions is reduced.
 const MAX_PARTITIONS: u32 = 100;
 
 /// Keeps one topic of each kind. Topics are of one kind if they have the same replication and settings, and if either both or
-/// neither have a partition for every broker.
+/// neither have a partition for every broker. Of topics with replica lists, it keeps a partition for each [`Placement`].
 pub(crate) fn topics(base: &mut Base, origin: Origin) {
-    let Base { draft, scenario, notes, .. } = base;
+    let Base { draft, scenario, notes, whole, .. } = base;
     let partitions = |topics: &[Topic]| topics.iter().map(|topic| topic.partitions).sum::<u32>();
     let (brokers, before) = (scenario.cluster.brokers, (scenario.topics.len(), partitions(&scenario.topics)));
     if before.1 <= MAX_PARTITIONS {
@@ -24,38 +25,66 @@ pub(crate) fn topics(base: &mut Base, origin: Origin) {
         .chain(scenario.expect.allow_on.iter().map(|allowed| &allowed.topic))
         .collect();
     let is_used = |topic: &Topic| named.contains(&topic.name) || is_reserved(&scenario.workloads, &topic.name);
-    let kind = |topic: &Topic| Topic {
-        name: String::new(),
-        partitions: (topic.partitions >= brokers).into(),
-        ..topic.clone()
-    };
-    let mut kinds: Vec<Topic> = scenario.topics.iter().filter(|topic| is_used(topic)).map(kind).collect();
-    let mut all: Vec<_> = scenario.topics.drain(..).zip(draft.topics.drain(..)).collect();
-    all.retain(|(topic, _)| {
-        let is_new = !kinds.contains(&kind(topic));
-        kinds.extend(is_new.then(|| kind(topic)));
-        is_new || is_used(topic)
-    });
     // A written workload may name a partition by its index.
     let names_partitions =
         |table: &toml_edit::InlineTable| ["partition", "partitions"].iter().any(|key| table.contains_key(key));
     let may_cut_used = origin == Origin::Imported || !draft.workloads.iter().any(names_partitions);
-    let most = (MAX_PARTITIONS / 2 / all.len() as u32).max(brokers);
-    for (topic, table) in
-        all.iter_mut().filter(|(topic, _)| topic.partitions > most && (may_cut_used || !is_used(topic)))
-    {
-        topic.partitions = most;
-        table.insert("partitions", i64::from(most).into());
+    let may_cut = |topic: &Topic| may_cut_used || !is_used(topic);
+
+    let mut all: Vec<_> = scenario.topics.drain(..).zip(draft.topics.drain(..)).collect();
+    let mut kinds = Vec::<(Topic, BTreeSet<Placement<'_>>)>::new();
+    let mut kept = vec![None; all.len()];
+    let (used, unused): (Vec<_>, Vec<_>) = (0..all.len()).partition(|at| is_used(&all[*at].0));
+    for at in used.into_iter().chain(unused) {
+        let (topic, lists) = (&all[at].0, whole.replicas_of(&all[at].0.name).unwrap_or_default());
+        let size = if lists.is_empty() { (topic.partitions >= brokers).into() } else { u32::MAX };
+        let kind = Topic { name: String::new(), partitions: size, ..topic.clone() };
+        let known = kinds.iter().position(|(known, _)| *known == kind);
+        kinds.extend(known.is_none().then(|| (kind, BTreeSet::new())));
+        let (last, stays) = (kinds.len() - 1, known.is_none() || is_used(topic));
+        let (placements, mut leaders) = (&mut kinds[known.unwrap_or(last)].1, BTreeSet::new());
+        let mut own = Vec::from_iter(lists.iter().cloned());
+        own.retain(|list| {
+            // With a partition for each leader, no broker fails without touching this kind of topic.
+            let has_new_leader = leaders.insert(list[0]) && known.is_none();
+            placements.insert(Placement::of(whole, list)) || has_new_leader || !may_cut(topic)
+        });
+        // The longest list gives a topic its replication factor.
+        if (stays || !own.is_empty()) && longest(&own) < longest(lists) {
+            own.extend(lists.iter().find(|list| list.len() as u32 == topic.replication).cloned());
+        }
+        kept[at] = (stays || !own.is_empty()).then_some(own);
     }
-    (scenario.topics, draft.topics) = all.into_iter().unzip();
+
+    let most = (MAX_PARTITIONS / 2 / kept.iter().flatten().count() as u32).max(brokers);
+    for ((topic, table), lists) in all.iter_mut().zip(&kept) {
+        let size = match lists {
+            None if whole.replicas_of(&topic.name).is_some() => {
+                draft.of_cluster("assignment").remove(&topic.name);
+                continue;
+            }
+            Some(lists) if !lists.is_empty() => {
+                assign(draft, &topic.name, lists);
+                lists.len() as u32
+            }
+            Some(_) if topic.partitions > most && may_cut(topic) => most,
+            _ => continue,
+        };
+        topic.partitions = size;
+        table.insert("partitions", i64::from(size).into());
+    }
+    (scenario.topics, draft.topics) = all.into_iter().zip(kept).filter_map(|(both, kept)| kept.and(Some(both))).unzip();
     if partitions(&scenario.topics) < before.1 {
+        let has_lists = scenario.topics.iter().any(|topic| whole.replicas_of(&topic.name).is_some());
         notes.push(format!(
-            "{} with {} would take long, so one topic of each kind of placement and settings is kept, with {} in all: {}; \
+            "{} with {} would take long, so one {} of each kind of placement and settings is kept, with {} in all: {}; {}\
              --whole keeps everything",
             count(before.0 as u64, "topic"),
             count(before.1.into(), "partition"),
+            if has_lists { "partition" } else { "topic" },
             count(partitions(&scenario.topics).into(), "partition"),
             list(scenario.topics.iter().map(|topic| &topic.name)),
+            if has_lists { "the runs renumber these partitions, and the risks have your numbers; " } else { "" },
         ));
     }
 }

@@ -89,17 +89,21 @@ impl<'t> Trials<'t> {
     fn smallest(&self, risk: &Risk, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
         let (changes, base) = (&self.runner.drill.changes, &self.runner.drill.base);
         let mut possible = changes.matching(|change| change.is_possible(base));
+        let for_zones = &possible & &changes.matching(|change| matches!(change.edits[..], [Edit::ForZones(_)]));
         if !risk.differences.is_empty() {
             possible = &possible & &changes.resets();
         } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Loss) {
             // Other timeouts could only hide these by chance.
             return Ok(None);
         }
+        possible = &possible - &for_zones;
         let (own, mut others) = (&possible & &risk.differences, Set::new());
         if own.is_empty() || !experiment.is_cured_by(&own)? {
-            if !experiment.is_cured_by(&possible)? {
-                return Ok(None);
-            }
+            // Further replicas cost disks and brokers, so they come last. Their goals exclude each other.
+            let goals = for_zones.iter().filter(|_| !risk.differences.is_empty()).map(|at| Set::from([*at]));
+            let mut tries = [Set::new()].into_iter().chain(goals).map(|more| &possible | &more);
+            let cures = |all: Set| experiment.is_cured_by(&all).map(|is_cured| is_cured.then_some(all)).transpose();
+            let Some(possible) = tries.find_map(cures).transpose()? else { return Ok(None) };
             others = minimize(&(&possible - &own), |others| experiment.is_cured_by(&(&own | others)))?;
         }
         Ok(Some(&minimize(&own, |own| experiment.is_cured_by(&(own | &others)))? | &others))

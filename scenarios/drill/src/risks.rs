@@ -9,11 +9,13 @@ use tribunal_language::settings::Scope;
 use tribunal_reports::words::{count, list};
 
 use crate::Drill;
+use crate::aims::is_same_kind;
 use crate::causes::Cause;
-use crate::changes::{Change, Set};
-use crate::failures::{Failure, Kind, Target, has_no_spare, has_transactions, is_same_kind, is_transactional};
+use crate::changes::{Change, Edit, Set};
+use crate::failures::{Failure, Kind, Target, has_no_spare, has_transactions, is_transactional};
 use crate::harm::Harm;
 use crate::load::groups;
+use crate::placement::Internal;
 use crate::remedies::Confirmed;
 use crate::row::{Effect, Rows};
 use crate::runs::longest_wait;
@@ -47,6 +49,7 @@ impl Risk {
         match cause {
             Cause::OneBroker => aspects = vec![Aspect::Brokers],
             Cause::QuorumInOneZone => aspects.extend([Aspect::Controllers, Aspect::Racks]),
+            Cause::ReplicasInOneZone => aspects.push(Aspect::Racks),
             Cause::Timeouts => aspects.extend([Aspect::BrokerSession, Aspect::Producers]),
             _ => {}
         }
@@ -63,6 +66,7 @@ impl Risk {
             topics.retain(|topic| is_transactional(scenario, topic));
             assumes.extend((!has_transactions(scenario)).then_some("a client uses transactions"));
         }
+        assumes.extend(own_choices(drill, cause, &changes, &topics));
         let why = match changes.is_empty() {
             true => cause.shared_text().to_owned(),
             false => distinct(changes.iter().map(|change| change.why.as_str())).join(", and "),
@@ -98,6 +102,28 @@ impl Risk {
             || self.cause == Cause::QuorumInOneZone && !drill.base.may_change(Aspect::Controllers);
         (is_doubtful, Reverse(pressing.map(|(_, effect)| effect.harm).max()), Reverse(self.harm), self.cause)
     }
+}
+
+/// The values that Tribunal has chosen, and from which a risk follows.
+fn own_choices(drill: &Drill, cause: Cause, changes: &[&Change], topics: &[String]) -> Vec<&'static str> {
+    let (base, edits) = (&drill.base, || changes.iter().flat_map(|change| &change.edits));
+    let is_of_quorum = changes.iter().any(|own| matches!(own.cause, Cause::FewControllers | Cause::QuorumInOneZone));
+    let is_copied = |topic: &String| {
+        base.chosen.with_copied_clients.contains(topic) || base.scenario.topics.iter().all(|kept| kept.name != *topic)
+    };
+    let all = [
+        (
+            cause != Cause::OneBroker && edits().any(|edit| edit.is_of_lowered_factor(base)),
+            "a replication factor that is lowered to the number of brokers",
+        ),
+        (is_of_quorum && base.chosen.has_controllers, "the controllers are on the first brokers"),
+        (cause == Cause::LatestReset && base.chosen.has_default_group, "consumers with Kafka's defaults"),
+        (
+            !base.has_example_topic() && edits().any(Edit::is_of_clients) && topics.iter().any(is_copied),
+            "such a client uses each of these topics",
+        ),
+    ];
+    all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect()
 }
 
 /// The items in their order, each once.
@@ -171,7 +197,11 @@ fn cause_of(drill: &Drill, kind: Kind, effect: &Effect) -> Cause {
 
 /// The risks of the deployment that no row can show.
 fn unmeasured(drill: &Drill, measured: &[Risk]) -> Vec<Risk> {
-    let stated = drill.base.scenario.cluster.deployment.iter().flat_map(|known| known.risks.iter().flatten());
+    let is_measured = |why: &str| {
+        let mut starts = Internal::BOTH.into_iter().map(Internal::without_it).filter(|start| why.starts_with(start));
+        starts.any(|start| measured.iter().any(|risk| risk.why.contains(start)))
+    };
+    let stated = drill.base.chosen.risks.iter().filter(|why| !is_measured(why));
     let mut all = Vec::from_iter(
         stated.map(|why| Risk { why: why.clone(), ..Risk::of(drill, Cause::NotSimulated, Set::new(), Vec::new()) }),
     );
@@ -210,10 +240,15 @@ pub(crate) fn not_simulated(drill: &Drill) -> Vec<String> {
 fn topics(drill: &Drill, changes: &[&Change]) -> Vec<String> {
     let scenario = &drill.base.scenario;
     let is_named = |topic: &Topic| changes.iter().any(|change| change.topics.contains(&topic.name));
+    // A reassignment names all its topics, whereas a setting is known only for those that are kept.
+    let of_settings = Vec::from_iter(changes.iter().filter(|change| !matches!(change.edits[0], Edit::Reassign(_))));
+    let stands_for = |kept: &Topic, topic: &Topic| {
+        of_settings.iter().any(|change| change.topics.contains(&kept.name)) && is_same_kind(scenario, topic, kept)
+    };
     let is_affected = |topic: &&Topic| match scenario.topics.iter().any(|kept| kept.name == topic.name) {
         _ if drill.base.has_example_topic() || changes.iter().all(|change| change.topics.is_empty()) => true,
         true => is_named(topic),
-        false => scenario.topics.iter().any(|kept| is_named(kept) && is_same_kind(scenario, topic, kept)),
+        false => is_named(topic) || scenario.topics.iter().any(|kept| stands_for(kept, topic)),
     };
     Vec::from_iter(BTreeSet::from_iter(
         drill.base.all_topics.iter().filter(is_affected).map(|topic| topic.name.clone()),
@@ -244,8 +279,8 @@ pub(crate) fn assumptions(cluster: &Cluster, matters: impl Fn(Aspect) -> bool) -
 pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks: &[Risk]) -> Vec<String> {
     let (cluster, changes, mut all) = (&drill.base.scenario.cluster, &drill.changes, Vec::new());
     for search in failures.iter().filter(|search| !rows.show_loss(search, changes)) {
-        let Target::Loss(cause, topic) = &search.target else { continue };
-        let Some(change) = changes.all.iter().find(|change| change.is(*cause, topic)) else { continue };
+        let Target::Loss(cause, partition) = &search.target else { continue };
+        let Some(change) = changes.all.iter().find(|change| change.is(*cause, &partition.topic)) else { continue };
         let result = match rows.fruitless.iter().find(|row| row.failure.name == search.name) {
             Some(row) if row.own.0.iter().all(|run| run.measured.figures.lost.is_none()) => {
                 "its search did not finish".to_owned()
@@ -265,13 +300,21 @@ pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks:
     ));
     }
     let is_replicated = drill.base.scenario.topics.iter().any(|topic| topic.replication > 1);
-    for change in &changes.all {
+    for (at, change) in changes.all.iter().enumerate() {
         let harm = match change.cause {
+            _ if let Edit::Reassign(weakness) = change.edits[0] => match weakness.internal {
+                _ if !weakness.can_stop() || risks.iter().any(|risk| risk.differences.contains(&at)) => continue,
+                Some(Internal::Offsets) => "stop commits",
+                Some(Internal::Transactions) => "stop transactions",
+                None => "stop writes",
+            },
+            // The risk that no run can show says this already.
+            _ if Internal::BOTH.iter().any(|own| change.why.starts_with(own.without_it())) => continue,
             _ if risks.iter().any(|risk| changes.of_set(&risk.differences).any(|own| own.cause == change.cause)) => {
                 continue;
             }
-            Cause::OffsetsTopic if has_no_spare(cluster.offsets_replicas()) => "stop commits",
-            Cause::TransactionLog if has_no_spare(cluster.transaction_replicas()) => "stop transactions",
+            Cause::OffsetsTopic if has_no_spare(Internal::Offsets.replicas(cluster)) => "stop commits",
+            Cause::TransactionLog if has_no_spare(Internal::Transactions.replicas(cluster)) => "stop transactions",
             Cause::FewControllers | Cause::OneBroker => "stop writes",
             Cause::UncleanElections | Cause::WeakAcks if !is_replicated => {
                 "lose records once a topic has more replicas"

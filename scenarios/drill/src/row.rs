@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tribunal_contract::StableSort;
 use tribunal_world::internal::RunError;
 
+use crate::aims::Partition;
 use crate::causes::Cause;
 use crate::changes::{Changes, Set};
 use crate::experiment;
@@ -62,11 +63,10 @@ impl Row {
                 sound.0.extend(runner.run(&drill.changes.resets(), failure, seed)?);
             }
         }
-        // A client may only have waited for two silent brokers in turn.
-        let stops = |runs: &Runs| runs.0.iter().any(|run| !run.stops.is_empty());
-        let is_in_doubt = stops(&sound) || kind == Kind::ZoneLoss && own.stops(Harm::WritesStop) < own.0.len();
-        if failure.stretch == 1 && !kind.may_stop() && stops(&own) && is_in_doubt {
-            return Row::of(runner, &Failure { stretch: 2, ..failure.clone() });
+        // Only the longer failure shows how long such a client waits.
+        if own.0.iter().any(|run| run.has_cut_wait) {
+            let stretch = failure.telling_stretch(&drill.base.scenario);
+            return Row::of(runner, &Failure { stretch, ..failure.clone() });
         }
         let not_run = failure.schedule(&drill.base.scenario, drill.pace).err();
         Ok(Row { failure: failure.clone(), not_run, own, sound, effects: Vec::new(), unconfirmed: Vec::new() })
@@ -112,7 +112,8 @@ impl Row {
 
 /// Whether a search has found its loss. That of a record with `acks=0` counts for no topic.
 fn ends_search(failure: &Failure, run: &Run) -> bool {
-    let (Target::Loss(_, topic), Measured { figures, topics, .. }) = (&failure.target, &run.measured) else {
+    let (Target::Loss(_, Partition { topic, .. }), Measured { figures, topics, .. }) = (&failure.target, &run.measured)
+    else {
         return false;
     };
     figures.lost > Some(topics.iter().filter(|(name, _)| *name != topic).map(|(_, other)| other.lost).sum())
@@ -156,7 +157,7 @@ impl Rows {
 
     /// Whether a row shows the loss that a search looks for.
     pub(crate) fn show_loss(&self, search: &Failure, changes: &Changes) -> bool {
-        let Target::Loss(cause, topic) = &search.target else { return false };
+        let Target::Loss(cause, Partition { topic, .. }) = &search.target else { return false };
         let sought = changes.matching(|change| {
             change.is(*cause, topic) || (change.cause, *cause) == (Cause::OneBroker, Cause::OneReplica)
         });

@@ -1,6 +1,6 @@
 //! Runs a failure in a variant of the cluster, once for each seed however often it is asked for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -11,6 +11,7 @@ use tribunal_world::internal::{RunError, World};
 use crate::changes::Set;
 use crate::draft::Draft;
 use crate::failures::Failure;
+use crate::harm::Harm;
 use crate::measure::{measure, record};
 use crate::runs::{Run, Runs};
 use crate::schedule::Schedule;
@@ -35,6 +36,8 @@ struct Known {
     variants: BTreeMap<Set, Option<Arc<Variant>>>,
     /// By the changes, the failure's name and stretch, and the seed.
     runs: BTreeMap<(Set, String, u64, u64), Arc<Run>>,
+    /// The stops that a longer failure has confirmed, by the changes and the failure's name.
+    stops: BTreeSet<(Set, String, Harm)>,
 }
 
 impl<'r> Runner<'r> {
@@ -88,10 +91,33 @@ impl<'r> Runner<'r> {
         };
         // A slow run is not repeated for its report.
         let run = if self.is_slow && changes.is_empty() { record } else { measure };
-        let run =
-            Arc::new(Run::of(run(&scenario, seed, self.world, self.options.out)?, &scenario, &schedule, failure.kind));
+        let mut run = Run::of(run(&scenario, seed, self.world, self.options.out)?, &scenario, &schedule, failure);
+        self.confirm_stops(changes, failure, &mut run)?;
+        let run = Arc::new(run);
         self.known().runs.insert(key, run.clone());
         Ok(Some(run))
+    }
+
+    /// Keeps only the stops of a run that are no long waits.
+    fn confirm_stops(&self, changes: &Set, failure: &Failure, run: &mut Run) -> Result<(), RunError> {
+        let stretch = failure.telling_stretch(&self.drill.base.scenario);
+        if run.could_not_fail_over || failure.stretch >= stretch || failure.kind.seeks_loss() {
+            return Ok(());
+        }
+        // Where every cluster may stop, one confirmation serves all variants.
+        let key =
+            |harm| (if failure.kind.may_stop() { Set::new() } else { changes.clone() }, failure.name.clone(), harm);
+        if run.stops.iter().all(|harm| self.known().stops.contains(&key(*harm))) {
+            return Ok(());
+        }
+        // On slow brokers it has a folder, which must not replace that of the row.
+        let name = if self.is_slow { format!("{}-longer", failure.name) } else { failure.name.clone() };
+        let longer = self.run(changes, &Failure { name, stretch, ..failure.clone() }, run.seed())?;
+        let Some(longer) = longer.filter(|longer| longer.no_result().is_none()) else { return Ok(()) };
+        run.has_cut_wait = run.stops.iter().any(|harm| !longer.stops.contains(harm));
+        run.stops.retain(|harm| longer.stops.contains(harm));
+        self.known().stops.extend(run.stops.iter().copied().map(key));
+        Ok(())
     }
 
     /// Shows the progress, and returns the number of the run that starts.

@@ -6,7 +6,7 @@ use tribunal_language::internal::{Scenario, Workload};
 use tribunal_reports::KeyFigures;
 use tribunal_world::run::Fate;
 
-use crate::failures::Kind;
+use crate::failures::{Failure, Kind};
 use crate::figures::{FIGURES, Figure};
 use crate::harm::Harm;
 use crate::load::{self, producers};
@@ -17,12 +17,17 @@ pub(crate) struct Run {
     pub(crate) measured: Measured,
     /// The outages that only the end of the failure has ended.
     pub(crate) stops: Vec<Harm>,
+    /// Whether the cluster lacked what a failover needs, so that the stops need no confirmation.
+    pub(crate) could_not_fail_over: bool,
+    /// Whether the end of the failure has cut short a wait, which a longer failure shows to be no stop.
+    pub(crate) has_cut_wait: bool,
     /// The records per second that were written, times the readers of the most read topic.
     pub(crate) rate: f64,
 }
 
 impl Run {
-    pub(crate) fn of(mut measured: Measured, scenario: &Scenario, schedule: &Schedule, kind: Kind) -> Run {
+    pub(crate) fn of(mut measured: Measured, scenario: &Scenario, schedule: &Schedule, failure: &Failure) -> Run {
+        let kind = failure.kind;
         count_transaction_waits(&mut measured, scenario);
         let waits = measured
             .topics
@@ -37,6 +42,9 @@ impl Run {
         let records = measured.figures.acknowledged * readers.fold(1, u64::max);
         Run {
             stops: stops.collect(),
+            could_not_fail_over: (measured.topics.values().flat_map(|own| &own.write_outage))
+                .any(|outage| schedule.is_stop(kind, outage) && failure.leaves_too_little(scenario, outage)),
+            has_cut_wait: false,
             rate: records as f64 / (schedule.duration() - load::start(scenario)) as f64,
             measured,
         }

@@ -5,10 +5,12 @@ use tribunal_contract::Span;
 use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::Outage;
 
+use crate::aims::Partition;
 use crate::causes::Cause;
 use crate::draft::{Draft, seconds, table};
-use crate::failures::{ADDED_TRANSACTIONS, Failure, Kind, Target, has_transactions};
+use crate::failures::{Failure, Kind, Target, has_transactions};
 use crate::load::{self, groups, request_timeout};
+use crate::placement::Internal;
 
 /// Seconds that a process is down in a rolling restart, and from one stop to the next. That is no multiple of a usual heartbeat
 /// interval, or every stop would be noticed equally soon.
@@ -137,7 +139,7 @@ impl Failure {
         let times = Times { scenario, pace: Pace { failover, silence, restart, ..pace } };
         let mut schedule = self.refusal.clone().map_or_else(|| times.of(self).map_err(str::to_owned), Err)?;
         // A wait for a transaction coordinator is measured only if a record is written after it.
-        if self.kind == Kind::TransactionCoordinatorCrash || has_transactions(scenario) {
+        if self.probes.iter().any(|probe| probe.internal == Internal::Transactions) || has_transactions(scenario) {
             schedule.rest += pace.loading + RECOVERY;
         }
         Ok(schedule)
@@ -170,9 +172,7 @@ impl Failure {
         if self.kind.hits_several() {
             draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
         }
-        if matches!(&self.target, Target::Coordinator(id) if id == ADDED_TRANSACTIONS) {
-            load::add_transactions(&mut draft, scenario);
-        }
+        self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, self.target.zone().is_some()));
         draft
     }
 }
@@ -183,7 +183,7 @@ impl Times<'_> {
         let broker = &match &failure.target {
             Target::NoZone => return Err("the brokers have no racks (broker.rack)"),
             Target::Broker(id) => format!("broker {id}"),
-            Target::Leader(topic) => format!("leader:{topic}/0"),
+            Target::Leader(partition) => partition.target("leader"),
             Target::Coordinator(id) => format!("coordinator:{id}"),
             Target::CoordinatorAndMembers(group) => {
                 let members = Schedule::of_broker(start + failover, "shutdown", &format!("members:{group}"), 1);
@@ -195,12 +195,15 @@ impl Times<'_> {
                 )));
             }
             Target::Zone(zone) => format!("rack:{zone}"),
-            Target::Loss(cause, topic) => return Ok(self.loss(*cause, topic)),
+            Target::Loss(cause, partition) => return Ok(self.loss(*cause, partition)),
         };
-        let follower = || {
-            let mut replicated = scenario.topics.iter().filter(|topic| topic.replication > 1);
-            let topic = replicated.find(|topic| matches!(&failure.target, Target::Leader(name) if *name == topic.name));
-            topic.map(|topic| format!("follower:{}/0", topic.name)).ok_or("no topic has a second replica")
+        let is_replicated = |own: &Partition| match scenario.cluster.replicas_of(&own.topic) {
+            Some(lists) => lists[own.index as usize].len() > 1,
+            None => scenario.topics.iter().any(|topic| topic.name == own.topic && topic.replication > 1),
+        };
+        let follower = || match &failure.target {
+            Target::Leader(partition) if is_replicated(partition) => Ok(partition.target("follower")),
+            _ => Err("no topic has a second replica"),
         };
         Ok(match failure.kind {
             Kind::BrokerIsolated | Kind::SlowLink if scenario.cluster.brokers == 1 => {
@@ -241,7 +244,7 @@ impl Times<'_> {
                     start + lag,
                     "crash",
                     broker,
-                    failover.max(lag),
+                    failover.max(lag * failure.stretch),
                 ))
             }
         })
@@ -315,10 +318,10 @@ impl Times<'_> {
     }
 
     /// The faults with which a cause is most likely to lose records.
-    fn loss(&self, cause: Cause, topic: &str) -> Schedule {
+    fn loss(&self, cause: Cause, partition: &Partition) -> Schedule {
         let Pace { start, failover, .. } = self.pace;
         let [leader, follower, followers, isr] =
-            ["leader", "follower", "followers", "isr"].map(|role| format!("{role}:{topic}/0"));
+            ["leader", "follower", "followers", "isr"].map(|role| partition.target(role));
         match cause {
             Cause::WeakAcks => Schedule::once(start, "partition", table! { "isolate" => &leader }, 4)
                 .then(Schedule::of_broker(start + 3, "crash", &leader, failover)),

@@ -1,5 +1,7 @@
 //! The user's cluster with some changes applied, each where its setting is set.
 
+mod replicas;
+
 use std::collections::BTreeSet;
 
 use toml_edit::{Array, Value};
@@ -10,9 +12,8 @@ use tribunal_world::internal::{Remedy, Setup, Shorten};
 use crate::base::Base;
 use crate::changes::{Change, Edit};
 use crate::draft::{Draft, Place};
-use crate::settings::{
-    BROKER_SESSION, MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS, ZOOKEEPER_SESSION,
-};
+use crate::placement::{Internal, fewest_replicas};
+use crate::settings::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION};
 
 pub(crate) struct Variant {
     pub(crate) draft: Draft,
@@ -33,13 +34,17 @@ impl Variant {
     pub(crate) fn of<'c>(base: &Base, changes: impl Iterator<Item = &'c Change>) -> Option<Variant> {
         let (cluster, edits) = (&base.scenario.cluster, Vec::from_iter(changes.flat_map(|change| &change.edits)));
         let mut editor = Editor { base, draft: base.draft.clone(), brokers: cluster.brokers, steps: Vec::new() };
-        if edits.iter().any(|edit| !matches!(edit, Edit::Setting(_) | Edit::Tuning(_))) {
+        let changes_topology = edits.iter().any(|edit| !matches!(edit, Edit::Setting(_) | Edit::Tuning(_)));
+        if changes_topology {
             editor.state_topology();
         }
         if edits.iter().any(|edit| edit.adds_brokers(cluster)) {
             editor.add_brokers();
         }
         edits.iter().try_for_each(|edit| editor.apply(edit))?;
+        if changes_topology {
+            editor.assign_replicas(&edits)?;
+        }
         editor.keep_spare_replicas()?;
         Some(Variant { scenario: editor.draft.parse("").ok()?, draft: editor.draft, steps: editor.steps })
     }
@@ -52,17 +57,24 @@ impl Editor<'_> {
 
     fn set_on_brokers(&mut self, name: &str, [present, sound]: [u32; 2]) {
         self.draft.of_cluster("settings").insert(name, i64::from(sound).into());
+        self.steps.retain(|step| !step.starts_with(&format!("{name}=")));
         self.steps.extend((present != sound).then(|| format!("{name}={sound} on the brokers")));
     }
 
-    /// Writes down what follows from the brokers and their racks, so that it does not change with them.
+    /// Writes down what follows from the brokers and their racks, so that it does not change with them. The replica lists
+    /// return when the factors and zones that they must fit are known.
     fn state_topology(&mut self) {
         let cluster = &self.base.scenario.cluster;
         self.set("controllers", cluster.controllers);
         self.draft.cluster.remove("internal_replication");
-        self.set_on_brokers(OFFSETS_REPLICAS, [cluster.offsets_replicas()[0]; 2]);
-        self.set_on_brokers(TRANSACTION_REPLICAS, [cluster.transaction_replicas()[0]; 2]);
-        self.set_on_brokers(TRANSACTION_MIN_INSYNC, [cluster.transaction_replicas()[1]; 2]);
+        self.draft.cluster.remove("assignment");
+        for internal in Internal::BOTH {
+            self.set_on_brokers(internal.settings()[0], [internal.replicas(cluster)[0]; 2]);
+        }
+        self.set_on_brokers(TRANSACTION_MIN_INSYNC, [Internal::Transactions.replicas(cluster)[1]; 2]);
+        if self.draft.cluster.contains_key("offsets_min_insync") {
+            self.set("offsets_min_insync", Internal::Offsets.replicas(cluster)[1]);
+        }
         let racks = Array::from_iter(cluster.dedicated_ids().filter_map(|id| cluster.rack_of(id)));
         if !racks.is_empty() {
             self.draft.cluster.insert("controller_racks", racks.into());
@@ -74,13 +86,20 @@ impl Editor<'_> {
         // Amazon MSK has equally many brokers in each zone. If the zones are unknown, each broker may have its own.
         let zones =
             if cluster.racks.is_empty() { cluster.brokers } else { BTreeSet::from_iter(&cluster.racks).len() as u32 };
-        self.brokers = if self.base.may_change(Aspect::Racks) { 3 } else { 3u32.next_multiple_of(zones) };
+        self.set_brokers(if self.base.may_change(Aspect::Racks) { 3 } else { 3u32.next_multiple_of(zones) }, "");
+    }
+
+    /// `detail` ends the words for it.
+    fn set_brokers(&mut self, brokers: u32, detail: &str) {
+        let (cluster, earlier) = (&self.base.scenario.cluster, format!("{} brokers", self.brokers));
+        self.steps.retain(|step| *step != earlier);
+        self.brokers = brokers;
         self.set("brokers", self.brokers);
         if cluster.ephemeral_brokers().len() == cluster.brokers as usize {
             let all = Array::from_iter(1..=i64::from(self.brokers));
             self.draft.of_cluster("deployment").insert("ephemeral_brokers", all.into());
         }
-        self.steps.push(format!("{} brokers", self.brokers));
+        self.steps.insert(0, format!("{brokers} brokers{detail}"));
     }
 
     fn apply(&mut self, edit: &Edit) -> Option<()> {
@@ -92,25 +111,17 @@ impl Editor<'_> {
                 let step = stated.sound.map_or(format!("the default of {name}"), |sound| format!("{name}={sound}"));
                 self.steps.push(format!("{step} {}", base.whose(name, &stated.places)));
             }
-            Edit::Replicas(topics) => {
-                let whose = self.set_in(topics.iter().copied().map(Place::Topic), "replication", 3.into());
-                self.steps.push(match base.has_example_topic() {
-                    true => "default.replication.factor=3 on the brokers".to_owned(),
-                    false => format!("replication factor 3 {whose}"),
-                });
-            }
+            Edit::Replicas(topics) => self.set_replication(topics, 3),
+            // It needs the final factors and zones.
+            Edit::Reassign(_) => {}
             Edit::OffsetsTopic => {
-                let [replicas, least] = cluster.offsets_replicas();
-                self.set_on_brokers(OFFSETS_REPLICAS, [replicas, replicas.max(3)]);
-                if least != 2 && base.draft.cluster.contains_key("offsets_min_insync") {
-                    self.set("offsets_min_insync", 2);
-                    self.steps.push(format!("{MIN_INSYNC}=2 for __consumer_offsets"));
-                }
+                let [replicas, least] = Internal::Offsets.replicas(cluster);
+                let is_own = least != 2 && base.draft.cluster.contains_key("offsets_min_insync");
+                self.set_internal(Internal::Offsets, [Some(replicas.max(3)), is_own.then_some(2)]);
             }
             Edit::TransactionLog => {
-                let [replicas, least] = cluster.transaction_replicas();
-                self.set_on_brokers(TRANSACTION_REPLICAS, [replicas, replicas.max(3)]);
-                self.set_on_brokers(TRANSACTION_MIN_INSYNC, [least, 2]);
+                let replicas = Internal::Transactions.replicas(cluster)[0];
+                self.set_internal(Internal::Transactions, [Some(replicas.max(3)), Some(2)]);
             }
             Edit::Controllers => {
                 let combined = if cluster.dedicated() == 0 { 3 } else { cluster.controllers.min(2) };
@@ -140,6 +151,7 @@ impl Editor<'_> {
                 self.steps.push(format!("commits after processing {whose}"));
             }
             Edit::Tuning(remedy) => self.tune(*remedy)?,
+            Edit::ForZones(goal) => self.reach(*goal)?,
         }
         Some(())
     }
@@ -183,7 +195,8 @@ impl Editor<'_> {
         let asked = |settings: &Settings, capped: u32| settings.get(MIN_INSYNC).unwrap_or(capped);
         let mut is_kept = false;
         for ((old, new), table) in before.topics.iter().zip(&after.topics).zip(&mut self.draft.topics) {
-            if new.replication < 3 && asked(&old.settings, old.min_insync) < asked(&new.settings, new.min_insync) {
+            let is_raised = asked(&old.settings, old.min_insync) < asked(&new.settings, new.min_insync);
+            if is_raised && fewest_replicas(&after.cluster, new) < 3 {
                 table.insert("min_insync", 1.into());
                 is_kept = true;
             }
