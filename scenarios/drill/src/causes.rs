@@ -115,7 +115,7 @@ pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (
         }
         (Edit::CommitAfter(_), _) => (Cause::EarlyCommit, Remedy::CommitAfterProcessing.cause().to_owned()),
         (Edit::Tuning(remedy), _) => (Cause::Timeouts, remedy.cause().to_owned()),
-        (Edit::ForZones(_), _) => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
+        (Edit::ForZones(_) | Edit::Flush, _) => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
     }
 }
 
@@ -236,6 +236,7 @@ pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
         Edit::Controllers => Remedy::ThreeControllers,
         Edit::SpreadBrokers => Remedy::SpreadBrokers,
         Edit::SpreadControllers => Remedy::SpreadControllers,
+        Edit::Flush => Remedy::Flush,
         Edit::Volumes => Remedy::PersistentStorage,
         Edit::CommitAfter(_) => Remedy::CommitAfterProcessing,
         Edit::Tuning(remedy) => *remedy,

@@ -51,6 +51,8 @@ pub(crate) enum Edit {
     Tuning(Remedy),
     /// Other numbers of replicas, for a cluster that cannot have the zones of the sound one.
     ForZones(Goal),
+    /// A sync of every write, for such a cluster when all its zones lose power.
+    Flush,
 }
 
 /// What each partition is to do. With two zones, no numbers of replicas give both.
@@ -93,14 +95,15 @@ impl Changes {
         all.stable_sort_by_key(|change| change.cause);
         let sound = Variant::of(base, all.iter()).map_or_else(|| keep_valid(base, &mut all), |sound| sound.scenario);
         all.extend(TUNINGS.into_iter().filter_map(|remedy| Change::of(base, Edit::Tuning(remedy))));
-        let goals = [Goal::OutlastZone, Goal::AcknowledgeInTwoZones];
-        all.extend(goals.into_iter().filter_map(|goal| Change::of(base, Edit::ForZones(goal))));
+        let last_resorts =
+            [Edit::ForZones(Goal::OutlastZone), Edit::ForZones(Goal::AcknowledgeInTwoZones), Edit::Flush];
+        all.extend(last_resorts.into_iter().filter_map(|edit| Change::of(base, edit)));
         (Changes { all }, sound)
     }
 
     /// The changes that give the sound cluster.
     pub(crate) fn resets(&self) -> Set {
-        self.matching(|change| !matches!(change.edits[..], [Edit::Tuning(_) | Edit::ForZones(_)]))
+        self.matching(|change| !matches!(change.edits[..], [Edit::Tuning(_)]) && !change.is_last_resort())
     }
 
     pub(crate) fn matching(&self, test: impl Fn(&Change) -> bool) -> Set {
@@ -201,6 +204,11 @@ impl Change {
         self.cause == cause && (self.topics.is_empty() || self.topics.contains(topic))
     }
 
+    /// Whether it costs so much that a remedy has it only if the sound settings that are possible do not help.
+    pub(crate) fn is_last_resort(&self) -> bool {
+        matches!(self.edits[..], [Edit::ForZones(_) | Edit::Flush])
+    }
+
     /// Whether the user's platform allows it.
     pub(crate) fn is_possible(&self, base: &Base) -> bool {
         self.edits.iter().flat_map(|edit| edit.aspects(&base.scenario.cluster)).all(|aspect| base.may_change(aspect))
@@ -241,10 +249,7 @@ impl Edit {
 
     /// Whether it may move the harm of losing one zone to another zone.
     pub(crate) fn moves_between_zones(&self) -> bool {
-        matches!(
-            self,
-            Edit::Controllers | Edit::ForZones(_) | Edit::Reassign(_) | Edit::SpreadBrokers | Edit::SpreadControllers
-        )
+        matches!(self, Edit::Controllers | Edit::ForZones(_) | Edit::SpreadBrokers | Edit::SpreadControllers)
     }
 
     /// Whether it raises a replication factor that Tribunal has lowered to the number of brokers.

@@ -161,7 +161,10 @@ impl<'e> Experiment<'e> {
             .into_iter()
             .flat_map(|variant| failures::all(&variant.scenario));
         let others = all.filter(|other| other.kind == own.kind && other.target != own.target);
-        let moved = |other: Failure| Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other };
+        let moved = |other: Failure| match own.sought {
+            Some(_) => Failure { name: format!("{}-{}", own.name, other.name), target: other.target, ..own.clone() },
+            None => Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other },
+        };
         others.map(moved).collect()
     }
 

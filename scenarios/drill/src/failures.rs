@@ -9,6 +9,7 @@ use crate::causes::Cause;
 use crate::load::{groups, producers, weak_acks};
 use crate::placement::Internal;
 use crate::probes::Probe;
+use crate::zones::{Sequence, Sought};
 
 /// A kind of failure. `docs/reference/drills.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -34,6 +35,7 @@ pub enum Kind {
     BrokerMaintenance,
     LaggingFollower,
     LossSearch,
+    ZoneSearch = 18,
 }
 
 /// One row of a drill.
@@ -46,6 +48,8 @@ pub(crate) struct Failure {
     pub(crate) target: Target,
     /// The clients that it adds to the load.
     pub(crate) probes: Vec<Probe>,
+    /// What the search of the whole cluster has found with it.
+    pub(crate) sought: Option<Sought>,
     /// How many times as long as usual its faults last.
     pub(crate) stretch: u64,
     /// Why the chosen world cannot inject it.
@@ -63,6 +67,7 @@ pub(crate) enum Target {
     /// The coordinator of this group, and later its members.
     CoordinatorAndMembers(String),
     Zone(String),
+    Zones(Sequence),
     /// Whatever must fail so that this cause loses records of this partition.
     Loss(Cause, Partition),
 }
@@ -72,6 +77,7 @@ impl Target {
     pub(crate) fn zone(&self) -> Option<&str> {
         match self {
             Target::Zone(zone) => Some(zone),
+            Target::Zones(sequence) => sequence.faults.first().map(|(_, zone)| zone.as_str()),
             _ => None,
         }
     }
@@ -80,12 +86,12 @@ impl Target {
 impl Kind {
     /// Whether several replicas of a partition may be away, in different zones.
     pub(crate) fn hits_several(self) -> bool {
-        matches!(self, Kind::BrokerMaintenance | Kind::LaggingFollower | Kind::LossSearch)
+        matches!(self, Kind::BrokerMaintenance | Kind::LaggingFollower) || self.seeks_loss()
     }
 
     /// Whether it takes so much away that only its losses say something about the cluster.
     pub(crate) fn seeks_loss(self) -> bool {
-        self == Kind::LossSearch
+        matches!(self, Kind::LossSearch | Kind::ZoneSearch)
     }
 
     /// Whether a sound cluster may stop too.
@@ -116,7 +122,7 @@ impl Kind {
             Kind::ControllerMaintenance => format!("{who} crashes while a controller is down"),
             Kind::BrokerMaintenance => format!("{who} crashes while a follower is down"),
             Kind::LaggingFollower => format!("{who} crashes after a follower has lagged"),
-            Kind::LossSearch => who.to_owned(),
+            Kind::LossSearch | Kind::ZoneSearch => who.to_owned(),
         }
     }
 }
@@ -130,7 +136,16 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
             let name =
                 if nth > 1 || matches!(target, Target::Zone(_)) { format!("{word}-{nth}") } else { word.clone() };
             let probes = probes(&target, scenario);
-            all.push(Failure { kind, name, title: kind.title(&who), target, probes, stretch: 1, refusal: None });
+            all.push(Failure {
+                kind,
+                name,
+                title: kind.title(&who),
+                target,
+                probes,
+                sought: None,
+                stretch: 1,
+                refusal: None,
+            });
         }
     }
     all
@@ -173,6 +188,10 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
                 cluster.rack_names().into_iter().map(|zone| (Target::Zone(zone.to_owned()), format!("zone {zone}"))),
             );
             all.extend(all.is_empty().then(|| (Target::NoZone, "a zone".to_owned())));
+        }
+        Kind::ZoneSearch => {
+            let example = Sequence::example(cluster).map(Target::Zones);
+            return Vec::from_iter(example.map(|example| (example, "two faults of zones".to_owned())));
         }
         Kind::GroupCoordinatorCrash => return group_coordinators(scenario),
         Kind::TransactionCoordinatorCrash => return transaction_coordinators(scenario),

@@ -22,6 +22,8 @@ pub(crate) enum Harm {
     ConsumersStop,
     /// A partition acknowledges nothing until then.
     WritesStop,
+    /// A group gets an older offset than one whose commit was acknowledged.
+    CommitLost,
     /// A reader has gone past records without processing them.
     Skipped,
     /// A limit has ended the run, or its fault did not happen.
@@ -35,12 +37,13 @@ pub(crate) enum Harm {
 
 impl Harm {
     /// The gravest first.
-    pub(crate) const MEASURED: [Harm; 12] = [
+    pub(crate) const MEASURED: [Harm; 13] = [
         Harm::Loss,
         Harm::Violation,
         Harm::Objective,
         Harm::Unknown,
         Harm::Skipped,
+        Harm::CommitLost,
         Harm::WritesStop,
         Harm::ConsumersStop,
         Harm::FailedSends,
@@ -78,6 +81,7 @@ impl Harm {
             Harm::NotSimulated => "not simulated",
             Harm::ConsumersStop => "consumers stop",
             Harm::WritesStop => "writes stop",
+            Harm::CommitLost => "committed offsets are lost",
             Harm::Skipped => "consumers skip records",
             Harm::Unknown => "there is no result",
             Harm::Objective => "an objective is missed",
@@ -94,6 +98,7 @@ impl Harm {
             run.measured.run.violations.iter().find(|one| one.property.name().ends_with("-objective") == is_objective)
         };
         match self {
+            _ if self != Harm::Unknown && run.sought.is_some_and(|sought| sought != self) => None,
             Harm::Loss if lost > 0 => Some(format!("lost {} of {}", thousands(lost), all())),
             Harm::Loss => {
                 (!figures.vanished_topics.is_empty()).then(|| format!("{} vanished", list(&figures.vanished_topics)))
@@ -108,6 +113,9 @@ impl Harm {
             Harm::Skipped => {
                 figures.skipped.filter(|count| *count > 0).map(|own| format!("skipped {} of {}", thousands(own), all()))
             }
+            Harm::CommitLost => (run.committed_repeats > 0).then(|| {
+                format!("groups got {} again that they had committed", count(run.committed_repeats, "record"))
+            }),
             Harm::Duplicates => {
                 figures.duplicated.filter(|count| *count > 0).map(|own| format!("duplicated {}", count(own, "record")))
             }

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | the user's cluster under load | `base.rs`, `draft.rs`, `load.rs`, `reduce.rs`, `chosen.rs` |
 //! | how it differs from the sound cluster | `changes.rs`, `settings.rs`, `placement.rs`, `variant.rs` |
-//! | the failures | `failures.rs`, `aims.rs`, `probes.rs`, `schedule.rs` |
+//! | the failures | `failures.rs`, `aims.rs`, `probes.rs`, `zones.rs`, `schedule.rs` |
 //! | their runs | `runner.rs`, `measure.rs`, `runs.rs`, `stops.rs`, `row.rs` |
 //! | what is clearly worse | `figures.rs`, `harm.rs` |
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs` |
@@ -46,6 +46,7 @@ mod settings;
 mod stops;
 mod table;
 mod variant;
+mod zones;
 
 use std::path::Path;
 

@@ -119,8 +119,16 @@ impl Report<'_> {
     /// The answer, and then what it is about.
     pub(crate) fn summary(&self) -> Vec<String> {
         let Runner { drill, options, .. } = self.runner;
-        let rows = |harm| self.rows.tried().filter(|row| row.has(harm) || row.own.stops(harm) > 0).count();
-        let all = count((self.rows.tried().count() + self.rows.fruitless.len()) as u64, "failure");
+        let rows = |harm| {
+            self.rows
+                .tried()
+                .filter(|row| row.has(harm) || row.own.stops(harm) > 0 && !row.failure.kind.seeks_loss())
+                .count()
+        };
+        let all = match self.rows.tried().count() + self.rows.fruitless.len() {
+            0 => "the faults of zones that a sound cluster tolerates".to_owned(),
+            failures => count(failures as u64, "failure"),
+        };
         let mut answer = match rows(Harm::Loss) {
             0 => format!("no record is lost in {all}"),
             lost => format!("records are lost in {lost} of {all}"),

@@ -2,14 +2,17 @@
 //!
 //! The name of a group or a transactional id decides which partition stores its state. The user's own names may miss the weak one.
 
-use tribunal_language::internal::{Cluster, Scenario};
+use toml_edit::{Array, InlineTable};
+use tribunal_language::internal::{Cluster, Commit, Scenario};
 
-use crate::draft::{Draft, seconds, table};
-use crate::load::{self, KEYS, is_reserved};
+use crate::draft::{Draft, seconds, set, table};
+use crate::load::{self, KEYS};
 use crate::placement::{Internal, weak_partitions};
+use crate::search::Reader;
 
 /// The topic and the transactional id with which a drill tries transactions if the user's clients have none.
-pub(crate) const ADDED_TRANSACTIONS: &str = "drill-transactions";
+const ADDED_TRANSACTIONS: &str = "drill-transactions";
+/// The same for the groups that a drill adds.
 const ADDED_GROUP: &str = "drill-commits";
 
 /// A group or a transactional producer.
@@ -17,6 +20,33 @@ const ADDED_GROUP: &str = "drill-commits";
 pub(crate) struct Probe {
     pub(crate) internal: Internal,
     pub(crate) name: String,
+    pub(crate) reading: Reading,
+}
+
+/// How a probe's group commits.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Reading {
+    /// After each poll, so that it stops when its commits do.
+    Steady,
+    /// Before each record. Apart from one whose commit has failed, it gets a record again only if a commit is lost.
+    AtMostOnce,
+    /// As a group of the user does.
+    As(Reader),
+}
+
+impl Reading {
+    fn keys(self) -> InlineTable {
+        let commit = match self {
+            Reading::AtMostOnce | Reading::As(Reader { commit: Commit::Before, .. }) => "before",
+            Reading::As(Reader { commit: Commit::Auto, .. }) => "auto",
+            Reading::Steady | Reading::As(_) => "after",
+        };
+        let is_latest = matches!(self, Reading::As(own) if !own.resets_to_earliest);
+        let mut keys =
+            table! { "members" => 1, "commit" => commit, "from" => if is_latest { "latest" } else { "earliest" } };
+        keys.extend((self == Reading::AtMostOnce).then_some(("max_poll_records", 1)));
+        keys
+    }
 }
 
 impl Probe {
@@ -26,15 +56,20 @@ impl Probe {
             Internal::Offsets => ADDED_GROUP,
             Internal::Transactions => ADDED_TRANSACTIONS,
         };
-        Probe { internal, name: name.to_owned() }
+        Probe { internal, name: name.to_owned(), reading: Reading::Steady }
     }
 
-    /// A client on a partition of a topic that has replica lists.
+    /// A client on a partition. None if the topic has fewer.
     pub(crate) fn on(cluster: &Cluster, internal: Internal, partition: u32) -> Option<Probe> {
-        let (count, stem) = (cluster.replicas_of(internal.name())?.len() as i32, Probe::anywhere(internal).name);
+        let count = match internal {
+            Internal::Offsets => None,
+            Internal::Transactions => cluster.settings.get("transaction.state.log.num.partitions"),
+        };
+        let count = Some(count.unwrap_or(cluster.offsets_partitions)).filter(|count| partition < *count)? as i32;
+        let stem = Probe::anywhere(internal).name;
         let mut names = (1..1_000_000).map(|number| format!("{stem}-{number}"));
         let name = names.find(|name| tribunal_core::partition_of(name, count) == partition as i32)?;
-        Some(Probe { internal, name })
+        Some(Probe { name, ..Probe::anywhere(internal) })
     }
 
     /// A client on the smallest partition, if others have more replicas.
@@ -57,35 +92,37 @@ impl Probe {
         probes.collect()
     }
 
-    /// Adds the client to a row. With `loses_zone`, the topic of a transactional producer must outlast the loss of a zone.
+    /// Adds the client to a row, with a topic that outlasts the crash of a broker, or with `loses_zone` any faults of zones.
     pub(crate) fn add(&self, draft: &mut Draft, scenario: &Scenario, loses_zone: bool) {
-        let is_in = |tables: &[toml_edit::InlineTable], key, name| {
+        let is_in = |tables: &[InlineTable], key, name: &str| {
             tables.iter().any(|table| table.get(key).and_then(|own| own.as_str()) == Some(name))
         };
         // The file of an earlier drill has it already.
-        if ["group", "transactional_id"].iter().any(|key| is_in(&draft.workloads, key, &self.name)) {
+        if is_in(&draft.topics, "name", &self.name) {
             return;
         }
-        match self.internal {
-            // It commits after each poll, so it stops when its commits do.
-            Internal::Offsets => {
-                let mut names = scenario.topics.iter().map(|topic| &topic.name);
-                let topics = toml_edit::Array::from_iter(names.find(|name| !is_reserved(&scenario.workloads, name)));
-                draft.workloads.push(table! { "kind" => "group", "group" => &self.name, "topics" => topics });
-            }
-            Internal::Transactions => {
-                let (topic, replicas) = (ADDED_TRANSACTIONS, i64::from(scenario.cluster.brokers.min(3)));
-                let least = if loses_zone { 1 } else { (replicas - 1).max(1) };
-                if !is_in(&draft.topics, "name", topic) {
-                    draft.topics.push(
-                        table! { "name" => topic, "partitions" => 1, "replication" => replicas, "min_insync" => least },
-                    );
-                }
-                draft.workloads.push(table! {
-                    "kind" => "producer", "topic" => topic, "transactional_id" => &self.name, "rate" => "10/s",
-                    "keys" => KEYS, "start" => seconds(load::start(scenario)),
-                });
-            }
+        // Each has its own topic, because an outage is measured over all clients of a partition.
+        let (name, cluster) = (&self.name, &scenario.cluster);
+        let replicas = i64::from(cluster.brokers.min(3));
+        let mut topic = table! { "name" => name, "partitions" => 1, "replication" => replicas, "min_insync" => (replicas - 1).max(1) };
+        let mut producer = table! {
+            "kind" => "producer", "topic" => name, "rate" => "10/s", "keys" => KEYS, "start" => seconds(load::start(scenario)),
+        };
+        if loses_zone {
+            set(&mut topic, table! { "min_insync" => 1, "unclean_election" => false, "flush" => "every-write" });
+            // Otherwise it would stay with a leader that is cut off, and write nothing.
+            set(&mut producer, table! { "rate" => "4/s", "metadata_max_age" => "5s" });
         }
+        draft.topics.push(topic);
+        match self.internal {
+            Internal::Offsets => {
+                let mut group = table! { "kind" => "group", "group" => name, "topics" => Array::from_iter([name]) };
+                set(&mut group, self.reading.keys());
+                group.extend(loses_zone.then_some(("metadata_max_age", "5s")));
+                draft.workloads.push(group);
+            }
+            Internal::Transactions => _ = producer.insert("transactional_id", name.into()),
+        }
+        draft.workloads.push(producer);
     }
 }

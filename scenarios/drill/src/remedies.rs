@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_world::internal::{Remedy, RunError};
 
 use crate::causes;
-use crate::changes::{Edit, Set};
+use crate::changes::{Change, Edit, Set};
 use crate::experiment::{Experiment, minimize};
 use crate::failures::{Failure, Kind};
 use crate::harm::Harm;
@@ -49,9 +49,10 @@ impl<'t> Trials<'t> {
     pub(crate) fn new(runner: &'t Runner<'t>, rows: &'t Rows, failures: &'t [Failure]) -> Trials<'t> {
         let failures = failures.iter().filter_map(|one| match rows.tried().find(|row| row.failure.name == one.name) {
             Some(row) => Some((&row.failure, Some(row))),
-            None => (one.kind != Kind::LossSearch).then_some((one, None)),
+            None => (!one.kind.seeks_loss()).then_some((one, None)),
         });
-        Trials { runner, rows, failures: failures.collect() }
+        let of_search = rows.tried().filter(|row| row.failure.sought.is_some()).map(|row| (&row.failure, Some(row)));
+        Trials { runner, rows, failures: failures.chain(of_search).collect() }
     }
 
     pub(crate) fn of_risk(&self, risk: &Risk, rank: usize) -> Result<Option<Confirmed>, RunError> {
@@ -89,19 +90,19 @@ impl<'t> Trials<'t> {
     fn smallest(&self, risk: &Risk, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
         let (changes, base) = (&self.runner.drill.changes, &self.runner.drill.base);
         let mut possible = changes.matching(|change| change.is_possible(base));
-        let for_zones = &possible & &changes.matching(|change| matches!(change.edits[..], [Edit::ForZones(_)]));
+        let last_resorts = &possible & &changes.matching(Change::is_last_resort);
         if !risk.differences.is_empty() {
             possible = &possible & &changes.resets();
         } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Loss) {
             // Other timeouts could only hide these by chance.
             return Ok(None);
         }
-        possible = &possible - &for_zones;
+        possible = &possible - &last_resorts;
         let (own, mut others) = (&possible & &risk.differences, Set::new());
         if own.is_empty() || !experiment.is_cured_by(&own)? {
-            // Further replicas cost disks and brokers, so they come last. Their goals exclude each other.
-            let goals = for_zones.iter().filter(|_| !risk.differences.is_empty()).map(|at| Set::from([*at]));
-            let mut tries = [Set::new()].into_iter().chain(goals).map(|more| &possible | &more);
+            // The last resorts have goals that exclude each other, so they are tried one at a time.
+            let further = last_resorts.iter().filter(|_| !risk.differences.is_empty()).map(|at| Set::from([*at]));
+            let mut tries = [Set::new()].into_iter().chain(further).map(|more| &possible | &more);
             let cures = |all: Set| experiment.is_cured_by(&all).map(|is_cured| is_cured.then_some(all)).transpose();
             let Some(possible) = tries.find_map(cures).transpose()? else { return Ok(None) };
             others = minimize(&(&possible - &own), |others| experiment.is_cured_by(&(&own | others)))?;

@@ -23,6 +23,8 @@ use crate::runs::longest_wait;
 /// A wait of this many seconds ranks with the stops.
 const LONG_WAIT: f64 = 60.0;
 
+const USES_TRANSACTIONS: &str = "a client uses transactions";
+
 /// One cause, with all that it does.
 pub(crate) struct Risk {
     pub(crate) cause: Cause,
@@ -64,15 +66,43 @@ impl Risk {
         let mut topics = topics(drill, &changes);
         if changes.iter().any(|change| change.cause == Cause::TransactionLog) {
             topics.retain(|topic| is_transactional(scenario, topic));
-            assumes.extend((!has_transactions(scenario)).then_some("a client uses transactions"));
+            assumes.extend((!has_transactions(scenario)).then_some(USES_TRANSACTIONS));
         }
         assumes.extend(own_choices(drill, cause, &changes, &topics));
+        let skips = effects.iter().any(|(_, effect)| effect.harm == Harm::Skipped);
+        assumes.extend(
+            (skips && drill.base.chosen.has_default_group).then_some("the consumers that skip have Kafka's defaults"),
+        );
         let why = match changes.is_empty() {
             true => cause.shared_text().to_owned(),
             false => distinct(changes.iter().map(|change| change.why.as_str())).join(", and "),
         };
         let harm = effects.first().map_or(Harm::NotSimulated, |(_, effect)| effect.harm);
         Risk { cause, harm, differences, why, effects, topics, assumes, remedy: None }
+    }
+
+    /// Says what only its rows tell: what too few zones allow, and which internal topic is harmed.
+    fn specify(&mut self, drill: &Drill, rows: &Rows, is_zone_loss: bool) {
+        let changes = || drill.changes.of_set(&self.differences);
+        let is_of_zones = |change: &Change| matches!(change.edits[..], [Edit::SpreadBrokers]);
+        if is_zone_loss {
+            let words = "one zone can hold all in-sync replicas (broker.rack)";
+            self.why = distinct(changes().map(|own| if is_of_zones(own) { words } else { &own.why })).join(", and ");
+            if changes().all(is_of_zones) {
+                self.cause = Cause::ReplicasInOneZone;
+            }
+        }
+        let internal = self.effects.iter().map(|(at, _)| rows.all[*at].failure.sought?.internal);
+        let Some(internal) = internal.collect::<Option<BTreeSet<_>>>().filter(|_| changes().all(is_of_zones)) else {
+            return;
+        };
+        if !self.differences.is_empty() {
+            self.why += &format!(", in {}", list(internal.iter().map(|own| own.name())));
+        }
+        if !internal.contains(&Internal::Offsets) {
+            self.topics.retain(|topic| is_transactional(&drill.base.scenario, topic));
+            self.assumes.extend(self.topics.is_empty().then_some(USES_TRANSACTIONS));
+        }
     }
 
     /// The indexes of its rows.
@@ -93,7 +123,7 @@ impl Risk {
     /// replicas is no surprise.
     fn rank(&self, drill: &Drill, rows: &Rows) -> impl Ord + use<> {
         let pressing = self.effects.iter().filter(|(at, effect)| match rows.all[*at].failure.kind {
-            Kind::LossSearch => false,
+            kind if kind.seeks_loss() => false,
             kind if kind.hits_several() => effect.harm > Harm::WritesStop,
             _ => effect.harm >= Harm::ConsumersStop || longest_wait(&effect.run.measured.figures) >= LONG_WAIT,
         });
@@ -117,7 +147,6 @@ fn own_choices(drill: &Drill, cause: Cause, changes: &[&Change], topics: &[Strin
             "a replication factor that is lowered to the number of brokers",
         ),
         (is_of_quorum && base.chosen.has_controllers, "the controllers are on the first brokers"),
-        (cause == Cause::LatestReset && base.chosen.has_default_group, "consumers with Kafka's defaults"),
         (
             !base.has_example_topic() && edits().any(Edit::is_of_clients) && topics.iter().any(is_copied),
             "such a client uses each of these topics",
@@ -139,11 +168,16 @@ pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
         for effect in &row.effects {
             let cause = cause_of(drill, row.failure.kind, effect);
             // Unexplained harms need not have a common cause.
-            let key = (cause, effect.differences.clone(), (cause == Cause::Unknown).then_some(effect.harm));
+            let unexplained = (cause == Cause::Unknown).then_some(effect.harm);
+            // Too few zones allow both a stop and a loss, and without a further zone each has its own remedy.
+            let mut edits = drill.changes.of_set(&effect.differences).flat_map(|change| &change.edits);
+            let is_zone_loss =
+                row.failure.kind == Kind::ZoneSearch && edits.any(|edit| matches!(edit, Edit::SpreadBrokers));
+            let key = (cause, effect.differences.clone(), (unexplained, is_zone_loss));
             by_cause.entry(key).or_default().push((at, effect.clone()));
         }
     }
-    let mut all = Vec::from_iter(by_cause.into_iter().map(|((cause, differences, _), mut effects)| {
+    let mut all = Vec::from_iter(by_cause.into_iter().map(|((cause, differences, (_, is_zone_loss)), mut effects)| {
         effects.stable_sort_by_key(|(at, effect)| {
             let row = &rows.all[*at];
             (
@@ -153,7 +187,9 @@ pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
                 row.failure.kind.may_stop(),
             )
         });
-        Risk::of(drill, cause, differences, effects)
+        let mut risk = Risk::of(drill, cause, differences, effects);
+        risk.specify(drill, rows, is_zone_loss);
+        risk
     }));
     all.extend(unmeasured(drill, &all));
     all.stable_sort_by_key(|risk| risk.differences.len());
@@ -292,6 +328,7 @@ pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks:
             if drill.base.has_example_topic() { "your topics".to_owned() } else { list(topics(drill, &[change])) };
         all.push(format!("{}, which allows a loss from {topics}; {result}", change.why));
     }
+    all.extend(rows.unrepeated.iter().cloned());
     for (_, group) in groups(&drill.base.scenario).filter(|(_, own)| own.fixed && own.protocol == Protocol::Consumer) {
         all.push(format!(
         "a static member of {} that restarts after a crash gets the fatal UNRELEASED_INSTANCE_ID until its old session ends, \

@@ -1,20 +1,24 @@
 //! The rows of a drill: each failure in the user's cluster and in the sound one.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_contract::StableSort;
+use tribunal_reports::words::count;
 use tribunal_world::internal::RunError;
 
 use crate::aims::Partition;
 use crate::causes::Cause;
 use crate::changes::{Changes, Set};
-use crate::experiment;
+use crate::experiment::Known;
 use crate::failures::{Failure, Kind, Target};
 use crate::harm::Harm;
 use crate::measure::Measured;
 use crate::runner::Runner;
 use crate::runs::{Run, Runs};
+use crate::zones::Sought;
+use crate::{experiment, zones};
 
 /// A simulated search for a loss tries at least this many seeds.
 const SEARCH_SEEDS: usize = 5;
@@ -51,7 +55,7 @@ impl Row {
     fn of(runner: &Runner<'_>, failure: &Failure) -> Result<Row, RunError> {
         let (drill, kind) = (runner.drill, failure.kind);
         let (mut own, mut sound) = (Runs::default(), Runs::default());
-        let least = if kind == Kind::LossSearch && !runner.is_slow { SEARCH_SEEDS } else { 1 };
+        let least = if kind.seeks_loss() && !runner.is_slow { SEARCH_SEEDS } else { 1 };
         for seed in runner.seeds(least.max(runner.options.seeds.count() as usize)) {
             if !own.0.last().is_some_and(|run| ends_search(failure, run)) {
                 own.0.extend(runner.run(&Set::new(), failure, seed)?);
@@ -112,6 +116,9 @@ impl Row {
 
 /// Whether a search has found its loss. That of a record with `acks=0` counts for no topic.
 fn ends_search(failure: &Failure, run: &Run) -> bool {
+    if let Some(sought) = failure.sought.filter(|_| failure.kind.seeks_loss()) {
+        return sought.harm.shown(failure.kind, run, &Runs::default()).is_some();
+    }
     let (Target::Loss(_, Partition { topic, .. }), Measured { figures, topics, .. }) = (&failure.target, &run.measured)
     else {
         return false;
@@ -123,20 +130,24 @@ pub(crate) struct Rows {
     pub(crate) all: Vec<Row>,
     /// The searches that have found no loss.
     pub(crate) fruitless: Vec<Row>,
+    /// The harms that the search of zones has found, and that no row has repeated, a sentence each.
+    pub(crate) unrepeated: Vec<String>,
 }
 
 impl Rows {
     pub(crate) fn of(runner: &Runner<'_>) -> Result<Rows, RunError> {
         let (searches, standard): (Vec<_>, Vec<_>) =
-            runner.drill.failures.iter().partition(|one| one.kind == Kind::LossSearch);
+            runner.drill.failures.iter().partition(|one| one.kind.seeks_loss());
         let all = runner.each(&standard, |number, failure| {
             runner.begin(format!("failure {number} of {}", standard.len()));
             Row::of(runner, failure)
         })?;
-        let (mut rows, mut causes) = (Rows { all, fruitless: Vec::new() }, Vec::new());
+        let (mut rows, mut causes) = (Rows { all, fruitless: Vec::new(), unrepeated: Vec::new() }, Vec::new());
         experiment::explain(runner, &mut rows.all, &mut causes)?;
         for search in searches {
-            if !rows.show_loss(search, &runner.drill.changes) {
+            if search.kind == Kind::ZoneSearch {
+                rows.search_zones(runner, search, &mut causes)?;
+            } else if !rows.show_loss(search, &runner.drill.changes) {
                 runner.begin("searching for a loss".to_owned());
                 let mut row = Row::of(runner, search)?;
                 if row.not_run.is_none() && row.with(Harm::Loss).0.is_empty() {
@@ -149,6 +160,32 @@ impl Rows {
         }
         rows.all.iter_mut().for_each(Row::finish);
         Ok(rows)
+    }
+
+    /// Adds the rows in which faults of zones do a harm that the sound cluster lacks.
+    fn search_zones(&mut self, runner: &Runner<'_>, example: &Failure, causes: &mut Known) -> Result<(), RunError> {
+        runner.begin("searching the faults of zones".to_owned());
+        let mut found = runner.each(&zones::failures(runner, example, self)?, |_, failure| Row::of(runner, failure))?;
+        experiment::explain(runner, &mut found, causes)?;
+        // A milder sequence comes before the search's own, and need not do its harm.
+        let mut missed = BTreeMap::new();
+        for row in found.iter().filter(|row| row.not_run.is_none()) {
+            let Some(Sought { harm, internal, .. }) = row.failure.sought else { continue };
+            let is_repeated =
+                |other: &Row| other.failure.sought == row.failure.sought && !other.with(harm).0.is_empty();
+            if !found.iter().any(is_repeated) {
+                missed.insert((Reverse(harm), internal), row);
+            }
+        }
+        self.unrepeated.extend(missed.into_iter().map(|((Reverse(harm), _), row)| {
+            let (title, runs) = (&row.failure.title, count(row.own.0.len() as u64, "run"));
+            format!("with short timeouts, {} if {title}; {runs} with yours did not repeat that", harm.text())
+        }));
+        for mut row in found {
+            row.effects.retain(|effect| !effect.differences.is_empty());
+            self.all.extend((row.not_run.is_some() || !row.effects.is_empty()).then_some(row));
+        }
+        Ok(())
     }
 
     pub(crate) fn tried(&self) -> impl Iterator<Item = &Row> {

@@ -17,6 +17,12 @@ pub(crate) struct Run {
     pub(crate) measured: Measured,
     /// The outages that only the end of the failure has ended.
     pub(crate) stops: Vec<Harm>,
+    /// The topics whose writes have waited that long.
+    pub(crate) stopped_topics: Vec<String>,
+    /// The only harm that counts in its failure, if the search has found that.
+    pub(crate) sought: Option<Harm>,
+    /// The records that groups got again although they had committed them. It is 0 unless the row looks for that.
+    pub(crate) committed_repeats: u64,
     /// Whether the cluster lacked what a failover needs, so that the stops need no confirmation.
     pub(crate) could_not_fail_over: bool,
     /// Whether the end of the failure has cut short a wait, which a longer failure shows to be no stop.
@@ -35,6 +41,8 @@ impl Run {
             .flat_map(|own| [(Harm::WritesStop, &own.write_outage), (Harm::ConsumersStop, &own.consumer_stall)]);
         let stops =
             waits.filter(|(_, wait)| wait.iter().any(|wait| schedule.is_stop(kind, wait))).map(|(harm, _)| harm);
+        let outages =
+            || measured.topics.values().flat_map(|own| &own.write_outage).filter(|wait| schedule.is_stop(kind, wait));
         let readers = scenario.topics.iter().map(|topic| {
             let reads = |one: &&Workload| !matches!(one, Workload::Producer(_)) && one.topics().contains(&topic.name);
             scenario.workloads.iter().filter(reads).count() as u64
@@ -42,8 +50,14 @@ impl Run {
         let records = measured.figures.acknowledged * readers.fold(1, u64::max);
         Run {
             stops: stops.collect(),
-            could_not_fail_over: (measured.topics.values().flat_map(|own| &own.write_outage))
-                .any(|outage| schedule.is_stop(kind, outage) && failure.leaves_too_little(scenario, outage)),
+            stopped_topics: outages().map(|outage| outage.topic.clone()).collect(),
+            sought: failure.sought.map(|sought| sought.harm),
+            // Each group may also get the one record again whose commit has failed.
+            committed_repeats: match failure.sought.is_some_and(|sought| sought.harm == Harm::CommitLost) {
+                true => measured.figures.redelivered.saturating_sub(failure.probes.len() as u64),
+                false => 0,
+            },
+            could_not_fail_over: outages().any(|outage| failure.leaves_too_little(scenario, outage)),
             has_cut_wait: false,
             rate: records as f64 / (schedule.duration() - load::start(scenario)) as f64,
             measured,

@@ -2,7 +2,7 @@
 
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Scenario, Seeds};
+use tribunal_language::internal::{Features, Scenario, Seeds};
 use tribunal_reports::Outage;
 
 use crate::aims::Partition;
@@ -11,6 +11,9 @@ use crate::draft::{Draft, seconds, table};
 use crate::failures::{Failure, Kind, Target, has_transactions};
 use crate::load::{self, groups, request_timeout};
 use crate::placement::Internal;
+use crate::search::Action;
+use crate::settings::flush_every_write;
+use crate::zones::{Sequence, Sought};
 
 /// Seconds that a process is down in a rolling restart, and from one stop to the next. That is no multiple of a usual heartbeat
 /// interval, or every stop would be noticed equally soon.
@@ -162,18 +165,35 @@ impl Failure {
         let mut draft = Draft { head, faults: schedule.faults.clone(), ..cluster.clone() };
         // Kafka's writes wait for a stalled disk. Those of Tribunal's brokers wait only for their syncs.
         if self.kind == Kind::DiskStall {
-            for table in draft.topics.iter_mut().chain([&mut draft.cluster]) {
-                table.insert("flush", "every-write".into());
-                if let Some(settings) = table.get_mut("settings").and_then(|settings| settings.as_inline_table_mut()) {
-                    settings.retain(|name, _| !matches!(name, "flush.messages" | "log.flush.interval.messages"));
-                }
-            }
+            flush_every_write(&mut draft);
         }
         if self.kind.hits_several() {
             draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
         }
+        self.sought.iter().for_each(|sought| sought.adapt(&mut draft, scenario));
         self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, self.target.zone().is_some()));
         draft
+    }
+}
+
+impl Sought {
+    fn adapt(&self, draft: &mut Draft, Scenario { cluster, topics, .. }: &Scenario) {
+        if !self.has_eligible_leaders {
+            draft.of_cluster("features").insert(Features::ELIGIBLE_LEADERS, 0.into());
+        }
+        if self.internal.is_some() {
+            (draft.topics, draft.workloads, draft.expect) = Default::default();
+            if draft.cluster.contains_key("assignment") {
+                draft.of_cluster("assignment").retain(|topic, _| Internal::BOTH.iter().any(|own| own.name() == topic));
+            }
+        }
+        // The controller places a topic at random. With a leader in each zone, one partition has the list that the search has found.
+        let zones = cluster.rack_names().len() as u32;
+        for (topic, table) in topics.iter().zip(&mut draft.topics) {
+            if topic.partitions < zones && cluster.replicas_of(&topic.name).is_none() {
+                table.insert("partitions", i64::from(zones).into());
+            }
+        }
     }
 }
 
@@ -195,6 +215,7 @@ impl Times<'_> {
                 )));
             }
             Target::Zone(zone) => format!("rack:{zone}"),
+            Target::Zones(sequence) => return self.zones(sequence, failure).ok_or("no such zone is left"),
             Target::Loss(cause, partition) => return Ok(self.loss(*cause, partition)),
         };
         let is_replicated = |own: &Partition| match scenario.cluster.replicas_of(&own.topic) {
@@ -214,7 +235,7 @@ impl Times<'_> {
             }
             Kind::BrokerIsolated => Schedule::once(start, "partition", table! { "isolate" => broker }, silence),
             Kind::BrokerPause => Schedule::of_broker(start, "pause", broker, silence),
-            Kind::BrokerPowerLoss | Kind::ZoneLoss => self.power_loss(&failure.target, broker),
+            Kind::BrokerPowerLoss | Kind::ZoneLoss | Kind::ZoneSearch => self.power_loss(&failure.target, broker),
             Kind::ControllerLoss => Schedule::of_broker(start, "crash", "controller", failover),
             Kind::BrokerRollingRestart => self.restart_brokers(),
             Kind::ConsumerRollingRestart => self.restart_members().ok_or("no consumer is in a group")?,
@@ -275,6 +296,49 @@ impl Times<'_> {
             }
         }
         schedule
+    }
+
+    /// Clients and leaders have given up on one zone before the next one fails, and one has returned before the next one does.
+    fn zones(&self, sequence: &Sequence, failure: &Failure) -> Option<Schedule> {
+        let (cluster, Pace { start, failover, silence, session, loading, replica_lag, .. }) =
+            (&self.scenario.cluster, self.pace);
+        let (step, turn, count) =
+            (silence.max(replica_lag * 3 / 2 + 5), session + 6 + loading, sequence.faults.len() as u64);
+        // After a single fault, the cluster has time to fail over.
+        let hold = if count == 1 { silence } else { failover };
+        let (last, mut faults, mut latest) = (start + step * (count - 1), Vec::new(), 0);
+        let names = |ids: &[u32]| Array::from_iter(ids.iter().map(|id| cluster.target_of(*id).to_string()));
+        for (nth, (action, zone)) in (0..).zip(&sequence.faults) {
+            // A zone with two faults returns once, and its links after its machines.
+            let place = sequence.faults.iter().rposition(|(_, other)| other == zone)? as u64;
+            let turns = if sequence.returns_in_order { place } else { count - 1 - place };
+            let (at, end) = (start + step * nth, last + hold + turn * turns + if place == nth { 0 } else { turn / 2 });
+            let nodes = if *action == Action::ReplicationCut { cluster.brokers } else { cluster.nodes() };
+            let (inside, outside): (Vec<_>, Vec<_>) = (1..=nodes).partition(|id| {
+                cluster.rack_of(*id) == Some(zone) && (*id <= cluster.brokers || !sequence.spares_controllers)
+            });
+            if action.stops_target() {
+                for id in &inside {
+                    let mut keys = table! { "broker" => cluster.target_of(*id).to_string(), "power" => "lost" };
+                    keys.extend(cluster.ephemeral_brokers().contains(id).then_some(("disk", "wiped")));
+                    faults.extend(Schedule::once(at, "crash", keys, end - at).faults);
+                }
+            } else if !inside.is_empty() && !outside.is_empty() {
+                let sides = table! { "groups" => Array::from_iter([names(&inside), names(&outside)]) };
+                faults.extend(Schedule::once(at, "partition", sides, end - at).faults);
+            }
+            latest = latest.max(end);
+        }
+        faults.first()?;
+        if sequence.restarts_groups {
+            // A member asks for its committed offset only when it gets a partition.
+            latest += turn;
+            for probe in &failure.probes {
+                let members = format!("members:{}", probe.name);
+                faults.extend(Schedule::of_broker(last - 1, "shutdown", &members, latest - last + 1).faults);
+            }
+        }
+        Some(Schedule { faults, down: hold, end: last + hold, rest: latest + turn - last - hold })
     }
 
     fn restart_brokers(&self) -> Schedule {

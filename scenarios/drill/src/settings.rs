@@ -122,6 +122,16 @@ impl Stated {
     }
 }
 
+/// Syncs every write of every topic, whatever its settings say.
+pub(crate) fn flush_every_write(draft: &mut Draft) {
+    for table in draft.topics.iter_mut().chain([&mut draft.cluster]) {
+        table.insert("flush", "every-write".into());
+        if let Some(settings) = table.get_mut("settings").and_then(|settings| settings.as_inline_table_mut()) {
+            settings.retain(|name, _| !matches!(name, "flush.messages" | "log.flush.interval.messages"));
+        }
+    }
+}
+
 /// The kind of a table, and the settings that it passes on by name.
 fn resolved(scenario: &Scenario, place: Place) -> Option<(Scope, &Settings)> {
     Some(match place {

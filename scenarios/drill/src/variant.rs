@@ -13,7 +13,7 @@ use crate::base::Base;
 use crate::changes::{Change, Edit};
 use crate::draft::{Draft, Place};
 use crate::placement::{Internal, fewest_replicas};
-use crate::settings::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION};
+use crate::settings::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION, flush_every_write};
 
 pub(crate) struct Variant {
     pub(crate) draft: Draft,
@@ -151,6 +151,10 @@ impl Editor<'_> {
                 self.steps.push(format!("commits after processing {whose}"));
             }
             Edit::Tuning(remedy) => self.tune(*remedy)?,
+            Edit::Flush => {
+                flush_every_write(&mut self.draft);
+                self.steps.push("log.flush.interval.messages=1 on the brokers".to_owned());
+            }
             Edit::ForZones(goal) => self.reach(*goal)?,
         }
         Some(())

@@ -1,0 +1,174 @@
+//! The rows of `zone-search`: the sequences of zone faults with which the search of the whole cluster has done harm.
+//!
+//! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
+
+use tribunal_language::internal::Cluster;
+use tribunal_world::internal::RunError;
+
+use crate::failures::{Failure, Kind, Target};
+use crate::harm::Harm;
+use crate::placement::Internal;
+use crate::probes::{Probe, Reading};
+use crate::row::Rows;
+use crate::runner::Runner;
+use crate::search::{self, Action, Limits, Search, Subject, Witness};
+
+/// More faults of zones harm a sound cluster too.
+const MAX_FAULTS: u8 = 2;
+
+/// Faults of zones, which all last until the last one has happened.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Sequence {
+    pub(crate) faults: Vec<(Action, String)>,
+    /// Whether the first zone to fail also returns first.
+    pub(crate) returns_in_order: bool,
+    /// Whether the dedicated controllers stay up, because their zones are not known.
+    pub(crate) spares_controllers: bool,
+    /// Whether the row's groups are down during the faults, so that they ask for their offsets afterwards.
+    pub(crate) restarts_groups: bool,
+}
+
+impl Sequence {
+    /// One with each kind of fault, which stands for the search until it has run. None without zones.
+    pub(crate) fn example(cluster: &Cluster) -> Option<Sequence> {
+        let zone = cluster.racks.first()?;
+        let faults = vec![(Action::Isolation, zone.clone()), (Action::PowerLoss, zone.clone())];
+        Some(Sequence { faults, returns_in_order: false, spares_controllers: false, restarts_groups: false })
+    }
+}
+
+/// How a row of the search differs from the others.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Sought {
+    /// The only harm that counts in it.
+    pub(crate) harm: Harm,
+    /// The internal topic that it asks about. Its probes then replace the user's topics, whose own harm would hide theirs.
+    pub(crate) internal: Option<Internal>,
+    /// Whether the user's release has eligible leader replicas (KIP-966).
+    pub(crate) has_eligible_leaders: bool,
+}
+
+/// The failures that the search finds, except for those that `rows` show already. `example` is the row that stood for them.
+pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> Result<Vec<Failure>, RunError> {
+    let (drill, world) = (runner.drill, Some(runner.options.world_name));
+    let subject = Subject::of(&drill.base.scenario, world);
+    let sound = runner.variant(&drill.changes.resets()).map(|sound| Subject::of(&sound.scenario, world));
+    if sound.is_none_or(|sound| suffer_alike(&subject, &sound)) {
+        return Ok(Vec::new());
+    }
+    let mut limits = Limits::of(MAX_FAULTS);
+    (limits.hits_brokers, limits.jobs) = (false, runner.options.jobs.max(1));
+    let mut all = Vec::<Failure>::new();
+    for (topic, answers) in subject.topics.iter().zip(Search::new(limits).answers(&subject)?) {
+        let witnesses = answers.into_iter().filter_map(|((harm, _), answer)| Some((harm, answer.witness?)));
+        for (harm, witness) in
+            witnesses.flat_map(|(harm, own)| [milder(&own), Some(own)].map(|one| Some((harm, one?)))).flatten()
+        {
+            let Some(failure) = failure(runner, &subject, example, harm, &witness) else { continue };
+            let is_same = |known: &Failure| {
+                (&known.target, known.sought, &known.probes) == (&failure.target, failure.sought, &failure.probes)
+            };
+            if !all.iter().any(is_same) && !is_shown(runner, rows, &failure, &topic.name) {
+                all.push(Failure { name: format!("{}-{}", example.name, all.len() + 1), ..failure });
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// For two power losses, the same with the first zone only cut off. The search ends at the first sequence that does a harm, but
+/// this one needs only one zone to lose power, and has another remedy.
+fn milder(witness: &Witness) -> Option<Witness> {
+    let mut milder = witness.clone();
+    let [first, second] = &mut milder.trial.faults[..] else { return None };
+    let are_power_losses = first.action.stops_target() && second.action.stops_target();
+    first.action = Action::Isolation;
+    are_power_losses.then_some(milder)
+}
+
+/// Whether the search would find the same in both, which is then no risk.
+fn suffer_alike(own: &Subject, sound: &Subject) -> bool {
+    (&own.layout, &own.offsets, &own.transactions, &own.topics)
+        == (&sound.layout, &sound.offsets, &sound.transactions, &sound.topics)
+}
+
+/// None for a harm that the other rows look for, or that is no surprise.
+fn failure(
+    runner: &Runner<'_>,
+    subject: &Subject,
+    example: &Failure,
+    harm: search::Harm,
+    Witness { trial, partition }: &Witness,
+) -> Option<Failure> {
+    let (cluster, layout) = (&runner.drill.base.scenario.cluster, &subject.layout);
+    let harm = match harm {
+        search::Harm::Lost => Harm::Loss,
+        search::Harm::CommitLost => Harm::CommitLost,
+        search::Harm::Skipped => Harm::Skipped,
+        search::Harm::Duplicated | search::Harm::Reordered | search::Harm::OffsetChanged => return None,
+        _ if trial.faults.len() > 1 => return None,
+        search::Harm::WritesStop | search::Harm::TransactionsStop => Harm::WritesStop,
+        search::Harm::ConsumersStop => Harm::ConsumersStop,
+    };
+    let (internal, reading) = match &trial.probe {
+        // Its readers stop because its writes do.
+        search::Probe::Records(..) if harm == Harm::ConsumersStop => return None,
+        search::Probe::Records(..) => (None, Reading::Steady),
+        search::Probe::Commits if harm == Harm::CommitLost => (Some(Internal::Offsets), Reading::AtMostOnce),
+        search::Probe::Commits => (Some(Internal::Offsets), Reading::Steady),
+        search::Probe::Group(own) | search::Probe::RestartedGroup(own) => (Some(Internal::Offsets), Reading::As(*own)),
+        search::Probe::Transactions => (Some(Internal::Transactions), Reading::Steady),
+    };
+    // The controller gives consecutive partitions their leaders in the zones in turn, so one of them has the search's list.
+    let partitions = partition.map_or(0..layout.zone_names().len(), |index| index..index + 1);
+    let probes = partitions.filter_map(|index| Some(Probe { reading, ..Probe::on(cluster, internal?, index as u32)? }));
+    let zone = |fault: &search::Fault| match &fault.target {
+        search::Target::Zone(zone) => Some((fault.action, zone.clone())),
+        search::Target::Node(_) => None,
+    };
+    let sequence = Sequence {
+        faults: trial.faults.iter().map(zone).collect::<Option<_>>()?,
+        returns_in_order: trial.returns_in_order,
+        spares_controllers: layout.nodes().any(|id| layout.zone_of(id).is_none()),
+        restarts_groups: harm == Harm::CommitLost || matches!(trial.probe, search::Probe::RestartedGroup(_)),
+    };
+    let mut title = trial.steps(layout).join(", then ");
+    title += match internal {
+        Some(Internal::Offsets) if harm != Harm::Skipped => " (commits)",
+        Some(Internal::Offsets) => " (groups)",
+        Some(Internal::Transactions) => " (transactions)",
+        None if harm == Harm::Skipped => " (readers)",
+        None => "",
+    };
+    let (kind, target) = match harm.is_stop() {
+        true => (Kind::ZoneLoss, Target::Zone(sequence.faults[0].1.clone())),
+        false => (Kind::ZoneSearch, Target::Zones(sequence)),
+    };
+    let sought = Some(Sought { harm, internal, has_eligible_leaders: layout.eligible_leaders });
+    Some(Failure { kind, title, target, probes: probes.collect(), sought, ..example.clone() })
+}
+
+/// Whether a row of `zone-loss` has the harm that a failure is to show.
+fn is_shown(runner: &Runner<'_>, rows: &Rows, failure: &Failure, topic: &str) -> bool {
+    if let (Target::Zones(Sequence { faults, .. }), Some(Sought { harm: Harm::Loss, .. })) =
+        (&failure.target, failure.sought)
+        && let [(Action::PowerLoss, zone)] = &faults[..]
+    {
+        return rows.tried().any(|row| row.failure.target == Target::Zone(zone.clone()) && row.has(Harm::Loss));
+    }
+    let Some(Sought { harm, internal, .. }) = failure.sought.filter(|sought| sought.harm.is_stop()) else {
+        return false;
+    };
+    let quorum = runner.drill.base.scenario.cluster.racks_that_hold_the_quorum();
+    let mut stopped = rows.tried().filter(|row| row.failure.kind == Kind::ZoneLoss && row.own.stops(harm) > 0);
+    stopped.any(|row| match internal {
+        // Without a quorum, everything stops.
+        _ if quorum.iter().any(|(zone, _)| row.failure.target.zone() == Some(zone)) => {
+            row.failure.target == failure.target
+        }
+        None => row.own.0.iter().any(|run| run.stopped_topics.iter().any(|own| own == topic)),
+        // Consumers that stop where writes do say nothing about their commits.
+        Some(Internal::Offsets) if row.own.stops(Harm::WritesStop) == 0 => true,
+        Some(internal) => row.failure.probes.iter().any(|probe| probe.internal == internal),
+    })
+}
