@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support::{err, lines, out, repository, scratch, tribunal};
 
-fn folder_with(test: &str, file: &str, text: &str) -> PathBuf {
+pub(crate) fn folder_with(test: &str, file: &str, text: &str) -> PathBuf {
     let folder = scratch(&format!("risks-{test}"));
     fs::write(folder.join(file), text).unwrap();
     folder
@@ -18,7 +18,7 @@ fn accuracy_file(name: &str) -> String {
 }
 
 /// The last line of a drill with one seed.
-fn answer(folder: &Path, arguments: &str) -> Value {
+pub(crate) fn answer(folder: &Path, arguments: &str) -> Value {
     let line = format!("drill {arguments} --seeds 0..1 --out out --message-format json");
     let output = tribunal(folder, &Vec::from_iter(line.split(' ')));
     let answer = lines(&output, "drill").pop().unwrap_or_else(|| panic!("{}{}", out(&output), err(&output)));
@@ -26,7 +26,7 @@ fn answer(folder: &Path, arguments: &str) -> Value {
     answer
 }
 
-fn says(value: &Value, text: &str) -> bool {
+pub(crate) fn says(value: &Value, text: &str) -> bool {
     value.to_string().contains(text)
 }
 

@@ -15,6 +15,7 @@ mod deterministic;
 mod drill;
 mod drill_risks;
 mod drill_settings;
+mod drill_whole_cluster;
 mod drivers;
 mod every_action;
 mod explanations;
