@@ -158,7 +158,7 @@ impl Editor<'_> {
                 self.steps.push(causes::reassignment(base, *weakness));
             }
         }
-        self.steps.extend(moves.then(|| "a reassignment of the partitions over those zones".to_owned()));
+        self.steps.extend(moves.then(|| "a reassignment of the partitions over the zones".to_owned()));
         Some(())
     }
 }
