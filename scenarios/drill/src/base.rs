@@ -33,7 +33,9 @@ pub(crate) struct Base {
     /// The cluster as the user has it, with the replica lists of all topics.
     pub(crate) whole: Cluster,
     pub(crate) chosen: Chosen,
-    /// Whatever differs from the user's input.
+    /// The keys that the user has written and the drill does not follow, a sentence each.
+    pub(crate) unused_keys: Vec<String>,
+    /// Whatever else differs from the user's input.
     pub(crate) notes: Vec<String>,
 }
 
@@ -49,9 +51,10 @@ impl Base {
             whole: scenario.cluster.clone(),
             chosen: Chosen::of(&scenario, origin),
             scenario,
+            unused_keys: Vec::new(),
             notes: Vec::new(),
         };
-        base.notes = key_use::notes(key_use::Command::Drill, &source, &base.scenario, origin == Origin::Imported);
+        base.unused_keys = key_use::notes(key_use::Command::Drill, &source, &base.scenario, origin == Origin::Imported);
         if origin == Origin::Written {
             base.remove_own_faults();
         }

@@ -62,6 +62,10 @@ fn first_of<'t>(items: impl IntoIterator<Item = &'t str>, most: usize, separator
     }
 }
 
+fn note_line(note: &str) -> String {
+    format!("note: {}", shown_note(note))
+}
+
 fn indented((title, lines): Paragraph) -> impl Iterator<Item = String> {
     let lines = lines.into_iter().map(|(label, text)| format!("     {:8}{text}", format!("{label}:")));
     [format!("  {title}")].into_iter().chain(lines)
@@ -270,7 +274,7 @@ impl Report<'_> {
             [] => "note: your settings are those of the sound cluster, so it has the same figures".to_owned(),
             steps => format!("note: the sound cluster is yours with {}", steps.join("; ")),
         };
-        let own = base.notes.iter().chain(&shared).map(|note| format!("note: {}", shown_note(note)));
+        let own = base.unused_keys.iter().chain(&base.notes).chain(&shared).map(|note| note_line(note));
         [sound].into_iter().chain(self.imported.iter().cloned()).chain(own).collect()
     }
 
@@ -287,6 +291,11 @@ impl Report<'_> {
         lines
     }
 
+    /// The notes that stand beside the verdict.
+    fn unused_keys(&self) -> Vec<String> {
+        self.runner.drill.base.unused_keys.iter().map(|note| note_line(note)).collect()
+    }
+
     /// The verdict, a line for each risk with its remedy, and what the verdict does not cover.
     fn conclusion(&self) -> Vec<String> {
         let summary = self.summary();
@@ -300,7 +309,8 @@ impl Report<'_> {
             };
             format!("risk {rank}: {}{remedy}", risk.title())
         });
-        let rest = risks.chain(self.not_simulated(IN_TERMINAL)).chain(summary[2..].iter().cloned());
+        let rest =
+            risks.chain(self.not_simulated(IN_TERMINAL)).chain(self.unused_keys()).chain(summary[2..].iter().cloned());
         let verdict = format!("{} {}: {}", self.verdict(), self.runner.drill.name(), summary[0]);
         [verdict].into_iter().chain(rest.map(|line| format!("  {line}"))).collect()
     }
@@ -308,7 +318,8 @@ impl Report<'_> {
     /// The lines of the terminal and of the step summary.
     pub fn lines(&self) -> Vec<String> {
         let about = vec![format!("drill of {}: {}", self.runner.drill.name(), self.summary()[1])];
-        let notes = self.notes().iter().map(|note| format!("  {note}")).collect();
+        let unused = self.unused_keys();
+        let notes = self.notes().iter().filter(|note| !unused.contains(note)).map(|note| format!("  {note}")).collect();
         let files = vec![
             format!("scenario files: {}", self.runner.options.out.display()),
             format!("report: {}", self.page_path().display()),
