@@ -6,7 +6,7 @@ use tribunal_language::internal::{Commit, Scenario};
 
 use crate::aims::{self, Aim, Partition};
 use crate::causes::Cause;
-use crate::load::{groups, producers, weak_acks};
+use crate::load::{groups, hiding_stops, producers, weak_acks};
 use crate::placement::Internal;
 use crate::probes::Probe;
 use crate::zones::{Sequence, Sought};
@@ -50,6 +50,8 @@ pub(crate) struct Failure {
     pub(crate) probes: Vec<Probe>,
     /// What the search of the whole cluster has found with it.
     pub(crate) sought: Option<Sought>,
+    /// Whether it leaves out the producers that would hide a stop of those with `acks=all`.
+    pub(crate) has_only_acks_all: bool,
     /// How many times as long as usual its faults last.
     pub(crate) stretch: u64,
     /// Why the chosen world cannot inject it.
@@ -131,7 +133,9 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
     let mut all = Vec::new();
     for &kind in Kind::value_variants() {
         let word = kind.to_possible_value().expect("no kind is skipped").get_name().to_owned();
-        for (nth, (target, who)) in (1..).zip(targets(kind, scenario)) {
+        let usual = targets(kind, scenario).into_iter().map(|(target, who)| (target, kind.title(&who), false));
+        let hidden = hidden_stops(kind, scenario).into_iter().map(|(target, title)| (target, title, true));
+        for (nth, (target, title, has_only_acks_all)) in (1..).zip(usual.chain(hidden)) {
             // The name of a rack or topic need not be a valid name of a scenario.
             let name =
                 if nth > 1 || matches!(target, Target::Zone(_)) { format!("{word}-{nth}") } else { word.clone() };
@@ -139,7 +143,8 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
             all.push(Failure {
                 kind,
                 name,
-                title: kind.title(&who),
+                title,
+                has_only_acks_all,
                 target,
                 probes,
                 sought: None,
@@ -149,6 +154,17 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
         }
     }
     all
+}
+
+/// The partitions without a spare replica whose topics are written both with and without `acks=all`, each with a title.
+fn hidden_stops(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
+    let mut aims = if kind == Kind::BrokerCrash { aims::all(scenario) } else { Vec::new() };
+    aims.retain(|aim| {
+        (2..=aim.topic.min_insync).contains(&aim.replicas)
+            && hiding_stops(scenario).any(|(_, own)| own.topic == aim.topic.name)
+    });
+    let title = |aim: &Aim<'_>| format!("a leader of {} crashes (acks=all)", aim.called(scenario));
+    aims.iter().map(|aim| (Target::Leader(aim.partition()), title(aim))).collect()
 }
 
 fn probes(target: &Target, Scenario { cluster, .. }: &Scenario) -> Vec<Probe> {

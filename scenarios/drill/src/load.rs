@@ -56,6 +56,13 @@ pub(crate) fn weak_acks(scenario: &Scenario, topic: &str) -> Option<Acks> {
     own.map(|(_, own)| own.acks).filter(|acks| *acks != Acks::All).max_by_key(|acks| *acks == Acks::None)
 }
 
+/// The producers that would hide a stop: their partitions go on acknowledging while another producer waits for `acks=all`.
+pub(crate) fn hiding_stops(scenario: &Scenario) -> impl Iterator<Item = (usize, &Producer)> {
+    let waits =
+        |topic: &str| producers(&scenario.workloads).any(|(_, own)| own.topic == topic && own.acks == Acks::All);
+    producers(&scenario.workloads).filter(move |(_, own)| own.acks != Acks::All && waits(&own.topic))
+}
+
 /// The longest that a client waits for a response.
 pub(crate) fn request_timeout(scenario: &Scenario) -> Span {
     let timeouts = scenario.workloads.iter().map(|workload| match workload {

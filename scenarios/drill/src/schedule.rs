@@ -170,6 +170,10 @@ impl Failure {
         if self.kind.hits_several() {
             draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
         }
+        if self.has_only_acks_all {
+            let hiding = Vec::from_iter(load::hiding_stops(scenario));
+            hiding.into_iter().rev().for_each(|(at, _)| _ = draft.workloads.remove(at));
+        }
         self.sought.iter().for_each(|sought| sought.adapt(&mut draft, scenario));
         self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, self.target.zone().is_some()));
         draft

@@ -7,6 +7,7 @@ use tribunal_world::internal::RunError;
 
 use crate::failures::{Failure, Kind, Target};
 use crate::harm::Harm;
+use crate::load::hiding_stops;
 use crate::placement::Internal;
 use crate::probes::{Probe, Reading};
 use crate::row::Rows;
@@ -132,12 +133,14 @@ fn failure(
         spares_controllers: layout.nodes().any(|id| layout.zone_of(id).is_none()),
         restarts_groups: harm == Harm::CommitLost || matches!(trial.probe, search::Probe::RestartedGroup(_)),
     };
+    let has_only_acks_all = harm.is_stop() && hiding_stops(&runner.drill.base.scenario).next().is_some();
     let mut title = trial.steps(layout).join(", then ");
     title += match internal {
         Some(Internal::Offsets) if harm != Harm::Skipped => " (commits)",
         Some(Internal::Offsets) => " (groups)",
         Some(Internal::Transactions) => " (transactions)",
         None if harm == Harm::Skipped => " (readers)",
+        None if has_only_acks_all => " (acks=all)",
         None => "",
     };
     let (kind, target) = match harm.is_stop() {
@@ -145,7 +148,7 @@ fn failure(
         false => (Kind::ZoneSearch, Target::Zones(sequence)),
     };
     let sought = Some(Sought { harm, internal, has_eligible_leaders: layout.eligible_leaders });
-    Some(Failure { kind, title, target, probes: probes.collect(), sought, ..example.clone() })
+    Some(Failure { kind, title, target, probes: probes.collect(), sought, has_only_acks_all, ..example.clone() })
 }
 
 /// Whether a row of `zone-loss` has the harm that a failure is to show.

@@ -153,6 +153,14 @@ fn each_producer_is_tried_on_each_topic_in_any_order() {
 }
 
 #[test]
+fn a_producer_without_acks_all_hides_no_stop() {
+    let rest = "topic = [{ name = 'o', replication = 2 }]\n\
+                workload = [{ kind = 'producer', topic = 'o', rate = '2/s' }, { kind = 'producer', topic = 'o', rate = '2/s', acks = 1 }]";
+    let first = &drill("mixed", SMALL, rest, "--only broker-crash --no-remedies")["risks"][0];
+    assert_eq!(json!([first["harm"], first["cause"]]), json!(["writes-stop", "no-spare-replica"]), "{first}");
+}
+
+#[test]
 fn the_output_ends_with_the_verdict_and_its_risks() {
     let text = format!("name = 's'\ncluster = {{ {SMALL} }}\ntopic = [{{ name = 'o', replication = 2 }}]\n{LIGHT}");
     let line = ["drill", "c.toml", "--only", "broker-crash", "--seed", "0", "--out", "out"];
