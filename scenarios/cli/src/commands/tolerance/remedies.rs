@@ -69,10 +69,15 @@ impl Trials<'_> {
     fn fewest(&mut self, sets: Vec<Vec<Change>>) -> Result<Option<Vec<String>>, String> {
         for mut set in sets {
             if self.helps(&set)? {
-                for at in (0..set.len()).rev() {
-                    let left_out = set.remove(at);
-                    if !self.helps(&set)? {
-                        set.insert(at, left_out);
+                // A change may be needed only because of one that is left out after it.
+                let mut before = usize::MAX;
+                while set.len() < before {
+                    before = set.len();
+                    for at in (0..set.len()).rev() {
+                        let left_out = set.remove(at);
+                        if !self.helps(&set)? {
+                            set.insert(at, left_out);
+                        }
                     }
                 }
                 return Ok(Some(self.apply(&set).1));
