@@ -31,6 +31,7 @@ pub mod key_use;
 mod load;
 pub mod measure;
 mod output;
+mod parallel;
 mod placement;
 mod probes;
 mod reduce;

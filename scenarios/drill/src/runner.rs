@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_world::internal::{RunError, World};
@@ -16,7 +15,7 @@ use crate::measure::{measure, record};
 use crate::runs::{Run, Runs};
 use crate::schedule::Schedule;
 use crate::variant::Variant;
-use crate::{Drill, Options};
+use crate::{Drill, Options, parallel};
 
 pub(crate) struct Runner<'r> {
     pub(crate) drill: &'r Drill,
@@ -159,18 +158,6 @@ impl<'r> Runner<'r> {
         items: &[I],
         work: impl Fn(usize, &I) -> Result<T, RunError> + Sync,
     ) -> Result<Vec<T>, RunError> {
-        let (next, all) = (AtomicUsize::new(0), Vec::from_iter((1..).zip(items).map(|item| (item, OnceLock::new()))));
-        std::thread::scope(|scope| {
-            for _ in 0..self.options.jobs.max(1).min(all.len()) {
-                scope.spawn(|| {
-                    while let Some(((number, item), result)) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        if result.get_or_init(|| work(*number, item)).is_err() {
-                            next.store(all.len(), Ordering::Relaxed);
-                        }
-                    }
-                });
-            }
-        });
-        all.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
+        parallel::each(self.options.jobs, items, work)
     }
 }

@@ -85,6 +85,16 @@ fn the_answer_is_that_of_the_users_release_and_library() {
 }
 
 #[test]
+fn a_cluster_that_cannot_create_its_offsets_topic_fails() {
+    let folder = scratch("no-offsets-topic");
+    let broker = |id| format!("  k{id}: {{ image: 'apache/kafka:4.1.1', environment: {{ KAFKA_NODE_ID: {id} }} }}\n");
+    fs::write(folder.join("compose.yml"), format!("services:\n{}{}", broker(1), broker(2))).unwrap();
+    let done = tribunal(&folder, &["check", "--from", "compose.yml", "--limit", "1"]);
+    assert_eq!(done.status.code(), Some(100), "{}", err(&done));
+    assert!(out(&done).starts_with("FAIL orders: consumers stop without any fault"), "{}", out(&done));
+}
+
+#[test]
 fn a_run_has_the_replica_lists_of_its_file() {
     let folder = scratch("assignment");
     let text = "name = 's'\nduration = '3s'\ntopic = [{ name = 'a.b' }]\nworkload = [{ kind = 'group', group = 'g', topics = ['a.b'] }]

@@ -119,7 +119,7 @@ impl Change {
                     .then(|| "auto.offset.reset=earliest for groups".to_owned())
             }
             Change::Replicas(whose, replicas) => {
-                let (stored, name) = whose.of(subject)?;
+                let (stored, name) = whose.of(subject);
                 stored.sizes().first().filter(|fewest| **fewest < replicas)?;
                 (stored.replication, stored.lists) = (stored.replication.max(replicas), None);
                 let (replicas, brokers) = (stored.replication, subject.layout.brokers);
@@ -129,17 +129,17 @@ impl Change {
             }
             Change::Reassignment(whose) => {
                 let how = if layout.zone_names().is_empty() { "" } else { ", spread over the zones" };
-                let (stored, name) = whose.of(subject)?;
+                let (stored, name) = whose.of(subject);
                 let replicas = count(stored.replication.into(), "replica");
                 stored.lists.take().map(|_| format!("a reassignment of {name} to {replicas} for each partition{how}"))
             }
             Change::MinInsync(whose, least) => {
-                let (stored, name) = whose.of(subject)?;
+                let (stored, name) = whose.of(subject);
                 let before = std::mem::replace(&mut stored.durability.min_insync, least);
                 (before != least).then(|| format!("min.insync.replicas={least} for {name}"))
             }
             Change::CleanElections(whose) => {
-                let (stored, name) = whose.of(subject)?;
+                let (stored, name) = whose.of(subject);
                 std::mem::take(&mut stored.durability.unclean_elections)
                     .then(|| format!("unclean.leader.election.enable=false for {name}"))
             }
@@ -181,12 +181,11 @@ impl Change {
 }
 
 impl Whose {
-    fn of(self, subject: &mut Subject) -> Option<(&mut Stored, String)> {
-        let topic = &mut subject.topics[0];
+    fn of(self, subject: &mut Subject) -> (&mut Stored, &'static str) {
         match self {
-            Whose::Topic => Some((&mut topic.stored, "the topic".to_owned())),
-            Whose::Offsets => Some((&mut subject.offsets, Assignment::OFFSETS.to_owned())),
-            Whose::Transactions => subject.transactions.as_mut().map(|own| (own, Assignment::TRANSACTIONS.to_owned())),
+            Whose::Topic => (&mut subject.topics[0].stored, "the topic"),
+            Whose::Offsets => (&mut subject.offsets, Assignment::OFFSETS),
+            Whose::Transactions => (&mut subject.transactions, Assignment::TRANSACTIONS),
         }
     }
 }

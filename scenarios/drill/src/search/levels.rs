@@ -2,8 +2,6 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use tribunal_world::internal::RunError;
@@ -13,6 +11,7 @@ use super::harm::Harm;
 use super::placements;
 use super::subject::{Durability, Layout, Stored, Subject, Topic};
 use super::trial::{Probe, Trial};
+use crate::parallel;
 
 /// What a run costs beside its nodes, as a number of nodes.
 const COST_OF_CLIENTS: u64 = 6;
@@ -258,22 +257,26 @@ impl Search {
         let mut of_topics = vec![Vec::new(); subject.topics.len()];
         for (unit, _) in units.into_iter().filter(|(_, applies)| *applies) {
             let offsets = questions.distinct(layout, &subject.offsets, unit);
-            let states =
-                subject.transactions.as_ref().map(|own| (own.durability, questions.distinct(layout, own, unit)));
+            let states = questions.distinct(layout, &subject.transactions, unit);
             for (topic, asked) in subject.topics.iter().zip(&mut of_topics) {
                 let (own, most) = (questions.distinct(layout, &topic.stored, unit), self.limits.faults);
                 for writer in &topic.writers {
                     let probe = Probe::Records(*writer, topic.readers.clone());
                     asked.extend(questions.ask(&probe, (topic.stored.durability, unit, most), &own));
                 }
+                let has_group = topic.has_group && subject.always(Harm::ConsumersStop).is_none();
                 let groups =
                     topic.readers.iter().flat_map(|own| [(Probe::Group(*own), 1), (Probe::RestartedGroup(*own), most)]);
-                for (probe, bound) in [(Probe::Commits, most)].into_iter().chain(groups).filter(|_| topic.has_group) {
+                for (probe, bound) in [(Probe::Commits, most)].into_iter().chain(groups).filter(|_| has_group) {
                     asked.extend(questions.ask(&probe, (subject.offsets.durability, unit, bound.min(most)), &offsets));
                 }
-                if let Some((durability, partitions)) = &states {
+                if subject.always(Harm::TransactionsStop).is_none() {
                     let bound = if topic.has_transactions() { most } else { self.limits.required };
-                    asked.extend(questions.ask(&Probe::Transactions, (*durability, unit, bound), partitions));
+                    asked.extend(questions.ask(
+                        &Probe::Transactions,
+                        (subject.transactions.durability, unit, bound),
+                        &states,
+                    ));
                 }
             }
         }
@@ -379,33 +382,23 @@ impl Search {
         let (known, limits) = (self.known.entry(layout.clone()).or_default(), self.limits);
         let situations = Vec::from_iter(ways.iter().map(|way| asked.situation(layout, way)));
         let mut seen = HashSet::new();
-        let new = ways
-            .iter()
-            .zip(&situations)
-            .filter(|(_, situation)| !known.contains_key(situation) && seen.insert(*situation));
-        let new = Vec::from_iter(new.map(|(way, situation)| (asked.trial(partition, way), situation, OnceLock::new())));
+        let new = ways.iter().zip(&situations);
+        let new =
+            Vec::from_iter(new.filter(|(_, situation)| !known.contains_key(situation) && seen.insert(*situation)));
         let cost = new.len() as u64 * (u64::from(layout.voters()) + asked.replicas as u64 + COST_OF_CLIENTS);
         if cost > *work || !new.is_empty() && self.runs + new.len() as u64 > limits.runs {
             return Ok(None);
         }
         *work -= cost;
-        let next = AtomicUsize::new(0);
-        std::thread::scope(|scope| {
-            for _ in 0..limits.jobs.min(new.len()) {
-                scope.spawn(|| {
-                    while limits.deadline.is_none_or(|deadline| Instant::now() < deadline)
-                        && let Some((trial, _, harms)) = new.get(next.fetch_add(1, Ordering::Relaxed))
-                    {
-                        harms.get_or_init(|| trial.harms(layout, false));
-                    }
-                });
-            }
-        });
-        for (_, situation, harms) in new {
-            if let Some(harms) = harms.into_inner().transpose()? {
-                known.insert(situation.clone(), harms);
-                self.runs += 1;
-            }
+        let results = parallel::each(limits.jobs, &new, |_, (way, _)| {
+            let is_in_time = limits.deadline.is_none_or(|deadline| Instant::now() < deadline);
+            is_in_time.then(|| asked.trial(partition, way).harms(layout, false)).transpose()
+        })?;
+        for (situation, harms) in
+            new.iter().zip(results).filter_map(|((_, situation), harms)| Some((*situation, harms?)))
+        {
+            known.insert(situation.clone(), harms);
+            self.runs += 1;
         }
         Ok(situations.iter().map(|situation| known.get(situation).cloned()).collect())
     }

@@ -9,6 +9,11 @@ use tribunal_language::internal::{
     Scenario, Workload,
 };
 
+use super::harm::Harm;
+use crate::base::Origin;
+use crate::chosen::Chosen;
+use crate::placement::Internal;
+
 const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
 
 /// What a search asks about.
@@ -19,8 +24,10 @@ pub struct Subject {
     pub layout: Layout,
     /// `__consumer_offsets`.
     pub offsets: Stored,
-    /// `__transaction_state`. `None` if the cluster has too few brokers to create it.
-    pub transactions: Option<Stored>,
+    /// `__transaction_state`.
+    pub transactions: Stored,
+    /// The stops that need no fault, because an internal topic needs more brokers than there are. Each has a sentence that says so.
+    pub missing: Vec<(Harm, String)>,
     /// The topics, in the order of their names.
     pub topics: Vec<Topic>,
     /// The major and minor number of the user's release of Kafka, if it is known.
@@ -358,14 +365,14 @@ impl Subject {
         let min_insync = cluster.settings.get("transaction.state.log.min.isr").unwrap_or(2);
         let of_transactions = Durability { min_insync, unclean_elections: false, flushes };
         let transactions = internal(Assignment::TRANSACTIONS, TRANSACTION_REPLICAS, of_transactions);
-        // A scenario lowers Kafka's default to its brokers, but the cluster that an import describes does not.
-        let can_exist = transactions.replication >= 3
-            || transactions.lists.is_some()
-            || factor(TRANSACTION_REPLICAS).is_some()
-            || cluster.deployment.is_none();
+        let chosen = Chosen::of(scenario, Origin::Written);
+        let missing = [(Internal::Offsets, Harm::ConsumersStop), (Internal::Transactions, Harm::TransactionsStop)];
+        let missing =
+            missing.into_iter().filter_map(|(topic, harm)| Some((harm, chosen.why_missing(topic, cluster.brokers)?)));
         Subject {
             offsets: internal(Assignment::OFFSETS, "offsets.topic.replication.factor", of_offsets),
-            transactions: can_exist.then_some(transactions),
+            transactions,
+            missing: missing.collect(),
             topics: topics(scenario, &mut notes),
             layout,
             release,
@@ -373,10 +380,23 @@ impl Subject {
         }
     }
 
+    /// Why a stop needs no fault, if that is so.
+    pub fn always(&self, harm: Harm) -> Option<&str> {
+        self.missing.iter().find(|(own, _)| *own == harm).map(|(_, why)| why.as_str())
+    }
+
     /// The same cluster with only one of its topics.
     pub fn with_only(&self, topic: &Topic) -> Subject {
         let (layout, offsets, transactions) = (self.layout.clone(), self.offsets.clone(), self.transactions.clone());
-        Subject { layout, offsets, transactions, topics: vec![topic.clone()], release: self.release, notes: Vec::new() }
+        Subject {
+            layout,
+            offsets,
+            transactions,
+            missing: self.missing.clone(),
+            topics: vec![topic.clone()],
+            release: self.release,
+            notes: Vec::new(),
+        }
     }
 }
 

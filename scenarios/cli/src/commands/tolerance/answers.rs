@@ -19,6 +19,8 @@ pub(super) struct Checked<'s> {
     pub(super) names: Vec<&'s str>,
     /// One for each harm that can concern the topics.
     pub(super) lines: Vec<Line>,
+    /// The stop that its clients have without any fault, with the reason.
+    pub(super) always: Option<(Harm, &'s str)>,
     /// The states that the model checker had visited when it had these answers.
     pub(super) states: u64,
     pub(super) remedies: Remedies,
@@ -136,7 +138,8 @@ pub(super) fn lines(
             defects: Vec::new(),
         })
     };
-    let mut lines = Vec::from_iter(Harm::ALL.into_iter().filter_map(line));
+    let mut lines =
+        Vec::from_iter(Harm::ALL.into_iter().filter(|harm| subject.always(*harm).is_none()).filter_map(line));
     for settings in partitions::kinds(&subject.layout, topic) {
         for answer in searches.partitions.answers(settings, bound)?.iter() {
             let harm = HARMS.iter().find(|(own, _)| *own == answer.harm).map(|(_, harm)| *harm);
@@ -179,7 +182,11 @@ impl<'s> Checked<'s> {
         for (topic, answers) in subject.topics.iter().zip(&of_cluster) {
             let lines = lines(subject, topic, answers, (searches, None))?;
             let (names, states) = (vec![&*topic.name], searches.partitions.states);
-            let checked = Checked { topic, names, lines, states, remedies: Remedies::default() };
+            let needed = [(Harm::ConsumersStop, topic.has_group), (Harm::TransactionsStop, topic.has_transactions())];
+            let always = needed
+                .into_iter()
+                .find_map(|(harm, is_needed)| Some((harm, subject.always(harm).filter(|_| is_needed)?)));
+            let checked = Checked { topic, names, lines, always, states, remedies: Remedies::default() };
             match all.iter_mut().find(|known| known.is_like(&checked)) {
                 Some(known) => known.names.push(&topic.name),
                 None => all.push(checked),
@@ -212,6 +219,9 @@ impl<'s> Checked<'s> {
     pub(super) fn verdict(&self, tolerated: u8) -> (Exit, &'static str, String) {
         let needed = self.counted().map(Line::needs_faults).min().unwrap_or(0);
         match self.worst().and_then(Line::faults) {
+            _ if let Some((harm, _)) = self.always => {
+                (Exit::Violation, "FAIL", format!("{} without any fault", harm.text()))
+            }
             Some(fewest) if fewest <= tolerated => (Exit::Violation, "FAIL", format!("{} can do harm", faults(fewest))),
             _ if needed <= tolerated => {
                 (Exit::Inconclusive, "INCONCLUSIVE", format!("the search with {} was cut short", faults(tolerated)))
@@ -229,6 +239,6 @@ impl<'s> Checked<'s> {
         };
         let worst = self.worst().and_then(|line| Some((line.faults()?, line.harm.rank())));
         let (faults, harm) = worst.unwrap_or((u8::MAX, 0));
-        (verdict, faults, harm)
+        (verdict, if self.always.is_some() { 0 } else { faults }, harm)
     }
 }

@@ -218,8 +218,10 @@ impl Checked<'_> {
         let mut rows = Vec::from_iter(has_zones.then(|| row("", "faults of brokers", "faults of zones")));
         for harm in Harm::ALL {
             let Some(line) = self.lines.iter().find(|line| line.harm == harm) else {
-                let why = if harm == Harm::CommitLost { "no group reads the topic" } else { "none can start" };
-                rows.push(row(harm.text(), &format!("not checked: {why}"), ""));
+                let why = subject
+                    .always(harm)
+                    .map_or("not checked: no group reads the topic".to_owned(), |why| format!("always: {why}"));
+                rows.push(row(harm.text(), &why, ""));
                 continue;
             };
             rows.push(row(
@@ -241,7 +243,7 @@ impl Checked<'_> {
     }
 
     pub(super) fn remedy_lines(&self, tolerated: u8) -> Vec<String> {
-        let (remedies, fails) = (&self.remedies, self.verdict(tolerated).0 == Exit::Violation);
+        let (remedies, fails) = (&self.remedies, self.verdict(tolerated).0 == Exit::Violation && self.always.is_none());
         let label = |nth: usize| {
             if nth > 0 {
                 "or"
@@ -314,6 +316,7 @@ impl Checked<'_> {
             "distinct_states": self.states,
             "most_faults": searched.max(),
             "harms": Vec::from_iter(harms),
+            "always": self.always.map(|(harm, why)| json!({ "harm": harm.name(), "why": why })),
             "remedies": self.remedies.found,
             "notes": context.all_notes(),
         })

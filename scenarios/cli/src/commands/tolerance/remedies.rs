@@ -40,6 +40,8 @@ pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mu
         let (subject, tolerated) = (context.subject.with_only(checked.topic), context.tolerated);
         let mut goals = vec![(Vec::from_iter(checked.counted().map(|line| line.harm)), tolerated)];
         let (ways, effect) = match checked.verdict(tolerated).0 {
+            // Its reason says what the cluster needs first.
+            _ if checked.always.is_some() => continue,
             Exit::Violation => (
                 candidates(&subject, tolerated, &context.deployment.unchangeable),
                 format!("it then tolerates {}", faults(tolerated)),

@@ -41,7 +41,9 @@ impl Summary {
     pub(super) fn add(&mut self, scenario: &str, checked: &Checked<'_>, context: &Context<'_>) {
         let (exit, word, mut answer) = checked.verdict(context.tolerated);
         let mut details = Vec::new();
-        if let Some((line, (unit, cell))) = checked.worst().and_then(|line| Some((line, line.worst()?))) {
+        if let Some((_, why)) = checked.always {
+            details.push(why.to_owned());
+        } else if let Some((line, (unit, cell))) = checked.worst().and_then(|line| Some((line, line.worst()?))) {
             let mut first =
                 Vec::from_iter(checked.counted().filter(|other| other.faults() == line.faults()).map(|line| line.harm));
             first.stable_sort_by_key(|harm| harm.rank());
