@@ -53,6 +53,8 @@ class Trial:
     text: str
     # The seconds between which a client must get nothing for a stop. None if the faults do not last, or clients still reach a target.
     stop: tuple[float, float] | None
+    # Whether the faults come before the groups' first commit. A group without an offset can skip records at any rebalance.
+    is_early: bool
 
 
 def records(command: list[str]) -> list[Record]:
@@ -85,20 +87,23 @@ def draw_trial(draw: random.Random, deployment: Deployment, unit: str, faults: i
     for name, zone in deployment.nodes:
         by_target.setdefault(name if unit == "brokers" else str(zone), []).append(name)
     pace, lasts = deployment.pace, draw.random() < 0.5
-    # A group that has never committed has no offset to keep.
     starts = sorted(pace * (5 + draw.choice([0.2, 4, 12]) * faults * draw.random()) for _ in range(faults))
+    if lasts and draw.random() < 0.25:
+        starts = [pace * 1.5] * faults  # before the producers' start
     until = starts[-1] + pace * HOLD
     ends = [until + pace * draw.uniform(0, 12) if lasts else start + pace * draw.choice([0.5, 4, 20]) * draw.uniform(0.1, 1) for start in starts]
     kinds = [draw.choice(["crash", "power", "power", "isolate", "pause"]) for _ in starts]
     targets = [draw.choice(list(by_target.values())) for _ in starts]
     text = "".join(fault(deployment, *one) for one in zip(kinds, targets, zip(starts, ends, strict=True), strict=True))
     stop = (until - pace * HOLD * 0.5, until) if lasts and "isolate" not in kinds else None
-    return Trial(unit, faults, f"duration = '{int(max(ends) + pace * 8)}s'\n{deployment.text}{text}", stop)
+    return Trial(unit, faults, f"duration = '{int(max(ends) + pace * 8)}s'\n{deployment.text}{text}", stop, starts[0] < pace * 5)
 
 
 def harms_of(run: Record, trial: Trial) -> set[tuple[str, str | None]]:
     """Each harm, with its topic if the run names one."""
     found: set[tuple[str, str | None]] = {(harm, None) for harm in ("lost", "duplicated", "reordered", "skipped") if run.get("figures", {}).get(harm)}
+    if trial.is_early:
+        found.discard(("skipped", None))
     for topic, own in run.get("topics", {}).items():
         if topic == "__consumer_offsets" and own["lost_offsets"]:
             found.add(("commit-lost", None))

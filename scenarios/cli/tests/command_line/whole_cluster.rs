@@ -85,6 +85,24 @@ fn the_answer_is_that_of_the_users_release_and_library() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn a_producer_that_starts_and_a_pipeline_depend_on_more_than_their_partitions() {
+    let text = "cluster = { dedicated_controllers = 1, assignment = { __transaction_state = [[1, 2, 3], [3]] } }
+        topic = [{ name = 'in', replication = 3, min_insync = 2 }, { name = 'out', replication = 3, min_insync = 2 }]
+        workload = [{ kind = 'group', group = 'g', topics = ['in'], commit = 'transaction', to = 'out' }]";
+    let answers = check("dependencies", text, "120");
+    let input = answers.iter().find(|answer| answer["topics"][0] == "in").unwrap();
+    assert_eq!(after_one_fault(input), ["writes-stop", "consumers-stop", "transactions-stop"]);
+    assert_eq!(harm(input, "writes-stop")["steps"][2], "a producer starts");
+}
+
+#[test]
+fn an_old_release_takes_no_writes_below_its_minimum() {
+    let text = "cluster = { deployment = { release = '3.4.1' }, settings = { 'min.insync.replicas' = 2 } }\ntopic = [{ name = 't' }]";
+    assert_eq!(check("old-minimum", text, "1")[0]["always"]["harm"], "writes-stop");
+}
+
+#[test]
 fn a_cluster_that_cannot_create_its_offsets_topic_fails() {
     let folder = scratch("no-offsets-topic");
     let broker = |id| format!("  k{id}: {{ image: 'apache/kafka:4.1.1', environment: {{ KAFKA_NODE_ID: {id} }} }}\n");

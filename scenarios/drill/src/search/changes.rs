@@ -148,16 +148,31 @@ impl Change {
                 let wanted = layout.voters().max(voters) | 1;
                 let more = wanted.checked_sub(layout.voters()).filter(|more| *more > 0)?;
                 let combined = if layout.dedicated == 0 { more.min(layout.brokers - layout.combined) } else { 0 };
-                (layout.combined, layout.dedicated) = (layout.combined + combined, layout.dedicated + more - combined);
-                let zone = layout.zones.last().cloned().flatten();
-                layout.zones.resize((layout.brokers + layout.dedicated) as usize, zone);
-                Some(format!("{wanted} {}", if layout.has_zookeeper { "ZooKeeper servers" } else { "controllers" }))
+                let mut places =
+                    Vec::from_iter((1..=combined).map(|nth| format!("on broker {}", layout.combined + nth)));
+                layout.combined += combined;
+                for _ in combined..more {
+                    let voters = |zone: &&str| {
+                        layout.nodes().filter(|id| layout.votes(*id) && layout.zone_of(*id) == Some(zone)).count()
+                    };
+                    let is_known = layout.zones.last().is_some_and(Option::is_some);
+                    let zone =
+                        layout.zone_names().into_iter().min_by_key(voters).filter(|_| is_known).map(str::to_owned);
+                    places.extend(zone.iter().map(|zone| format!("in zone {zone}")));
+                    layout.zones.push(zone);
+                    layout.dedicated += 1;
+                }
+                let voters = if layout.has_zookeeper { "ZooKeeper servers" } else { "controllers" };
+                let new = if more == 1 { "the new one" } else { "the new ones" };
+                let places = (!places.is_empty() && !layout.zone_names().is_empty())
+                    .then(|| format!(", {new} {}", list(places)));
+                Some(format!("{wanted} {voters}{}", places.unwrap_or_default()))
             }
             Change::SpreadBrokers(zones) => {
                 let who = if layout.combined > 0 { "brokers and controllers" } else { "brokers" };
                 layout.add_brokers(zones as u32);
                 let zones = spread(subject, zones, 0..subject.layout.brokers as usize)?;
-                Some(format!("{who} spread over {zones} zones"))
+                Some(format!("{who} spread evenly over {zones} zones"))
             }
             Change::SpreadControllers(zones) => {
                 layout.zones.last()?.as_ref()?;
@@ -166,7 +181,7 @@ impl Change {
                 (layout.dedicated, layout.combined) = (layout.voters(), 0);
                 layout.zones.resize((layout.brokers + layout.dedicated) as usize, None);
                 let nodes = layout.brokers as usize..layout.zones.len();
-                spread(subject, zones, nodes).map(|zones| format!("{who} spread over {zones} zones"))
+                spread(subject, zones, nodes).map(|zones| format!("{who} spread evenly over {zones} zones"))
             }
             Change::UsualSessions => layout.short_sessions.take().map(|_| {
                 "Kafka's defaults for broker.session.timeout.ms and the timeouts of the controller quorum".to_owned()

@@ -146,7 +146,7 @@ pub(super) fn shape(sequence: &Sequence, roles: &[Role], votes_matter: bool) -> 
 }
 
 /// Whether the targets of a sequence have at least half of the votes.
-fn hits_quorum(sequence: &[(Action, usize)], roles: &[Role]) -> bool {
+pub(super) fn hits_quorum(sequence: &[(Action, usize)], roles: &[Role]) -> bool {
     let is_hit =
         |target: &usize| sequence.iter().any(|(action, own)| own == target && *action != Action::ReplicationCut);
     let votes = |target: usize| u32::from(roles[target].voters);
@@ -159,6 +159,13 @@ pub(super) fn is_worth_running(sequence: &Sequence, roles: &[Role]) -> bool {
     // A cut of replication stops writes by design, and loses nothing until another fault follows.
     let is_complete = sequence.len() == 1 || sequence[sequence.len() - 1].0 != Action::ReplicationCut;
     is_complete && (hits_quorum(sequence, roles) || sequence.iter().all(|(_, target)| roles[*target].replicas > 0))
+}
+
+/// Whether a sequence has a power loss, and can leave no replica in sync beside its targets.
+pub(super) fn may_take_last_copy(sequence: &Sequence, roles: &[Role]) -> bool {
+    let is_hit = |target: usize| roles[target].replicas == 0 || sequence.iter().any(|(_, own)| *own == target);
+    let has = |test: fn(Action) -> bool| sequence.iter().any(|(action, _)| test(*action));
+    has(|action| action == Action::PowerLoss) && (has(|action| !action.stops_target()) || (0..roles.len()).all(is_hit))
 }
 
 /// Whether a sequence is the power loss of a target that has a replica, and may have the active controller.

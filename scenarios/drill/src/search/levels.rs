@@ -6,18 +6,15 @@ use std::time::Instant;
 
 use tribunal_world::internal::RunError;
 
-use super::faults::{self, Action, Fault, Role, Sequence, Shape, Target, Unit};
+use super::faults::{self, Action, Unit};
 use super::harm::Harm;
-use super::placements;
-use super::subject::{Durability, Layout, Stored, Subject, Topic};
+use super::questions::{Asked, Partition, Question, Questions, Situation, Way};
+use super::subject::{Layout, Subject, Topic};
 use super::trial::{Probe, Trial};
 use crate::parallel;
 
 /// What a run costs beside its nodes, as a number of nodes.
 const COST_OF_CLIENTS: u64 = 6;
-
-/// The seeds for a race between a controller's failover and the brokers' sessions.
-const SEEDS_OF_RACE: u64 = 48;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
@@ -93,147 +90,6 @@ pub struct Search {
     known: HashMap<Layout, HashMap<Situation, Vec<Harm>>>,
 }
 
-/// All that decides a trial's result in one cluster.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Situation {
-    probe: Probe,
-    durability: Durability,
-    replicas: usize,
-    unit: Unit,
-    shape: Shape,
-    returns_in_order: bool,
-    seed: u64,
-    is_long: bool,
-}
-
-/// A partition of one topic.
-#[derive(Clone)]
-struct Partition {
-    index: Option<usize>,
-    replicas: Vec<u32>,
-    targets: Vec<Target>,
-}
-
-/// What is asked about all partitions whose targets have the same roles.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Asked {
-    probe: Probe,
-    durability: Durability,
-    unit: Unit,
-    replicas: usize,
-    roles: Vec<Role>,
-}
-
-/// A trial without the names of its nodes.
-#[derive(Clone)]
-struct Way {
-    faults: Sequence,
-    returns_in_order: bool,
-    seed: u64,
-    /// Whether its faults last long enough to confirm a stop.
-    is_long: bool,
-}
-
-struct Question {
-    asked: Asked,
-    /// The partition with which its trials run.
-    first: Partition,
-    /// The most faults that are worth trying.
-    bound: u8,
-    /// All sequences of this many faults have run.
-    depth: u8,
-    sequences: Vec<Sequence>,
-    found: BTreeMap<Harm, Way>,
-    by_design: BTreeMap<Harm, Way>,
-}
-
-impl Asked {
-    fn trial(&self, partition: &Partition, way: &Way) -> Trial {
-        let fault = |&(action, at): &(Action, usize)| Fault { action, target: partition.targets[at].clone() };
-        Trial {
-            probe: self.probe.clone(),
-            durability: self.durability,
-            replicas: partition.replicas.clone(),
-            faults: way.faults.iter().map(fault).collect(),
-            returns_in_order: way.returns_in_order,
-            seed: way.seed,
-        }
-    }
-
-    fn situation(&self, layout: &Layout, way: &Way) -> Situation {
-        let (&Asked { durability, unit, replicas, .. }, &Way { returns_in_order, seed, is_long, .. }) = (self, way);
-        let shape = faults::shape(&way.faults, &self.roles, layout.short_sessions.is_some());
-        Situation { probe: self.probe.clone(), durability, replicas, unit, shape, returns_in_order, seed, is_long }
-    }
-
-    fn ways(&self, layout: &Layout, sequences: &[Sequence]) -> Vec<Way> {
-        let mut all = Vec::new();
-        if matches!(self.probe, Probe::Group(_)) && self.unit == Unit::Brokers {
-            all.push(Way { faults: vec![(Action::FailedCommit, 0)], returns_in_order: false, seed: 0, is_long: false });
-        }
-        for own in sequences.iter().filter(|own| faults::is_worth_running(own, &self.roles)) {
-            let way = Way { faults: own.clone(), returns_in_order: false, seed: 0, is_long: false };
-            let is_race = layout.short_sessions.is_some() && faults::silences_controller(own, &self.roles);
-            all.extend((0..if is_race { SEEDS_OF_RACE } else { 1 }).map(|seed| Way { seed, ..way.clone() }));
-            // Only an unclean election takes a replica because it has returned first.
-            let has_order = self.durability.unclean_elections && own.iter().any(|(_, target)| *target != own[0].1);
-            all.extend(has_order.then_some(Way { returns_in_order: true, ..way }));
-        }
-        all
-    }
-}
-
-/// The questions of all topics, each once.
-#[derive(Default)]
-struct Questions {
-    all: Vec<Question>,
-    places: HashMap<Asked, usize>,
-    /// The lists that the controller may choose, by their length.
-    possible: BTreeMap<u32, Vec<Vec<u32>>>,
-}
-
-/// The partitions of a topic that differ in their roles, for one unit.
-type Distinct = Vec<(Vec<Role>, Partition)>;
-
-impl Questions {
-    fn distinct(&mut self, layout: &Layout, stored: &Stored, unit: Unit) -> Distinct {
-        let lists = stored.lists.as_ref().unwrap_or_else(|| {
-            self.possible.entry(stored.replication).or_insert_with(|| placements::possible(layout, stored.replication))
-        });
-        let (mut all, mut seen) = (Distinct::new(), HashSet::new());
-        for (index, replicas) in lists.iter().enumerate() {
-            let (roles, targets) = faults::targets(layout, unit, replicas);
-            if seen.insert((roles.clone(), replicas.len())) {
-                let index = stored.lists.is_some().then_some(index);
-                all.push((roles, Partition { index, replicas: replicas.clone(), targets }));
-            }
-        }
-        all
-    }
-
-    /// Returns each partition with the place of its question.
-    fn ask(
-        &mut self,
-        probe: &Probe,
-        (durability, unit, bound): (Durability, Unit, u8),
-        partitions: &Distinct,
-    ) -> Vec<(usize, Partition)> {
-        let one = |(roles, partition): &(Vec<Role>, Partition)| {
-            let replicas = partition.replicas.len();
-            let durability = Durability { min_insync: durability.min_insync.min(replicas as u32), ..durability };
-            let asked = Asked { probe: probe.clone(), durability, unit, replicas, roles: roles.clone() };
-            let at = *self.places.entry(asked.clone()).or_insert_with(|| {
-                let (first, sequences, (found, by_design)) = (partition.clone(), vec![Vec::new()], Default::default());
-                self.all.push(Question { asked, first, bound, depth: 0, sequences, found, by_design });
-                self.all.len() - 1
-            });
-            self.all[at].bound = self.all[at].bound.max(bound);
-            (at, partition.clone())
-        };
-        partitions.iter().map(one).collect()
-    }
-}
-
 impl Search {
     /// A search that has run nothing.
     pub fn new(limits: Limits) -> Search {
@@ -264,14 +120,14 @@ impl Search {
                     let probe = Probe::Records(*writer, topic.readers.clone());
                     asked.extend(questions.ask(&probe, (topic.stored.durability, unit, most), &own));
                 }
-                let has_group = topic.has_group && subject.always(Harm::ConsumersStop).is_none();
+                let has_group = topic.has_group && topic.always(Harm::ConsumersStop).is_none();
                 let groups =
                     topic.readers.iter().flat_map(|own| [(Probe::Group(*own), 1), (Probe::RestartedGroup(*own), most)]);
                 for (probe, bound) in [(Probe::Commits, most)].into_iter().chain(groups).filter(|_| has_group) {
                     asked.extend(questions.ask(&probe, (subject.offsets.durability, unit, bound.min(most)), &offsets));
                 }
-                if subject.always(Harm::TransactionsStop).is_none() {
-                    let bound = if topic.has_transactions() { most } else { self.limits.required };
+                if topic.always(Harm::TransactionsStop).is_none() {
+                    let bound = if topic.needs_transactions() { most } else { self.limits.required };
                     asked.extend(questions.ask(
                         &Probe::Transactions,
                         (subject.transactions.durability, unit, bound),
@@ -308,9 +164,10 @@ impl Search {
         if let Probe::RestartedGroup(_) = asked.probe {
             // A group that restarts goes on at its committed offset, unless that is lost.
             let commits = Asked { probe: Probe::Commits, ..asked.clone() };
-            let Some(harms) = self.run(layout, (&commits, first), &ways, work)? else { return Ok(()) };
-            let mut harms = harms.into_iter();
-            ways.retain(|_| harms.next().is_some_and(|harms| harms.contains(&Harm::CommitLost)));
+            let tried = commits.ways(layout, &sequences);
+            let Some(harms) = self.run(layout, (&commits, first), &tried, work)? else { return Ok(()) };
+            let losing = Vec::from_iter(tried.iter().zip(harms).filter(|(_, harms)| harms.contains(&Harm::CommitLost)));
+            ways.retain(|way| losing.iter().any(|(other, _)| other.faults == way.faults));
         }
         let Some(harms) = self.run(layout, (asked, first), &ways, work)? else { return Ok(()) };
         for (way, harm) in
@@ -441,11 +298,5 @@ impl Search {
                 answer.witness.as_ref().is_none_or(|own| own.trial.faults.len() > answer.needs_faults.into());
         }
         answers
-    }
-}
-
-impl Question {
-    fn is_open(&self) -> bool {
-        self.depth < self.bound && self.found.len() < self.asked.probe.harms().len()
     }
 }

@@ -12,9 +12,11 @@
 //! | For | Open |
 //! |---|---|
 //! | the cluster, topics and clients, as far as they decide what a fault does | `subject.rs` |
+//! | the stops that need no fault | `stops.rs` |
 //! | the replica lists that a controller may choose | `placements.rs` |
 //! | faults, and their distinct sequences | `faults.rs` |
 //! | the scenario of a trial, and the harm that its run shows | `trial.rs`, `harm.rs` |
+//! | the distinct partitions, and the trials of each | `questions.rs` |
 //! | the order and the limits of the trials | `levels.rs` |
 //! | changes that may let a cluster tolerate more | `changes.rs` |
 
@@ -23,6 +25,8 @@ mod faults;
 mod harm;
 mod levels;
 mod placements;
+mod questions;
+mod stops;
 mod subject;
 mod trial;
 

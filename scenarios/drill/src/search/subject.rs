@@ -10,9 +10,7 @@ use tribunal_language::internal::{
 };
 
 use super::harm::Harm;
-use crate::base::Origin;
-use crate::chosen::Chosen;
-use crate::placement::Internal;
+use super::stops;
 
 const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
 
@@ -26,8 +24,6 @@ pub struct Subject {
     pub offsets: Stored,
     /// `__transaction_state`.
     pub transactions: Stored,
-    /// The stops that need no fault, because an internal topic needs more brokers than there are. Each has a sentence that says so.
-    pub missing: Vec<(Harm, String)>,
     /// The topics, in the order of their names.
     pub topics: Vec<Topic>,
     /// The major and minor number of the user's release of Kafka, if it is known.
@@ -104,6 +100,8 @@ pub struct Topic {
     pub readers: Vec<Reader>,
     /// Whether a group may read it. That is not so if the file has only consumers without a group.
     pub has_group: bool,
+    /// The stops that need no fault, each with the reason.
+    pub stops: Vec<(Harm, String)>,
     /// The client libraries that write it.
     pub writing_clients: BTreeSet<Client>,
     /// Those that read it.
@@ -138,6 +136,8 @@ pub struct Reader {
     pub has_consumer_protocol: bool,
     /// Whether its members have a `group.instance.id`.
     pub is_static: bool,
+    /// Whether it commits its offsets in transactions.
+    pub has_transactions: bool,
     /// Whether it reads only what transactions have committed.
     pub reads_committed: bool,
 }
@@ -191,6 +191,7 @@ impl Reader {
         resets_to_earliest: false,
         has_consumer_protocol: false,
         is_static: false,
+        has_transactions: false,
         reads_committed: false,
     };
     /// It processes a record only after its commit is acknowledged. So it repeats one only if that commit is lost, and reads
@@ -207,12 +208,23 @@ impl Reader {
             resets_to_earliest: group.from == internal::From::Earliest,
             has_consumer_protocol: group.protocol != Protocol::Classic,
             is_static: group.fixed,
+            has_transactions: in_transactions,
             reads_committed: group.isolation.map_or(in_transactions, |own| own == Isolation::ReadCommitted),
         }
     }
 }
 
 impl Topic {
+    /// Why a stop needs no fault, if that is so.
+    pub fn always(&self, harm: Harm) -> Option<&str> {
+        self.stops.iter().find(|(own, _)| *own == harm).map(|(_, why)| why.as_str())
+    }
+
+    /// Whether one of its producers or groups stops if transactions do.
+    pub fn needs_transactions(&self) -> bool {
+        self.has_transactions() || self.readers.iter().any(|reader| reader.has_transactions)
+    }
+
     /// Whether one of its producers uses transactions.
     pub fn has_transactions(&self) -> bool {
         self.writers.iter().any(|writer| writer.is_transactional)
@@ -365,38 +377,20 @@ impl Subject {
         let min_insync = cluster.settings.get("transaction.state.log.min.isr").unwrap_or(2);
         let of_transactions = Durability { min_insync, unclean_elections: false, flushes };
         let transactions = internal(Assignment::TRANSACTIONS, TRANSACTION_REPLICAS, of_transactions);
-        let chosen = Chosen::of(scenario, Origin::Written);
-        let missing = [(Internal::Offsets, Harm::ConsumersStop), (Internal::Transactions, Harm::TransactionsStop)];
-        let missing =
-            missing.into_iter().filter_map(|(topic, harm)| Some((harm, chosen.why_missing(topic, cluster.brokers)?)));
         Subject {
             offsets: internal(Assignment::OFFSETS, "offsets.topic.replication.factor", of_offsets),
             transactions,
-            missing: missing.collect(),
-            topics: topics(scenario, &mut notes),
+            topics: topics(scenario, release, &mut notes),
             layout,
             release,
             notes,
         }
     }
 
-    /// Why a stop needs no fault, if that is so.
-    pub fn always(&self, harm: Harm) -> Option<&str> {
-        self.missing.iter().find(|(own, _)| *own == harm).map(|(_, why)| why.as_str())
-    }
-
     /// The same cluster with only one of its topics.
     pub fn with_only(&self, topic: &Topic) -> Subject {
         let (layout, offsets, transactions) = (self.layout.clone(), self.offsets.clone(), self.transactions.clone());
-        Subject {
-            layout,
-            offsets,
-            transactions,
-            missing: self.missing.clone(),
-            topics: vec![topic.clone()],
-            release: self.release,
-            notes: Vec::new(),
-        }
+        Subject { layout, offsets, transactions, topics: vec![topic.clone()], release: self.release, notes: Vec::new() }
     }
 }
 
@@ -445,7 +439,7 @@ impl<T: Ord> Clients<T> {
 
 /// A topic without a producer gets each producer of the file, because a deployment's files do not say which one writes to it. The
 /// same holds for groups.
-fn topics(scenario: &Scenario, notes: &mut Vec<String>) -> Vec<Topic> {
+fn topics(scenario: &Scenario, release: Option<(u32, u32)>, notes: &mut Vec<String>) -> Vec<Topic> {
     let (mut writers, mut readers) =
         (BTreeMap::<&str, Clients<Writer>>::new(), BTreeMap::<&str, Clients<Reader>>::new());
     let (mut all_writers, mut all_groups, mut has_consumers) = (Clients::default(), Clients::default(), false);
@@ -485,6 +479,7 @@ fn topics(scenario: &Scenario, notes: &mut Vec<String>) -> Vec<Topic> {
     }
     all_writers.0.extend(all_writers.0.is_empty().then_some(Writer::USUAL));
     all_groups.0.extend(all_groups.0.is_empty().then_some(Reader::USUAL));
+    let of_cluster = stops::of_cluster(scenario, release);
     let topic = |topic: &internal::Topic| {
         let Clients(writers, writing_clients) = writers.get(&*topic.name).unwrap_or(&all_writers).clone();
         let Clients(readers, reading_clients) = readers.get(&*topic.name).unwrap_or(&all_groups).clone();
@@ -494,6 +489,11 @@ fn topics(scenario: &Scenario, notes: &mut Vec<String>) -> Vec<Topic> {
         Topic {
             name: topic.name.clone(),
             stored: Stored::of(&scenario.cluster, &topic.name, topic.replication, durability),
+            stops: of_cluster
+                .iter()
+                .cloned()
+                .chain(stops::of_topic(&scenario.cluster, topic, &writers, release))
+                .collect(),
             writers: writers.into_iter().collect(),
             readers: readers.into_iter().collect(),
             has_group,

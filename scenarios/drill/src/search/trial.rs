@@ -55,6 +55,8 @@ pub struct Trial {
     pub faults: Vec<Fault>,
     /// Whether the first target to fail also returns first. Otherwise the last one does.
     pub returns_in_order: bool,
+    /// Whether the faults come before the producer's start.
+    pub is_early: bool,
     /// The seed of its run.
     pub seed: u64,
 }
@@ -90,16 +92,25 @@ impl Trial {
     /// The steps in words.
     pub fn steps(&self, layout: &Layout) -> Vec<String> {
         let mut steps = Vec::from_iter(self.faults.iter().map(|fault| fault.text(layout, self.replicas[0])));
-        let needs_seed = self.seed > 0 && layout.short_sessions.is_some();
+        steps.extend(self.is_early.then(|| "a producer starts".to_owned()));
+        let needs_seed =
+            self.seed > 0 && layout.short_sessions.is_some() && self.faults.len() == 1 && self.replicas.len() > 1;
         steps.extend(needs_seed.then(|| "other brokers' sessions end before they find the new controller".to_owned()));
         steps.extend(self.returns_in_order.then(|| "they return in that order".to_owned()));
         steps.extend(matches!(self.probe, Probe::RestartedGroup(_)).then(|| "the group restarts".to_owned()));
         steps
     }
 
+    /// Whether its faults stop so many voters that no majority is left.
+    pub fn stops_quorum(&self, layout: &Layout) -> bool {
+        let stopped =
+            self.faults.iter().filter(|fault| fault.action.stops_target()).flat_map(|fault| fault.target.nodes(layout));
+        stopped.filter(|id| layout.votes(*id)).count() as u32 * 2 >= layout.voters()
+    }
+
     /// The file of a counterexample, which `tribunal run` fails with this harm.
-    pub fn text(&self, layout: &Layout, topic: &str, harm: Harm) -> String {
-        Writing { trial: self, layout, topic, harm: Some(harm), hold: HOLD_S }.text()
+    pub fn text(&self, layout: &Layout, topic: &str, harm: Harm, seed: u64) -> String {
+        Writing { trial: &Trial { seed, ..self.clone() }, layout, topic, harm: Some(harm), hold: HOLD_S }.text()
     }
 
     /// The harm with its figure, if a run of [`Trial::text`] shows it.
@@ -271,11 +282,12 @@ impl Writing<'_> {
         // With Kafka's five minutes, clients stay with an isolated leader. One trial shows that, and in the others it would hide harm.
         let stays = matches!(self.trial.faults[..], [Fault { action: Action::Isolation, .. }]);
         let age = format!("metadata_max_age = \"{}\"\n", if stays { "300s" } else { "2s" });
+        let start = if self.trial.is_early { self.trial.last_fault() + 2 } else { START_S / 2 };
         let (durability, mut text, mut groups) = (self.partition(None).1, String::new(), 0);
         for (topic, readers) in self.topics() {
             text += &format!(
                 "\n[[topic]]\nname = \"{topic}\"\nmin_insync = {}\nunclean_election = {}\nflush = \"{}\"\n\n\
-                 [[workload]]\nkind = \"producer\"\ntopic = \"{topic}\"\nstart = \"4s\"\nrate = \"{RECORDS_PER_S}/s\"\nacks = {acks}\n\
+                 [[workload]]\nkind = \"producer\"\ntopic = \"{topic}\"\nstart = \"{start}s\"\nrate = \"{RECORDS_PER_S}/s\"\nacks = {acks}\n\
                  idempotent = {idempotent}\nmax_in_flight = {max_in_flight}\nretries = {retries}\ndelivery_timeout = \"300s\"\n{age}",
                 durability.min_insync,
                 durability.unclean_elections,

@@ -133,13 +133,12 @@ pub(super) fn lines(
             harm,
             brokers: Cell::of(brokers?),
             zones: zones.map(Cell::of),
-            counts: harm != Harm::TransactionsStop || topic.has_transactions(),
+            counts: harm != Harm::TransactionsStop || topic.needs_transactions(),
             by_design: brokers.iter().chain(&zones).find_map(|answer| answer.by_design.clone()),
             defects: Vec::new(),
         })
     };
-    let mut lines =
-        Vec::from_iter(Harm::ALL.into_iter().filter(|harm| subject.always(*harm).is_none()).filter_map(line));
+    let mut lines = Vec::from_iter(Harm::ALL.into_iter().filter(|harm| topic.always(*harm).is_none()).filter_map(line));
     for settings in partitions::kinds(&subject.layout, topic) {
         for answer in searches.partitions.answers(settings, bound)?.iter() {
             let harm = HARMS.iter().find(|(own, _)| *own == answer.harm).map(|(_, harm)| *harm);
@@ -182,10 +181,14 @@ impl<'s> Checked<'s> {
         for (topic, answers) in subject.topics.iter().zip(&of_cluster) {
             let lines = lines(subject, topic, answers, (searches, None))?;
             let (names, states) = (vec![&*topic.name], searches.partitions.states);
-            let needed = [(Harm::ConsumersStop, topic.has_group), (Harm::TransactionsStop, topic.has_transactions())];
+            let needed = [
+                (Harm::WritesStop, true),
+                (Harm::ConsumersStop, topic.has_group),
+                (Harm::TransactionsStop, topic.needs_transactions()),
+            ];
             let always = needed
                 .into_iter()
-                .find_map(|(harm, is_needed)| Some((harm, subject.always(harm).filter(|_| is_needed)?)));
+                .find_map(|(harm, is_needed)| Some((harm, topic.always(harm).filter(|_| is_needed)?)));
             let checked = Checked { topic, names, lines, always, states, remedies: Remedies::default() };
             match all.iter_mut().find(|known| known.is_like(&checked)) {
                 Some(known) => known.names.push(&topic.name),
@@ -203,7 +206,7 @@ impl<'s> Checked<'s> {
         let numbers = |Checked { lines, .. }: &Checked<'_>| {
             Vec::from_iter(lines.iter().flat_map(Line::cells).map(|(_, cell)| (cell.needs_faults, cell.faults())))
         };
-        settings(self) == settings(other) && numbers(self) == numbers(other)
+        self.topic.stops == other.topic.stops && settings(self) == settings(other) && numbers(self) == numbers(other)
     }
 
     pub(super) fn counted(&self) -> impl Iterator<Item = &Line> {

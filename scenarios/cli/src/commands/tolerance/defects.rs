@@ -20,7 +20,7 @@ pub(super) struct Defect {
     pub(super) how: &'static str,
     harms: &'static [Harm],
     whose: Whose,
-    /// The versions that may have it. Only a known cause or fix narrows them.
+    /// The versions that may have it. A defect that was seen only in Kafka 4.4.0 counts for all of Kafka 4.
     versions: Range<Version>,
     applies: fn(&Subject, &Topic) -> bool,
 }
@@ -46,17 +46,17 @@ fn has_transactions(_: &Subject, topic: &Topic) -> bool {
 #[rustfmt::skip]
 static DEFECTS: [Defect; 17] = [
     Defect {
-        name: "defect 14 of Kafka 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: ANY,
+        name: "Kafka defect 14, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
         how: "a power loss just after a segment has rolled leaves a gap in a replica, which later leads",
         applies: |_, topic| !topic.stored.durability.flushes,
     },
     Defect {
-        name: "defect 2 of Kafka 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: ANY,
+        name: "Kafka defect 2, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
         how: "with flush.messages=1, a power loss just after a segment has rolled lets retention delete new records",
         applies: |_, topic| topic.stored.durability.flushes,
     },
     Defect {
-        name: "defect 3 of Kafka 4.4.0", harms: &[Harm::WritesStop], faults: 1, whose: Whose::Kafka, versions: ANY,
+        name: "Kafka defect 3, seen in 4.4.0", harms: &[Harm::WritesStop], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
         how: "the only controller loses power and committed metadata, and the brokers exit",
         applies: |Subject { layout, .. }, _| layout.voters() == 1 && layout.voters_fail && !layout.has_zookeeper,
     },
@@ -84,42 +84,42 @@ static DEFECTS: [Defect; 17] = [
         how: "a late transaction marker ends the next transaction", applies: has_transactions,
     },
     Defect {
-        name: "library defect 1, of librdkafka 2.16.0", harms: &[Harm::Lost], faults: 1,
+        name: "library defect 1, seen in librdkafka 2.16.0", harms: &[Harm::Lost], faults: 1,
         whose: Whose::Producers(Library::Librdkafka), versions: ANY, applies: has_batches_in_flight,
         how: "a producer's first batch gets a retriable error, and is reported as written (KAFKA-15591)",
     },
     Defect {
-        name: "library defect 2, of librdkafka 2.16.0", harms: &[Harm::Duplicated], faults: 2,
+        name: "library defect 2, seen in librdkafka 2.16.0", harms: &[Harm::Duplicated], faults: 2,
         whose: Whose::Producers(Library::Librdkafka), versions: ANY, applies: has_batches_in_flight,
         how: "a stored batch gets a retriable error and the next one is refused, so the producer writes it again",
     },
     Defect {
-        name: "library defect 3, of librdkafka 2.16.0", harms: &[Harm::TransactionsStop], faults: 1,
+        name: "library defect 3, seen in librdkafka 2.16.0", harms: &[Harm::TransactionsStop], faults: 1,
         whose: Whose::Producers(Library::Librdkafka), versions: ANY, applies: has_transactions,
         how: "the group's coordinator leaves the metadata, and sending offsets to a transaction hangs",
     },
     Defect {
-        name: "library defect 7, of librdkafka 2.16.0", harms: &[Harm::ConsumersStop], faults: 1,
+        name: "library defect 7, seen in librdkafka 2.16.0", harms: &[Harm::ConsumersStop], faults: 1,
         whose: Whose::Consumers(Library::Librdkafka), versions: ANY, applies: |_, _| true,
         how: "OffsetFetch gets NOT_COORDINATOR, and the consumer never reads that partition",
     },
     Defect {
-        name: "library defects 4 and 13, of KafkaJS 2.2.4", harms: &[Harm::Lost, Harm::Duplicated], faults: 1,
+        name: "library defects 4 and 13, seen in KafkaJS 2.2.4", harms: &[Harm::Lost, Harm::Duplicated], faults: 1,
         whose: Whose::Producers(Library::Kafkajs), versions: ANY, applies: |_, _| true,
         how: "after a failed request, a retry omits partitions or reuses a sequence number",
     },
     Defect {
-        name: "library defect 10, of KafkaJS 2.2.4", harms: &[Harm::ConsumersStop], faults: 1,
+        name: "library defect 10, seen in KafkaJS 2.2.4", harms: &[Harm::ConsumersStop], faults: 1,
         whose: Whose::Consumers(Library::Kafkajs), versions: ANY, applies: |_, _| true,
         how: "FindCoordinator fails once at each broker, and the consumer stops for good",
     },
     Defect {
-        name: "library defect 5, of aiokafka 0.15.0", harms: &[Harm::Lost], faults: 1,
+        name: "library defect 5, seen in aiokafka 0.15.0", harms: &[Harm::Lost], faults: 1,
         whose: Whose::Producers(Library::Aiokafka), versions: ANY, applies: has_transactions,
         how: "a send fails, and its transaction is committed all the same",
     },
     Defect {
-        name: "library defect 6, of the Java client 4.4.0", harms: &[Harm::Skipped], faults: 1,
+        name: "library defect 6, seen in the Java client 4.4.0", harms: &[Harm::Skipped], faults: 1,
         whose: Whose::Consumers(Library::Java), versions: (4, 2)..ANY.end,
         how: "the consumer commits records before they are processed, and then crashes",
         applies: |_, topic| topic.readers.iter().any(|own| own.has_consumer_protocol && own.commit == Commit::Auto),

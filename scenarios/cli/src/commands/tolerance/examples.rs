@@ -16,6 +16,8 @@ use super::{output, scenario};
 use crate::commands::progress;
 use crate::commands::worlds::{self, Chosen};
 
+/// The seeds that a scenario gets to show its harm. What a power loss leaves of unsynced data is chance.
+const SEEDS: u64 = 16;
 /// The most brokers that a world of child processes starts.
 const MOST_REAL_BROKERS: u32 = 9;
 
@@ -60,20 +62,30 @@ impl Cell {
         chosen: &Chosen<'_>,
         file: &Path,
     ) -> Result<(), String> {
-        let text = match example {
-            Example::Cluster(witness) => witness.trial.text(layout, topic, harm),
-            Example::Partition(settings, way) => scenario::text(topic, settings, harm, way),
+        let text = |seed: u64| match example {
+            Example::Cluster(witness) => witness.trial.text(layout, topic, harm, seed),
+            Example::Partition(settings, way) => scenario::text(topic, settings, harm, way, seed),
         };
         let shown = |run: &Measured| match example {
             Example::Cluster(witness) => witness.trial.shown(harm, topic, run),
             Example::Partition(_, way) => harm.shown(run, topic, scenario::stop(way)),
         };
-        save(file, &text).map_err(|error| error.to_string())?;
-        let (source, out) = (worlds::for_world(Source::new(file.to_string_lossy(), text)), file.with_file_name("runs"));
-        let parsed = Arc::new(Scenario::parse(source).map_err(|wrong| wrong.to_string())?);
-        let own: &dyn World = &tribunal_world::KernelWorld;
-        let run = measure(&parsed, parsed.seeds.start, own, &out).map_err(|error| error.to_string())?;
-        self.runs.push((describe_world("sim", true), shown(&run)));
+        let parse = |seed: u64| {
+            let source = worlds::for_world(Source::new(file.to_string_lossy(), text(seed)));
+            Scenario::parse(source).map(Arc::new).map_err(|wrong| wrong.to_string())
+        };
+        let first = if let Example::Cluster(witness) = example { witness.trial.seed } else { 0 };
+        let (out, mut parsed, mut seen) = (file.with_file_name("runs"), parse(first)?, None);
+        for seed in first..first + SEEDS {
+            let own: &dyn World = &tribunal_world::KernelWorld;
+            seen = shown(&measure(&parsed, seed, own, &out).map_err(|error| error.to_string())?);
+            if seen.is_some() {
+                parsed = parse(seed)?;
+                break;
+            }
+        }
+        save(file, &text(parsed.seeds.start)).map_err(|error| error.to_string())?;
+        self.runs.push((describe_world("sim", true), seen));
         let fits =
             chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
         if let Some(world) = chosen.world().filter(|_| chosen.name() != "sim" && fits) {

@@ -102,8 +102,12 @@ impl Subject {
     pub(super) fn imported(args: &CheckArgs) -> Result<Subject, Wrong> {
         let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
         let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
-        remarks.lines().for_each(super::note);
-        Subject::read(Source::new("the imported scenario", text), true)
+        let mut subject = Subject::read(Source::new("the imported scenario", text), true)?;
+        // What the import has assumed or left out belongs beside the verdict.
+        for line in remarks.lines() {
+            line.strip_prefix("note: ").map_or_else(|| super::note(line), |note| subject.notes.push(note.to_owned()));
+        }
+        Ok(subject)
     }
 
     fn read(source: Source, is_imported: bool) -> Result<Subject, Wrong> {

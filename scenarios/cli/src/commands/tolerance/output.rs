@@ -90,7 +90,7 @@ impl Context<'_> {
             Aspect::BrokerSession | Aspect::Controllers => None,
         }));
         if topics.iter().any(|topic| !topic.writing_clients.is_empty() || !topic.reading_clients.is_empty()) {
-            notes.push("the runs have Tribunal's client with your library's settings; `tribunal hunt --client` tests the library".to_owned());
+            notes.push("the runs have Tribunal's client with the file's settings and their defaults, as a run gives them to the library; `tribunal hunt --client` tests the library itself".to_owned());
         }
         [notes, self.notes.clone()].concat()
     }
@@ -148,7 +148,13 @@ impl Checked<'_> {
     /// The steps of a counterexample.
     fn steps(&self, subject: &Subject, example: &Example) -> Vec<String> {
         match example {
-            Example::Cluster(witness) => witness.trial.steps(&subject.layout),
+            Example::Cluster(Witness { trial, .. }) => {
+                let mut steps = trial.steps(&subject.layout);
+                let quorum =
+                    trial.stops_quorum(&subject.layout).then(|| "no majority of the voters is left".to_owned());
+                steps.splice(trial.faults.len()..trial.faults.len(), quorum);
+                steps
+            }
             Example::Partition(_, way) => way.steps.iter().map(|step| step.text.clone()).collect(),
         }
     }
@@ -218,7 +224,8 @@ impl Checked<'_> {
         let mut rows = Vec::from_iter(has_zones.then(|| row("", "faults of brokers", "faults of zones")));
         for harm in Harm::ALL {
             let Some(line) = self.lines.iter().find(|line| line.harm == harm) else {
-                let why = subject
+                let why = self
+                    .topic
                     .always(harm)
                     .map_or("not checked: no group reads the topic".to_owned(), |why| format!("always: {why}"));
                 rows.push(row(harm.text(), &why, ""));
@@ -230,7 +237,7 @@ impl Checked<'_> {
                 &line.zones.as_ref().map_or("as for brokers".to_owned(), Cell::when),
             ));
             let mut below = Vec::from_iter(
-                (!line.counts).then(|| "not counted, because no producer of the topic has transactions".to_owned()),
+                (!line.counts).then(|| "not counted, because no client of the topic has transactions".to_owned()),
             );
             for (_, cell) in line.cells() {
                 below.extend(cell.example.iter().map(|example| self.example_in_words(subject, example)));

@@ -18,6 +18,9 @@ pub(super) const HARMS: [(checker::Harm, Harm); 5] = [
     (checker::Harm::WritesStop, Harm::WritesStop),
 ];
 
+/// The settings of a search, and its most faults unless it has the usual bound.
+type Asked = (Settings, Option<u8>);
+
 /// The model checker's searches, each made once.
 pub(super) struct Partitions {
     /// The faults that every kind gets, however many kinds there are.
@@ -27,8 +30,7 @@ pub(super) struct Partitions {
     time: Option<Duration>,
     /// The number of kinds, which share the moves beyond the required faults.
     kinds: u64,
-    /// By the settings, and the most faults unless the search has its usual bound.
-    known: Vec<((Settings, Option<u8>), Rc<Vec<Answer>>)>,
+    known: Vec<(Asked, Rc<Vec<Answer>>)>,
     pub(super) states: u64,
 }
 

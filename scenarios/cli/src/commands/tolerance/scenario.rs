@@ -27,7 +27,7 @@ pub(super) fn stop(way: &Counterexample) -> [u64; 2] {
 }
 
 /// The text of the scenario's file.
-pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterexample) -> String {
+pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterexample, seed: u64) -> String {
     let moves = moves(way);
     let end = if harm == Harm::WritesStop { stop(way)[1] } else { at(moves.len()) };
     let Settings { replicas, min_insync, unclean_elections, idempotent, max_in_flight, retries, .. } = *settings;
@@ -51,7 +51,7 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
         };
     let order = Vec::from_iter(1..=replicas);
     let mut text = format!(
-        "name = \"{}\"\nabout = \"A counterexample of the model checker: {}.\"\nseeds = \"0..1\"\nduration = \"{}s\"\n\n\
+        "name = \"{}\"\nabout = \"A counterexample of the model checker: {}.\"\nseeds = \"{seed}..{}\"\nduration = \"{}s\"\n\n\
          [cluster]\nbrokers = {replicas}\ndedicated_controllers = 1\nfault_atlas = false\n{latency}{features}\
          assignment = {{ {topic:?} = [{order:?}] }}\n\n\
          [[topic]]\nname = \"{topic}\"\nreplication = {replicas}\nmin_insync = {min_insync}\n\
@@ -60,6 +60,7 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
          idempotent = {idempotent}\nmax_in_flight = {max_in_flight}\nretries = {retries}\ndelivery_timeout = \"120s\"\n",
         harm.name(),
         harm.text(),
+        seed + 1,
         end + STEP_S,
     );
     if harm == Harm::OffsetChanged {
