@@ -150,7 +150,7 @@ impl Search {
             .topics
             .iter()
             .zip(&of_topics)
-            .map(|(topic, asked)| self.of_topic(topic, asked, &questions.all))
+            .map(|(topic, asked)| self.of_topic(layout, topic, asked, &questions.all))
             .collect())
     }
 
@@ -260,7 +260,13 @@ impl Search {
         Ok(situations.iter().map(|situation| known.get(situation).cloned()).collect())
     }
 
-    fn of_topic(&self, topic: &Topic, asked: &[(usize, Partition)], questions: &[Question]) -> TopicAnswers {
+    fn of_topic(
+        &self,
+        layout: &Layout,
+        topic: &Topic,
+        asked: &[(usize, Partition)],
+        questions: &[Question],
+    ) -> TopicAnswers {
         let mut answers = TopicAnswers::new();
         for (question, partition) in asked.iter().map(|(at, partition)| (&questions[*at], partition)) {
             let Asked { probe, unit, .. } = &question.asked;
@@ -294,6 +300,10 @@ impl Search {
             }
         }
         for answer in answers.values_mut() {
+            // Each failover of the controller may then fence healthy brokers, and only single faults get the seeds to show that.
+            if layout.short_sessions.is_some() && answer.needs_faults > 2 && self.limits.faults >= 2 {
+                (answer.needs_faults, answer.is_cut_short) = (2, true);
+            }
             answer.is_cut_short &=
                 answer.witness.as_ref().is_none_or(|own| own.trial.faults.len() > answer.needs_faults.into());
         }

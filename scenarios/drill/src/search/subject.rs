@@ -318,6 +318,12 @@ impl Layout {
             // Kafka's default for the internal topics needs three.
             layout.add_brokers(3);
         }
+        layout.short_sessions.take_if(|_| is_assumed(Aspect::Controllers));
+        notes.extend(layout.short_sessions.map(|_| {
+            "broker.session.timeout.ms is so short that a controller's failover can fence healthy brokers, so no more than one fault \
+             can be ruled out"
+                .to_owned()
+        }));
         let lacks_zones = layout.dedicated > 0 && cluster.controller_racks.is_none() && !cluster.racks.is_empty();
         if is_assumed(Aspect::Controllers) {
             (layout.combined, layout.dedicated, layout.voters_fail) = (0, 1, false);
