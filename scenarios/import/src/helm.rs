@@ -6,6 +6,8 @@ mod versions;
 
 use std::path::Path;
 
+use tribunal_contract::StableSort;
+
 use self::nodes::cluster;
 use self::settings::old_setting;
 use self::versions::CHART;
@@ -20,7 +22,7 @@ use crate::yaml::Yaml;
 /// The values of all files, merged as Helm does.
 #[derive(Default)]
 pub(crate) struct Values {
-    /// Each file with its values, in the order in which they merge.
+    /// Each file with its values.
     files: Vec<(String, Yaml)>,
     /// The version that a wrapper chart beside the values depends on.
     pinned: Option<Version>,
@@ -56,20 +58,18 @@ impl Values {
         let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
         let found = candidates.into_iter().find(|(values, is_named)| is_of_chart(values, *is_named, is_override));
         let Some((values, _)) = found else { return false };
-        let is_base = !crate::has_override_name(Path::new(path))
-            && self.files.iter().all(|(earlier, _)| crate::has_override_name(Path::new(earlier)));
-        self.files.insert(if is_base { 0 } else { self.files.len() }, (path.to_owned(), values.clone()));
+        self.files.push((path.to_owned(), values.clone()));
         self.pinned = self.pinned.max(pinned);
         true
     }
 
     /// `given` is the value of `--chart-version`.
-    pub(crate) fn finish(self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
+    pub(crate) fn finish(mut self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
+        self.put_base_first();
         let Some(name) = self.files.first().map(|(path, _)| path.clone()) else {
             return given.map_or(Ok(()), |_| Err(CHART.unused()));
         };
-        let mut merged = Yaml::Null;
-        self.files.iter().for_each(|(_, values)| merge(&mut merged, values));
+        let merged = self.merged(&mut deployment.remarks);
         let (values, path) = (&merged, &Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(" or "));
         if let Some(pinned) = self.pinned.filter(|_| given.is_none()) {
             deployment
@@ -106,6 +106,31 @@ impl Values {
         deployment.clusters.push(Cluster { name, ..cluster });
         Ok(())
     }
+
+    /// The base is `values.yaml`, or else the first file that is not called an override. The others keep their order.
+    fn put_base_first(&mut self) {
+        if let Some(at) = self.files.iter().position(|(path, _)| !crate::has_override_name(Path::new(path)))
+            && !self.files.iter().any(|(path, _)| has_base_name(path))
+        {
+            self.files[..=at].rotate_right(1);
+        }
+        self.files.stable_sort_by_key(|(path, _)| !has_base_name(path));
+    }
+
+    fn merged(&self, remarks: &mut Remarks) -> Yaml {
+        let order = Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(", then ");
+        let mut merged = Yaml::Null;
+        for (_, values) in &self.files {
+            for (key, _) in values.pairs().filter(|(key, value)| overrides(&merged[key], value)) {
+                remarks.list(
+                    format!("Helm values merge in the order {order}, and the last wins where they conflict"),
+                    key,
+                );
+            }
+            merge(&mut merged, values);
+        }
+        merged
+    }
 }
 
 /// Values do not name their chart, so this goes by their keys.
@@ -134,6 +159,19 @@ fn is_of_chart(values: &Yaml, is_named: bool, is_override: bool) -> bool {
         || !is_foreign
             && !counts_otherwise
             && (is_distinctive || is_common && is_likely && image.is_none_or(Image::is_kafka))
+}
+
+fn has_base_name(path: &str) -> bool {
+    Path::new(path).file_name().is_some_and(|name| name == "values.yaml" || name == "values.yml")
+}
+
+/// Whether a merge changes or removes a value that is set already.
+fn overrides(earlier: &Yaml, later: &Yaml) -> bool {
+    match (earlier, later) {
+        (Yaml::Null, _) => false,
+        (Yaml::Map(_), Yaml::Map(later)) => later.iter().any(|(key, value)| overrides(&earlier[key], value)),
+        _ => earlier != later,
+    }
 }
 
 fn merge(into: &mut Yaml, from: &Yaml) {

@@ -69,6 +69,16 @@ fn helm_overrides_follow_their_base() {
     let base = ("values.yaml", "kraft: {enabled: true}\ncontroller: {replicaCount: 3}\nextraConfig: num.partitions=2");
     in_any_order(&[base, ("more.yaml", "extraConfig: num.partitions=5")]).topics("orders:5:1:1");
     in_any_order(&[base, ("override.yaml", "controller: {replicaCount: 5}")]).shape(5, 5, "");
+    in_any_order(&[base, ("values-prod.yaml", "controller: {replicaCount: 5}")]).shape(5, 5, "");
+}
+
+#[test]
+fn other_helm_files_keep_their_order_with_a_note() {
+    let base = ("values.yml", "kraft: {enabled: true}\ncontroller: {replicaCount: 3}");
+    let [a, b] = [("a.yaml", "broker: {replicaCount: 1}"), ("b.yaml", "broker: {replicaCount: 2}")];
+    import(&[a, b, base]).shape(5, 3, "").says("values.yml, then a.yaml, then b.yaml").says("they conflict: broker\n");
+    import(&[b, base, a]).shape(4, 3, "");
+    import(&[a, base]).omits("conflict");
 }
 
 #[test]
