@@ -47,10 +47,12 @@ pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<V
         releases.extend(nodes().filter_map(of_protocol));
     }
     for release in releases.iter().copied().filter(|release| Version { patch: None, ..*release } != SIMULATED) {
-        let mut sentence =
-            format!("the files imply Kafka {release}, but the scenario has the behaviour and defaults of {SIMULATED}");
+        let mut sentence = format!(
+            "the files imply Kafka {release}, but Tribunal's brokers have the behaviour and defaults of {SIMULATED}"
+        );
         if !release.is_at_least(4, 1) {
-            sentence += ". Before 4.1, records can be lost when the last in-sync replica loses power (KIP-966)";
+            sentence += ". `check` and a drill's `zone-search` run them without eligible leader replicas (KIP-966), as in that \
+                release. Other runs can miss a loss when the last in-sync replica loses power";
         }
         sentence.extend(world(release).map(|world| format!(". To run on that release, add --world {world}")));
         deployment.remarks.say(sentence);
