@@ -21,6 +21,7 @@ mod generations;
 mod helm;
 mod images;
 mod kustomize;
+mod librdkafka;
 mod model;
 mod msk;
 mod properties;

@@ -7,7 +7,7 @@ use tribunal_language::settings::{Scope, is_name};
 
 use crate::model::{Deployment, Entries, Node};
 use crate::remarks::Remarks;
-use crate::{is_in, refusal};
+use crate::{is_in, librdkafka, refusal};
 
 /// Settings that only a broker or controller has.
 pub(crate) const OF_NODES: &str = "advertised.host.name advertised.listeners broker.id controller.quorum.voters log.dirs node.id \
@@ -30,17 +30,6 @@ const OTHERS: [(&str, &str); 11] = [
 
 /// Settings of a scenario's producer that Kafka's topics or admin clients have too.
 const NOT_ONLY_OF_PRODUCERS: &str = "compression.type retries";
-
-/// librdkafka's names, with Java's.
-const ALIASES: [(&str, &str); 7] = [
-    ("fetch.message.max.bytes", "max.partition.fetch.bytes"),
-    ("fetch.wait.max.ms", "fetch.max.wait.ms"),
-    ("max.in.flight", "max.in.flight.requests.per.connection"),
-    ("message.send.max.retries", "retries"),
-    ("message.timeout.ms", "delivery.timeout.ms"),
-    ("queue.buffering.max.ms", "linger.ms"),
-    ("request.required.acks", "acks"),
-];
 
 pub(crate) fn entries(path: &str, text: &str, remarks: &mut Remarks) -> Result<Entries, String> {
     let parsed = properties::parse(text.as_bytes())
@@ -102,22 +91,22 @@ pub(crate) fn read(path: &Path, text: &str, deployment: &mut Deployment) -> Resu
     } else {
         "text with no setting of a broker, producer or consumer"
     };
-    client(&file, all, deployment).ok_or_else(|| refusal(&shown, what))
+    client(&shown, &file, all, deployment).ok_or_else(|| refusal(&shown, what))
 }
 
-fn client(file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&'static str> {
-    for (alias, name) in ALIASES {
-        if all.get(name).is_none()
-            && let Some(entry) = all.0.remove(alias)
-        {
-            deployment.remarks.list("read under Java's names, with Java's defaults for the other settings", alias);
-            all.0.insert(name.to_owned(), entry);
-        }
-    }
-    let of_producers =
-        |name: &str| has(Scope::Producer, name) && !has(Scope::Group, name) || name.ends_with(".serializer");
+fn client(shown: &str, file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&'static str> {
+    let is_librdkafka = librdkafka::is_recognised(&all);
+    librdkafka::translate(&mut all, &mut deployment.remarks);
+    let of_producers = |name: &str| {
+        has(Scope::Producer, name) && !has(Scope::Group, name)
+            || name.ends_with(".serializer")
+            || is_in(librdkafka::OF_PRODUCERS, name)
+    };
     let of_consumers = |name: &str| {
-        has(Scope::Group, name) && !has(Scope::Producer, name) || name.ends_with(".deserializer") || name == "group.id"
+        has(Scope::Group, name) && !has(Scope::Producer, name)
+            || name.ends_with(".deserializer")
+            || name == "group.id"
+            || is_in(librdkafka::OF_CONSUMERS, name)
     };
     let any = |test: &dyn Fn(&str) -> bool| all.0.keys().any(|name| test(name));
     let is_client =
@@ -135,15 +124,24 @@ fn client(file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&
     };
     let without =
         |test: &dyn Fn(&str) -> bool| Entries(all.0.clone().into_iter().filter(|(name, _)| !test(name)).collect());
-    deployment.producers.extend(kinds.0.then(|| without(&of_consumers)));
-    deployment.consumers.extend(kinds.1.then(|| without(&of_producers)));
+    let (mut producer, mut consumer) =
+        (kinds.0.then(|| without(&of_consumers)), kinds.1.then(|| without(&of_producers)));
+    if is_librdkafka {
+        let remarks = &mut deployment.remarks;
+        remarks.list("taken for librdkafka's, because Java's clients lack some of their settings", shown);
+        producer.iter_mut().for_each(|own| librdkafka::complete_producer(own, remarks));
+        consumer.iter_mut().for_each(|own| librdkafka::complete_consumer(own, remarks));
+    }
+    deployment.producers.extend(producer);
+    deployment.consumers.extend(consumer);
     for (name, entry) in &all.0 {
         let kind = match kinds {
             (true, false) if of_consumers(name) => "producer",
             (false, true) if of_producers(name) => "consumer",
             _ => continue,
         };
-        let shown = if has(Scope::Producer, name) || is_name(name) { name } else { &entry.place };
+        let is_known = has(Scope::Producer, name) || is_name(name) || librdkafka::is_own_name(name);
+        let shown = if is_known { name } else { &entry.place };
         deployment.remarks.list(format!("left out, because a scenario's {kind} has no such setting"), shown);
     }
     Some(match kinds {

@@ -8,7 +8,7 @@ use tribunal_language::settings::{Scope, is_name};
 
 use crate::model::{Cluster, Deployment, Entries, Entry, Node, Role, is_unresolved};
 use crate::remarks::Remarks;
-use crate::{durability, is_in};
+use crate::{durability, is_in, librdkafka};
 
 pub(crate) const NOT_SIMULATED: &str = "not simulated, although they may affect results";
 pub(crate) const UNRESOLVED: &str = "left out, because a variable gives the value";
@@ -190,11 +190,12 @@ impl Filter {
             Scope::Topic => settings::topic(name),
             _ => None,
         };
-        let shown = if known.is_some() || is_name(name) { name } else { &entry.place };
+        let shown = if known.is_some() || is_name(name) || librdkafka::is_own_name(name) { name } else { &entry.place };
         let is_default = known.is_some_and(|known| known.default.unwrap_or("").eq_ignore_ascii_case(&entry.value))
             || (name, entry.value.as_str()) == ("compression.type", "none");
         let has_disks = name == "log.dirs" && entry.value.contains(',');
-        if is_default || !has_disks && name.split('.').any(|word| is_in(HARMLESS, word)) {
+        let is_harmless = name.split('.').any(|word| is_in(HARMLESS, word)) || is_in(librdkafka::HARMLESS, name);
+        if is_default || !has_disks && is_harmless {
             self.ignored.insert(shown.to_owned());
         } else if known.is_none() && matches!(scope, Scope::Broker | Scope::Topic) {
             self.remarks.list("left out, because Kafka 4.1 has no such setting there", shown);

@@ -6,6 +6,7 @@ mod compose_files;
 mod generated;
 mod helm;
 mod kustomize;
+mod librdkafka;
 mod order;
 mod output;
 mod production;

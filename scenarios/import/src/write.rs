@@ -5,7 +5,6 @@ use tribunal_language::MAX_BROKERS;
 use tribunal_language::internal::{self, Aspect, Scenario, Source};
 use tribunal_language::settings::Scope;
 
-use crate::Written;
 use crate::assignment::Assignment;
 use crate::model::{Cluster, Deployment, Entries, Entry, Topic, is_plain};
 use crate::remarks::{Remarks, counted, joined};
@@ -13,6 +12,7 @@ use crate::settings::{self, Filter};
 use crate::topics::{self, Internal, OFFSETS, TRANSACTIONS};
 use crate::topology::Topology;
 use crate::version::Version;
+use crate::{Written, librdkafka};
 
 /// A scenario's limits. Of its 4 MiB, one is kept for everything but topics.
 const MAX_PARTITIONS: u32 = 10_000;
@@ -315,8 +315,14 @@ impl Writer {
                 self.filter.remarks.list("defaults of Kafka's consumer", format!("{name}={value}"));
             }
         }
+        producers.resize(producers.len().max(1), Entries::default());
+        for producer in producers.iter_mut().filter(|own| librdkafka::is_implied(own, &all_clients)) {
+            librdkafka::complete_producer(producer, &mut self.filter.remarks);
+        }
+        for consumer in consumers.iter_mut().filter(|own| librdkafka::is_implied(own, &all_clients)) {
+            librdkafka::complete_consumer(consumer, &mut self.filter.remarks);
+        }
         for clients in [&mut producers, &mut consumers] {
-            clients.resize(clients.len().max(1), Entries::default());
             clients
                 .iter_mut()
                 .for_each(|own| settings::merge(own, &all_clients, Scope::Group, &mut self.filter.remarks));
