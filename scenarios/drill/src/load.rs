@@ -1,10 +1,11 @@
 //! Makes sure that every topic is written and read throughout a drill.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::{Span, StableSort};
-use tribunal_language::internal::{Acks, Commit, From, Group, Producer, SCHEMAS, Scenario, Workload};
+use tribunal_language::internal::{Acks, Commit, From, Group, Producer, RecordKeys, SCHEMAS, Scenario, Workload};
+use tribunal_reports::thousands;
 use tribunal_reports::words::list;
 
 use crate::base::{Base, Origin};
@@ -88,6 +89,7 @@ pub(crate) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
     if !is_whole {
         notes.extend(lower_rates(base));
     }
+    notes.extend(raise_keys(base));
     let mut left_out = Vec::new();
     notes.extend(add_producers(base, is_whole, &mut left_out));
     notes.extend(add_groups(base, origin, is_whole, &mut left_out));
@@ -147,6 +149,23 @@ fn lower_rates(base: &mut Base) -> Option<String> {
     }
     (!lowered.is_empty())
         .then(|| format!("the rate is lowered to {}, so a loss is smaller than yours; --whole keeps it", list(lowered)))
+}
+
+/// In a compacted topic, a missing record does not count as lost once a later one has its key.
+fn raise_keys(Base { draft, scenario, .. }: &mut Base) -> Option<String> {
+    let mut topics = BTreeSet::new();
+    for (at, producer) in producers(&scenario.workloads) {
+        if matches!(producer.record_keys, RecordKeys::Distinct(keys) if i64::from(keys) < KEYS)
+            && producer.file.is_none()
+            && Workload::compacted_end(&scenario.workloads, &scenario.topics, &producer.topic).is_some()
+        {
+            draft.workloads[at].insert("keys", KEYS.into());
+            topics.insert(&producer.topic);
+        }
+    }
+    let keys = thousands(KEYS as u64);
+    (!topics.is_empty())
+        .then(|| format!("the producers of {} get {keys} keys, so that compaction hides no loss", list(topics)))
 }
 
 /// The keys of a workload that describe its client.

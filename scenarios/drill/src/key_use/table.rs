@@ -136,7 +136,7 @@ pub const ROWS: &[Row] = &[
     row("deployment: not_simulated", Named(CHECK_LACKS), NamedElsewhere("they follow the risks"), OF_DEPLOYMENT),
     // Workloads.
     row(
-        "producer: clients rate at keys null_every headers partitioner partition serializer value_size timestamp_lag \
+        "producer: clients rate at null_every headers partitioner partition serializer value_size timestamp_lag \
          transaction_records abort_percent file columns null_value file_checksum; \
          consumer: clients partitions from seek_every; \
          group: group by_pattern members assignor",
@@ -144,6 +144,7 @@ pub const ROWS: &[Row] = &[
         Used,
         Used,
     ),
+    row("producer: keys", LOAD, NamedElsewhere("a compacted topic gets more keys"), Used),
     row("producer: start for; consumer: start; group: start start_apart", LOAD, DRILL_START, Used),
     row(
         "producer: outbox; \
