@@ -1,7 +1,7 @@
 //! Every key figure of a run, and when it is clearly worse than that of another run.
 
+use tribunal_reports::thousands;
 use tribunal_reports::words::duration;
-use tribunal_reports::{KeyFigures, thousands};
 
 use crate::harm::Harm;
 use crate::runs::{Run, longest_wait};
@@ -21,7 +21,7 @@ pub(crate) struct Figure {
     pub(crate) unit: Unit,
     /// What a worse value means.
     pub(crate) harm: Harm,
-    pub(crate) of: fn(&KeyFigures) -> Option<f64>,
+    pub(crate) of: fn(&Run) -> Option<f64>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -39,39 +39,36 @@ pub(crate) enum Unit {
     Call,
 }
 
-const fn figure(
-    name: &'static str,
-    key: &'static str,
-    unit: Unit,
-    harm: Harm,
-    of: fn(&KeyFigures) -> Option<f64>,
-) -> Figure {
+const fn figure(name: &'static str, key: &'static str, unit: Unit, harm: Harm, of: fn(&Run) -> Option<f64>) -> Figure {
     Figure { name, key, unit, harm, of }
 }
 
 pub(crate) const FIGURES: &[Figure] = &[
-    figure("lost", "lost", Unit::Count, Harm::Loss, |run| Some(run.lost? as f64)),
-    figure("vanished topics", "vanished_topics", Unit::Count, Harm::Loss, |run| Some(run.vanished_topics.len() as f64)),
-    figure("duplicated", "duplicated", Unit::Count, Harm::Duplicates, |run| Some(run.duplicated? as f64)),
-    figure("skipped", "skipped", Unit::Count, Harm::Skipped, |run| Some(run.skipped? as f64)),
-    figure("redelivered", "redelivered", Unit::Backlog, Harm::Redelivery, |run| Some(run.redelivered as f64)),
-    figure("failed", "failed", Unit::Count, Harm::FailedSends, |run| Some(run.failed as f64)),
-    figure("unsent", "unsent", Unit::Backlog, Harm::FailedSends, |run| Some(run.unsent as f64)),
+    figure("lost", "lost", Unit::Count, Harm::Loss, |run| Some(run.figures().lost? as f64)),
+    figure("vanished topics", "vanished_topics", Unit::Count, Harm::Loss, |run| {
+        Some(run.figures().vanished_topics.len() as f64)
+    }),
+    figure("duplicated", "duplicated", Unit::Count, Harm::Duplicates, |run| Some(run.figures().duplicated? as f64)),
+    figure("skipped", "skipped", Unit::Count, Harm::Skipped, |run| Some(run.figures().skipped? as f64)),
+    figure("lost commits", "lost_commits", Unit::Count, Harm::CommitLost, |run| Some(run.committed_repeats? as f64)),
+    figure("redelivered", "redelivered", Unit::Backlog, Harm::Redelivery, |run| Some(run.figures().redelivered as f64)),
+    figure("failed", "failed", Unit::Count, Harm::FailedSends, |run| Some(run.figures().failed as f64)),
+    figure("unsent", "unsent", Unit::Backlog, Harm::FailedSends, |run| Some(run.figures().unsent as f64)),
     figure("replaced clients", "replaced_clients", Unit::Count, Harm::ReplacedClients, |run| {
-        Some(run.replaced_clients as f64)
+        Some(run.figures().replaced_clients as f64)
     }),
     figure("write outage", "write_outage_s", Unit::Outage, Harm::LongWait, |run| {
-        Some(run.write_outage.as_ref()?.length_s)
+        Some(run.figures().write_outage.as_ref()?.length_s)
     }),
     figure("consumer stall", "consumer_stall_s", Unit::Stall, Harm::LongWait, |run| {
-        Some(run.consumer_stall.as_ref()?.length_s)
+        Some(run.figures().consumer_stall.as_ref()?.length_s)
     }),
-    figure("send p99", "send_p99_s", Unit::Latency, Harm::LongWait, |run| run.send_p99_s),
-    figure("send p50", "send_p50_s", Unit::Latency, Harm::LongWait, |run| run.send_p50_s),
+    figure("send p99", "send_p99_s", Unit::Latency, Harm::LongWait, |run| run.figures().send_p99_s),
+    figure("send p50", "send_p50_s", Unit::Latency, Harm::LongWait, |run| run.figures().send_p50_s),
     figure("blocked call", "blocked_call_s", Unit::Call, Harm::LongWait, |run| {
-        Some(run.blocked_call.as_ref()?.length_s)
+        Some(run.figures().blocked_call.as_ref()?.length_s)
     }),
-    figure("peak lag", "peak_lag", Unit::Backlog, Harm::LongWait, |run| Some(run.peak_lag? as f64)),
+    figure("peak lag", "peak_lag", Unit::Backlog, Harm::LongWait, |run| Some(run.figures().peak_lag? as f64)),
 ];
 
 impl Figure {
@@ -84,7 +81,7 @@ impl Figure {
     }
 
     pub(crate) fn value(&self, run: &Run) -> f64 {
-        (self.of)(&run.measured.figures).unwrap_or(0.0)
+        (self.of)(run).unwrap_or(0.0)
     }
 
     /// The value above which another run is clearly worse than this one. Whether a wait reaches a percentile, a call or a

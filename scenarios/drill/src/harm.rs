@@ -113,9 +113,10 @@ impl Harm {
             Harm::Skipped => {
                 figures.skipped.filter(|count| *count > 0).map(|own| format!("skipped {} of {}", thousands(own), all()))
             }
-            Harm::CommitLost => (run.committed_repeats > 0).then(|| {
-                format!("groups got {} again that they had committed", count(run.committed_repeats, "record"))
-            }),
+            Harm::CommitLost => run
+                .committed_repeats
+                .filter(|count| *count > 0)
+                .map(|own| format!("groups got {} again that they had committed", count(own, "record"))),
             Harm::Duplicates => {
                 figures.duplicated.filter(|count| *count > 0).map(|own| format!("duplicated {}", count(own, "record")))
             }

@@ -21,8 +21,8 @@ pub(crate) struct Run {
     pub(crate) stopped_topics: Vec<String>,
     /// The only harm that counts in its failure, if the search has found that.
     pub(crate) sought: Option<Harm>,
-    /// The records that groups got again although they had committed them. It is 0 unless the row looks for that.
-    pub(crate) committed_repeats: u64,
+    /// The records that groups got again although they had committed them. It is none unless the row looks for that.
+    pub(crate) committed_repeats: Option<u64>,
     /// Whether the cluster lacked what a failover needs, so that the stops need no confirmation.
     pub(crate) could_not_fail_over: bool,
     /// Whether the end of the failure has cut short a wait, which a longer failure shows to be no stop.
@@ -54,14 +54,18 @@ impl Run {
             sought: failure.sought.map(|sought| sought.harm),
             // Each group may also get the one record again whose commit has failed.
             committed_repeats: match failure.sought.is_some_and(|sought| sought.harm == Harm::CommitLost) {
-                true => measured.figures.redelivered.saturating_sub(failure.probes.len() as u64),
-                false => 0,
+                true => Some(measured.figures.redelivered.saturating_sub(failure.probes.len() as u64)),
+                false => None,
             },
             could_not_fail_over: outages().any(|outage| failure.leaves_too_little(scenario, outage)),
             has_cut_wait: false,
             rate: records as f64 / (schedule.duration() - load::start(scenario)) as f64,
             measured,
         }
+    }
+
+    pub(crate) fn figures(&self) -> &KeyFigures {
+        &self.measured.figures
     }
 
     pub(crate) fn seed(&self) -> u64 {

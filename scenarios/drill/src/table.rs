@@ -14,8 +14,7 @@ const USUAL: [&str; 5] = ["lost", "duplicated", "write outage", "consumer stall"
 impl Figure {
     /// The median and the worst value.
     fn spread(&self, runs: &Runs) -> Option<[f64; 2]> {
-        range_and_median(runs.0.iter().filter_map(|run| (self.of)(&run.measured.figures)))
-            .map(|[_, median, worst]| [median, worst])
+        range_and_median(runs.0.iter().filter_map(|run| (self.of)(run))).map(|[_, median, worst]| [median, worst])
     }
 
     fn stops(&self, runs: &Runs) -> usize {
