@@ -69,7 +69,8 @@ pub(crate) enum Target {
     /// The coordinator of this group, and later its members.
     CoordinatorAndMembers(String),
     Zone(String),
-    Zones(Sequence),
+    /// The faults that the search of the whole cluster has found.
+    Found(Sequence),
     /// Whatever must fail so that this cause loses records of this partition.
     Loss(Cause, Partition),
 }
@@ -79,7 +80,7 @@ impl Target {
     pub(crate) fn zone(&self) -> Option<&str> {
         match self {
             Target::Zone(zone) => Some(zone),
-            Target::Zones(sequence) => sequence.faults.first().map(|(_, zone)| zone.as_str()),
+            Target::Found(sequence) => sequence.faults.first()?.1.zone(),
             _ => None,
         }
     }
@@ -206,8 +207,7 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
             all.extend(all.is_empty().then(|| (Target::NoZone, "a zone".to_owned())));
         }
         Kind::ZoneSearch => {
-            let example = Sequence::example(cluster).map(Target::Zones);
-            return Vec::from_iter(example.map(|example| (example, "two faults of zones".to_owned())));
+            return vec![(Target::Found(Sequence::example(cluster)), "the search of the whole cluster".to_owned())];
         }
         Kind::GroupCoordinatorCrash => return group_coordinators(scenario),
         Kind::TransactionCoordinatorCrash => return transaction_coordinators(scenario),

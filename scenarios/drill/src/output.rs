@@ -130,7 +130,7 @@ impl Report<'_> {
                 .count()
         };
         let all = match self.rows.tried().count() + self.rows.fruitless.len() {
-            0 => "the faults of zones that a sound cluster tolerates".to_owned(),
+            0 => "the searched faults that a sound cluster tolerates".to_owned(),
             failures => count(failures as u64, "failure"),
         };
         let mut answer = match rows(Harm::Loss) {

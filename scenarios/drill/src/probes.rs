@@ -92,8 +92,9 @@ impl Probe {
         probes.collect()
     }
 
-    /// Adds the client to a row, with a topic that outlasts the crash of a broker, or with `loses_zone` any faults of zones.
-    pub(crate) fn add(&self, draft: &mut Draft, scenario: &Scenario, loses_zone: bool) {
+    /// Adds the client to a row, with a topic that outlasts the crash of a broker, or with `is_severe` any faults of zones and
+    /// any power loss.
+    pub(crate) fn add(&self, draft: &mut Draft, scenario: &Scenario, is_severe: bool) {
         let is_in = |tables: &[InlineTable], key, name: &str| {
             tables.iter().any(|table| table.get(key).and_then(|own| own.as_str()) == Some(name))
         };
@@ -108,7 +109,7 @@ impl Probe {
         let mut producer = table! {
             "kind" => "producer", "topic" => name, "rate" => "10/s", "keys" => KEYS, "start" => seconds(load::start(scenario)),
         };
-        if loses_zone {
+        if is_severe {
             set(&mut topic, table! { "min_insync" => 1, "unclean_election" => false, "flush" => "every-write" });
             // Otherwise it would stay with a leader that is cut off, and write nothing.
             set(&mut producer, table! { "rate" => "4/s", "metadata_max_age" => "5s" });
@@ -118,7 +119,7 @@ impl Probe {
             Internal::Offsets => {
                 let mut group = table! { "kind" => "group", "group" => name, "topics" => Array::from_iter([name]) };
                 set(&mut group, self.reading.keys());
-                group.extend(loses_zone.then_some(("metadata_max_age", "5s")));
+                group.extend(is_severe.then_some(("metadata_max_age", "5s")));
                 draft.workloads.push(group);
             }
             Internal::Transactions => _ = producer.insert("transactional_id", name.into()),

@@ -123,6 +123,8 @@ impl Risk {
     /// replicas is no surprise.
     fn rank(&self, drill: &Drill, rows: &Rows) -> impl Ord + use<> {
         let pressing = self.effects.iter().filter(|(at, effect)| match rows.all[*at].failure.kind {
+            // One fault of a broker is an ordinary failure.
+            Kind::ZoneSearch => rows.all[*at].failure.target.zone().is_none(),
             kind if kind.seeks_loss() => false,
             kind if kind.hits_several() => effect.harm > Harm::WritesStop,
             _ => effect.harm >= Harm::ConsumersStop || longest_wait(&effect.run.measured.figures) >= LONG_WAIT,
@@ -171,8 +173,9 @@ pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
             let unexplained = (cause == Cause::Unknown).then_some(effect.harm);
             // Too few zones allow both a stop and a loss, and without a further zone each has its own remedy.
             let mut edits = drill.changes.of_set(&effect.differences).flat_map(|change| &change.edits);
-            let is_zone_loss =
-                row.failure.kind == Kind::ZoneSearch && edits.any(|edit| matches!(edit, Edit::SpreadBrokers));
+            let is_zone_loss = row.failure.kind == Kind::ZoneSearch
+                && row.failure.target.zone().is_some()
+                && edits.any(|edit| matches!(edit, Edit::SpreadBrokers));
             let key = (cause, effect.differences.clone(), (unexplained, is_zone_loss));
             by_cause.entry(key).or_default().push((at, effect.clone()));
         }

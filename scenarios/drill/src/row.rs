@@ -130,7 +130,7 @@ pub(crate) struct Rows {
     pub(crate) all: Vec<Row>,
     /// The searches that have found no loss.
     pub(crate) fruitless: Vec<Row>,
-    /// The harms that the search of zones has found, and that no row has repeated, a sentence each.
+    /// The harms that the search of the whole cluster has found, and that no row has repeated, a sentence each.
     pub(crate) unrepeated: Vec<String>,
 }
 
@@ -162,9 +162,9 @@ impl Rows {
         Ok(rows)
     }
 
-    /// Adds the rows in which faults of zones do a harm that the sound cluster lacks.
+    /// Adds the rows in which faults of zones or of a coordinator do a harm that the sound cluster lacks.
     fn search_zones(&mut self, runner: &Runner<'_>, example: &Failure, causes: &mut Known) -> Result<(), RunError> {
-        runner.begin("searching the faults of zones".to_owned());
+        runner.begin("searching the whole cluster".to_owned());
         let mut found = runner.each(&zones::failures(runner, example, self)?, |_, failure| Row::of(runner, failure))?;
         experiment::explain(runner, &mut found, causes)?;
         // A milder sequence comes before the search's own, and need not do its harm.

@@ -13,7 +13,7 @@ use crate::load::{self, groups, request_timeout};
 use crate::placement::Internal;
 use crate::search::Action;
 use crate::settings::flush_every_write;
-use crate::zones::{Sequence, Sought};
+use crate::zones::{Hit, Sequence, Sought};
 
 /// Seconds that a process is down in a rolling restart, and from one stop to the next. That is no multiple of a usual heartbeat
 /// interval, or every stop would be noticed equally soon.
@@ -175,7 +175,8 @@ impl Failure {
             hiding.into_iter().rev().for_each(|(at, _)| _ = draft.workloads.remove(at));
         }
         self.sought.iter().for_each(|sought| sought.adapt(&mut draft, scenario));
-        self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, self.target.zone().is_some()));
+        let is_severe = self.target.zone().is_some() || self.sought.is_some();
+        self.probes.iter().for_each(|probe| probe.add(&mut draft, scenario, is_severe));
         draft
     }
 }
@@ -219,7 +220,7 @@ impl Times<'_> {
                 )));
             }
             Target::Zone(zone) => format!("rack:{zone}"),
-            Target::Zones(sequence) => return self.zones(sequence, failure).ok_or("no such zone is left"),
+            Target::Found(sequence) => return self.sequence(sequence, failure).ok_or("no such zone is left"),
             Target::Loss(cause, partition) => return Ok(self.loss(*cause, partition)),
         };
         let is_replicated = |own: &Partition| match scenario.cluster.replicas_of(&own.topic) {
@@ -303,7 +304,7 @@ impl Times<'_> {
     }
 
     /// Clients and leaders have given up on one zone before the next one fails, and one has returned before the next one does.
-    fn zones(&self, sequence: &Sequence, failure: &Failure) -> Option<Schedule> {
+    fn sequence(&self, sequence: &Sequence, failure: &Failure) -> Option<Schedule> {
         let (cluster, Pace { start, failover, silence, session, loading, replica_lag, .. }) =
             (&self.scenario.cluster, self.pace);
         let (step, turn, count) =
@@ -312,26 +313,32 @@ impl Times<'_> {
         let hold = if count == 1 { silence } else { failover };
         let (last, mut faults, mut latest) = (start + step * (count - 1), Vec::new(), 0);
         let names = |ids: &[u32]| Array::from_iter(ids.iter().map(|id| cluster.target_of(*id).to_string()));
-        for (nth, (action, zone)) in (0..).zip(&sequence.faults) {
+        for (nth, (action, hit)) in (0..).zip(&sequence.faults) {
             // A zone with two faults returns once, and its links after its machines.
-            let place = sequence.faults.iter().rposition(|(_, other)| other == zone)? as u64;
+            let place = sequence.faults.iter().rposition(|(_, other)| other == hit)? as u64;
             let turns = if sequence.returns_in_order { place } else { count - 1 - place };
             let (at, end) = (start + step * nth, last + hold + turn * turns + if place == nth { 0 } else { turn / 2 });
+            latest = latest.max(end);
+            let zone = match hit {
+                Hit::Broker { id, target } => {
+                    faults.extend(self.broker_fault(*action, (*id, target), at, end - at).faults);
+                    continue;
+                }
+                Hit::Zone(zone) => zone,
+            };
             let nodes = if *action == Action::ReplicationCut { cluster.brokers } else { cluster.nodes() };
             let (inside, outside): (Vec<_>, Vec<_>) = (1..=nodes).partition(|id| {
                 cluster.rack_of(*id) == Some(zone) && (*id <= cluster.brokers || !sequence.spares_controllers)
             });
             if action.stops_target() {
                 for id in &inside {
-                    let mut keys = table! { "broker" => cluster.target_of(*id).to_string(), "power" => "lost" };
-                    keys.extend(cluster.ephemeral_brokers().contains(id).then_some(("disk", "wiped")));
-                    faults.extend(Schedule::once(at, "crash", keys, end - at).faults);
+                    let target = cluster.target_of(*id).to_string();
+                    faults.extend(self.broker_fault(Action::PowerLoss, (*id, &target), at, end - at).faults);
                 }
             } else if !inside.is_empty() && !outside.is_empty() {
                 let sides = table! { "groups" => Array::from_iter([names(&inside), names(&outside)]) };
                 faults.extend(Schedule::once(at, "partition", sides, end - at).faults);
             }
-            latest = latest.max(end);
         }
         faults.first()?;
         if sequence.restarts_groups {
@@ -343,6 +350,19 @@ impl Times<'_> {
             }
         }
         Some(Schedule { faults, down: hold, end: last + hold, rest: latest + turn - last - hold })
+    }
+
+    fn broker_fault(&self, action: Action, (id, target): (u32, &str), at: u64, down: u64) -> Schedule {
+        match action {
+            Action::Crash => Schedule::of_broker(at, "crash", target, down),
+            Action::PowerLoss => {
+                let mut keys = table! { "broker" => target, "power" => "lost" };
+                keys.extend(self.scenario.cluster.ephemeral_brokers().contains(&id).then_some(("disk", "wiped")));
+                Schedule::once(at, "crash", keys, down)
+            }
+            Action::Isolation => Schedule::once(at, "partition", table! { "isolate" => target }, down),
+            Action::FailedCommit | Action::ReplicationCut => unreachable!("no row has this fault of a broker"),
+        }
     }
 
     fn restart_brokers(&self) -> Schedule {

@@ -1,8 +1,9 @@
-//! The rows of `zone-search`: the sequences of zone faults with which the search of the whole cluster has done harm.
+//! The rows of `zone-search`: the faults with which the search of the whole cluster has done harm. They are sequences of zone
+//! faults, and single faults of brokers that do harm through an internal topic.
 //!
 //! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
 
-use tribunal_language::internal::Cluster;
+use tribunal_language::internal::{Cluster, Commit};
 use tribunal_world::internal::RunError;
 
 use crate::failures::{Failure, Kind, Target};
@@ -12,15 +13,15 @@ use crate::placement::Internal;
 use crate::probes::{Probe, Reading};
 use crate::row::Rows;
 use crate::runner::Runner;
-use crate::search::{self, Action, Limits, Search, Subject, Witness};
+use crate::search::{self, Action, Answer, Limits, Search, Subject, Topic, TopicAnswers, Trial, Unit, Witness};
 
 /// More faults of zones harm a sound cluster too.
 const MAX_FAULTS: u8 = 2;
 
-/// Faults of zones, which all last until the last one has happened.
+/// Faults, which all last until the last one has happened.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Sequence {
-    pub(crate) faults: Vec<(Action, String)>,
+    pub(crate) faults: Vec<(Action, Hit)>,
     /// Whether the first zone to fail also returns first.
     pub(crate) returns_in_order: bool,
     /// Whether the dedicated controllers stay up, because their zones are not known.
@@ -29,12 +30,34 @@ pub(crate) struct Sequence {
     pub(crate) restarts_groups: bool,
 }
 
+/// What a fault hits.
+#[derive(Clone, PartialEq)]
+pub(crate) enum Hit {
+    /// The broker with this id in the search, and the target that stands for it in a scenario.
+    Broker {
+        id: u32,
+        target: String,
+    },
+    Zone(String),
+}
+
+impl Hit {
+    pub(crate) fn zone(&self) -> Option<&str> {
+        match self {
+            Hit::Broker { .. } => None,
+            Hit::Zone(zone) => Some(zone),
+        }
+    }
+}
+
 impl Sequence {
-    /// One with each kind of fault, which stands for the search until it has run. None without zones.
-    pub(crate) fn example(cluster: &Cluster) -> Option<Sequence> {
-        let zone = cluster.racks.first()?;
-        let faults = vec![(Action::Isolation, zone.clone()), (Action::PowerLoss, zone.clone())];
-        Some(Sequence { faults, returns_in_order: false, spares_controllers: false, restarts_groups: false })
+    /// One with each kind of fault, which stands for the search until it has run.
+    pub(crate) fn example(cluster: &Cluster) -> Sequence {
+        let faults = match cluster.racks.first().cloned().map(Hit::Zone) {
+            Some(zone) => vec![(Action::Isolation, zone.clone()), (Action::PowerLoss, zone)],
+            None => vec![(Action::PowerLoss, Hit::Broker { id: 1, target: "broker 1".to_owned() })],
+        };
+        Sequence { faults, returns_in_order: false, spares_controllers: false, restarts_groups: false }
     }
 }
 
@@ -54,13 +77,24 @@ pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> R
     let (drill, world) = (runner.drill, Some(runner.options.world_name));
     let subject = Subject::of(&drill.base.scenario, world);
     let sound = runner.variant(&drill.changes.resets()).map(|sound| Subject::of(&sound.scenario, world));
-    if sound.is_none_or(|sound| suffer_alike(&subject, &sound)) {
-        return Ok(Vec::new());
-    }
+    let Some(sound) = sound.filter(|sound| !suffer_alike(&subject, sound)) else { return Ok(Vec::new()) };
     let mut limits = Limits::of(MAX_FAULTS);
     (limits.hits_brokers, limits.jobs) = (false, runner.options.jobs.max(1));
+    let (mut search, internal) = (Search::new(limits), only_internal(&subject));
+    let mut found = Vec::from_iter(subject.topics.iter().zip(search.answers(&subject)?));
+    if (&subject.layout, &subject.offsets, &subject.transactions)
+        != (&sound.layout, &sound.offsets, &sound.transactions)
+    {
+        search.limits = Limits { required: 1, faults: 1, hits_brokers: true, ..limits };
+        for (topic, mut answers) in internal.topics.iter().zip(search.answers(&internal)?) {
+            // The rows of coordinators show their stops.
+            answers.retain(|(harm, unit), _| *unit == Unit::Brokers && !harm.is_stop());
+            add_skip(topic, &mut answers);
+            found.push((topic, answers));
+        }
+    }
     let mut all = Vec::<Failure>::new();
-    for (topic, answers) in subject.topics.iter().zip(Search::new(limits).answers(&subject)?) {
+    for (topic, answers) in found {
         let witnesses = answers.into_iter().filter_map(|((harm, _), answer)| Some((harm, answer.witness?)));
         for (harm, witness) in
             witnesses.flat_map(|(harm, own)| [milder(&own), Some(own)].map(|one| Some((harm, one?)))).flatten()
@@ -75,6 +109,39 @@ pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> R
         }
     }
     Ok(all)
+}
+
+/// The subject without the harms that the other rows show with one fault of a broker. An answer has only one witness, so these
+/// would hide the harms of the internal topics.
+fn only_internal(subject: &Subject) -> Subject {
+    let mut subject = subject.clone();
+    for topic in &mut subject.topics {
+        // Only a topic with a transactional producer can lose records through `__transaction_state`.
+        topic.writers.retain(|writer| writer.is_transactional);
+        // Its own partitions are to lose nothing.
+        topic.stored.durability.flushes = true;
+        topic.stored.durability.unclean_elections = false;
+        // A group that commits first skips records in any cluster.
+        for reader in topic.readers.iter_mut().filter(|reader| reader.commit == Commit::Before) {
+            reader.commit = Commit::After;
+        }
+    }
+    subject
+}
+
+/// A group that restarts without its commit skips records if it resets to the latest offset. The search's short trials can miss
+/// that, so the fault that loses a commit is tried with such a group too.
+fn add_skip(topic: &Topic, answers: &mut TopicAnswers) {
+    let key = |harm| (harm, Unit::Brokers);
+    let is_found =
+        |answer: &&Answer| answer.witness.as_ref().is_some_and(|own| own.trial.probe.internal_topic().is_some());
+    let found = |harm| answers.get(&key(harm)).filter(is_found);
+    if let Some(reader) = topic.readers.iter().find(|reader| !reader.resets_to_earliest)
+        && let (Some(mut answer), None) = (found(search::Harm::CommitLost).cloned(), found(search::Harm::Skipped))
+    {
+        answer.witness.iter_mut().for_each(|own| own.trial.probe = search::Probe::RestartedGroup(*reader));
+        answers.insert(key(search::Harm::Skipped), answer);
+    }
 }
 
 /// For two power losses, the same with the first zone only cut off. The search ends at the first sequence that does a harm, but
@@ -121,20 +188,32 @@ fn failure(
         search::Probe::Transactions => (Some(Internal::Transactions), Reading::Steady),
     };
     // The controller gives consecutive partitions their leaders in the zones in turn, so one of them has the search's list.
-    let partitions = partition.map_or(0..layout.zone_names().len(), |index| index..index + 1);
+    // The fault of a broker aims at its probe's coordinator, so one probe is enough.
+    let hits_zones = trial.faults.iter().all(|fault| matches!(fault.target, search::Target::Zone(_)));
+    let count = if hits_zones { layout.zone_names().len() } else { 1 };
+    let partitions = partition.map_or(0..count, |index| index..index + 1);
     let probes = partitions.filter_map(|index| Some(Probe { reading, ..Probe::on(cluster, internal?, index as u32)? }));
-    let zone = |fault: &search::Fault| match &fault.target {
-        search::Target::Zone(zone) => Some((fault.action, zone.clone())),
-        search::Target::Node(_) => None,
-    };
+    let probes = Vec::from_iter(probes);
+    let (mut faults, mut steps) = (Vec::new(), trial.steps(layout));
+    for (fault, step) in trial.faults.iter().zip(&mut steps) {
+        let hit = match &fault.target {
+            search::Target::Node(id) => {
+                let hit;
+                (hit, *step) = of_broker(cluster, trial, (fault.action, *id), probes.first()?)?;
+                hit
+            }
+            search::Target::Zone(zone) => Hit::Zone(zone.clone()),
+        };
+        faults.push((fault.action, hit));
+    }
     let sequence = Sequence {
-        faults: trial.faults.iter().map(zone).collect::<Option<_>>()?,
+        faults,
         returns_in_order: trial.returns_in_order,
         spares_controllers: layout.nodes().any(|id| layout.zone_of(id).is_none()),
         restarts_groups: harm == Harm::CommitLost || matches!(trial.probe, search::Probe::RestartedGroup(_)),
     };
     let has_only_acks_all = harm.is_stop() && hiding_stops(&runner.drill.base.scenario).next().is_some();
-    let mut title = trial.steps(layout).join(", then ");
+    let mut title = steps.join(", then ");
     title += match internal {
         Some(Internal::Offsets) if harm != Harm::Skipped => " (commits)",
         Some(Internal::Offsets) => " (groups)",
@@ -144,18 +223,38 @@ fn failure(
         None => "",
     };
     let (kind, target) = match harm.is_stop() {
-        true => (Kind::ZoneLoss, Target::Zone(sequence.faults[0].1.clone())),
-        false => (Kind::ZoneSearch, Target::Zones(sequence)),
+        true => (Kind::ZoneLoss, Target::Zone(sequence.faults[0].1.zone()?.to_owned())),
+        false => (Kind::ZoneSearch, Target::Found(sequence)),
     };
     let sought = Some(Sought { harm, internal, has_eligible_leaders: layout.eligible_leaders });
-    Some(Failure { kind, title, target, probes: probes.collect(), sought, has_only_acks_all, ..example.clone() })
+    Some(Failure { kind, title, target, probes, sought, has_only_acks_all, ..example.clone() })
+}
+
+/// What the fault of a node hits in a row, and the words for that fault. None if the row cannot have it.
+fn of_broker(cluster: &Cluster, trial: &Trial, (action, id): (Action, u32), probe: &Probe) -> Option<(Hit, String)> {
+    let what = match action {
+        Action::Crash => "crashes",
+        Action::PowerLoss => "loses power",
+        Action::Isolation => "is isolated",
+        // The first is no fault of a broker, and the second loses nothing until another fault follows.
+        Action::FailedCommit | Action::ReplicationCut => return None,
+    };
+    // Without replica lists, the probe's partition may have any leader.
+    let coordinator = format!("coordinator:{}", probe.name);
+    let (target, who) = match (id == trial.replicas[0], probe.internal) {
+        (true, Internal::Offsets) => (coordinator, "a group coordinator".to_owned()),
+        (true, Internal::Transactions) => (coordinator, "a transaction coordinator".to_owned()),
+        (false, _) if id <= cluster.brokers => (format!("broker {id}"), format!("broker {id}")),
+        (false, _) => return None,
+    };
+    Some((Hit::Broker { id, target }, format!("{who} {what}")))
 }
 
 /// Whether a row of `zone-loss` has the harm that a failure is to show.
 fn is_shown(runner: &Runner<'_>, rows: &Rows, failure: &Failure, topic: &str) -> bool {
-    if let (Target::Zones(Sequence { faults, .. }), Some(Sought { harm: Harm::Loss, .. })) =
+    if let (Target::Found(Sequence { faults, .. }), Some(Sought { harm: Harm::Loss, .. })) =
         (&failure.target, failure.sought)
-        && let [(Action::PowerLoss, zone)] = &faults[..]
+        && let [(Action::PowerLoss, Hit::Zone(zone))] = &faults[..]
     {
         return rows.tried().any(|row| row.failure.target == Target::Zone(zone.clone()) && row.has(Harm::Loss));
     }

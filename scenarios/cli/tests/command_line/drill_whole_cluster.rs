@@ -112,6 +112,37 @@ fn three_sound_zones_get_no_row_from_the_search() {
 }
 
 #[test]
+fn one_power_loss_loses_offsets_without_zones() {
+    let rest = "topic = [{ name = 'o', replication = 3 }]\n\
+                workload = [{ kind = 'producer', topic = 'o' }, { kind = 'group', group = 'g', topics = ['o'], from = 'latest' }]";
+    for (cluster, why) in [
+        (format!("internal_replication = 1, {SMALL}"), "has 1 replica (offsets.topic.replication.factor=1)"),
+        (
+            "offsets_min_insync = 2, assignment = { __consumer_offsets = [[1, 2, 3], [3]] }".to_owned(),
+            "/1 has one replica",
+        ),
+    ] {
+        let folder = folder_with("offsets", "c.toml", &format!("name = 's'\ncluster = {{ {cluster} }}\n{rest}"));
+        let line = "drill c.toml --only zone-search --no-remedies --seed 0 --out out";
+        let printed = out(&tribunal(&folder, &Vec::from_iter(line.split(' '))));
+        let risk = printed.lines().find(|line| line.contains("risk 1: consumers skip records: __consumer_offsets"));
+        assert!(risk.is_some_and(|risk| risk.ends_with(why)), "{printed}");
+        assert!(
+            printed.contains("committed offsets are lost in 1") && printed.contains("  lost commits  "),
+            "{printed}"
+        );
+    }
+}
+
+#[test]
+fn compaction_hides_no_loss() {
+    let rest = "topic = [{ name = 'o', cleanup = 'compact' }]\n\
+                workload = [{ kind = 'producer', topic = 'o', rate = '5/s', keys = 3 }]";
+    let found = drill("compacted", SMALL, rest, "--only broker-power-loss --no-remedies");
+    assert!(found["risks"][0]["harm"] == "loss" && says(&found["notes"], "compaction hides no loss"), "{found}");
+}
+
+#[test]
 fn a_wait_that_outlasts_its_failure_is_no_stop() {
     let rest = "topic = [{ name = 'o', replication = 3, partitions = 3 }]\n\
                 workload = [{ kind = 'producer', topic = 'o', rate = '3/s', \
