@@ -13,7 +13,7 @@ use crate::placement::Internal;
 use crate::probes::{Probe, Reading};
 use crate::row::Rows;
 use crate::runner::Runner;
-use crate::search::{self, Action, Answer, Limits, Search, Subject, Topic, TopicAnswers, Trial, Unit, Witness};
+use crate::search::{self, Action, Limits, Search, Subject, Trial, Unit, Witness};
 
 /// More faults of zones harm a sound cluster too.
 const MAX_FAULTS: u8 = 2;
@@ -89,7 +89,6 @@ pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> R
         for (topic, mut answers) in internal.topics.iter().zip(search.answers(&internal)?) {
             // The rows of coordinators show their stops.
             answers.retain(|(harm, unit), _| *unit == Unit::Brokers && !harm.is_stop());
-            add_skip(topic, &mut answers);
             found.push((topic, answers));
         }
     }
@@ -129,21 +128,6 @@ fn only_internal(subject: &Subject) -> Subject {
     subject
 }
 
-/// A group that restarts without its commit skips records if it resets to the latest offset. The search's short trials can miss
-/// that, so the fault that loses a commit is tried with such a group too.
-fn add_skip(topic: &Topic, answers: &mut TopicAnswers) {
-    let key = |harm| (harm, Unit::Brokers);
-    let is_found =
-        |answer: &&Answer| answer.witness.as_ref().is_some_and(|own| own.trial.probe.internal_topic().is_some());
-    let found = |harm| answers.get(&key(harm)).filter(is_found);
-    if let Some(reader) = topic.readers.iter().find(|reader| !reader.resets_to_earliest)
-        && let (Some(mut answer), None) = (found(search::Harm::CommitLost).cloned(), found(search::Harm::Skipped))
-    {
-        answer.witness.iter_mut().for_each(|own| own.trial.probe = search::Probe::RestartedGroup(*reader));
-        answers.insert(key(search::Harm::Skipped), answer);
-    }
-}
-
 /// For two power losses, the same with the first zone only cut off. The search ends at the first sequence that does a harm, but
 /// this one needs only one zone to lose power, and has another remedy.
 fn milder(witness: &Witness) -> Option<Witness> {
@@ -170,6 +154,8 @@ fn failure(
 ) -> Option<Failure> {
     let (cluster, layout) = (&runner.drill.base.scenario.cluster, &subject.layout);
     let harm = match harm {
+        // The producers of a drill run throughout.
+        _ if trial.is_early => return None,
         search::Harm::Lost => Harm::Loss,
         search::Harm::CommitLost => Harm::CommitLost,
         search::Harm::Skipped => Harm::Skipped,
