@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use toml_edit::Array;
 use tribunal_language::internal::{Aspect, Cluster, Diagnostics, Scenario, Source, Topic, Workload};
 use tribunal_reports::words::list;
 
@@ -33,6 +34,8 @@ pub(crate) struct Base {
     /// The cluster as the user has it, with the replica lists of all topics.
     pub(crate) whole: Cluster,
     pub(crate) chosen: Chosen,
+    /// The zones that hold one controller each, because its real zone is unknown. No fault hits them.
+    pub(crate) spared_zones: Vec<String>,
     /// The keys that the user has written and the drill does not follow, a sentence each.
     pub(crate) unused_keys: Vec<String>,
     /// Whatever else differs from the user's input.
@@ -51,6 +54,7 @@ impl Base {
             whole: scenario.cluster.clone(),
             chosen: Chosen::of(&scenario, origin),
             scenario,
+            spared_zones: Vec::new(),
             unused_keys: Vec::new(),
             notes: Vec::new(),
         };
@@ -62,6 +66,7 @@ impl Base {
         base.chosen.has_controllers =
             !base.draft.cluster.contains_key("controllers") && (1..cluster.brokers).contains(&cluster.controllers);
         base.state_sizes();
+        base.separate_unknown_controllers();
         base.draft.cluster.insert("fault_atlas", false.into());
         base.resolve_paths(Path::new(source.name()).parent().unwrap_or(Path::new("")));
         if !is_whole {
@@ -146,6 +151,22 @@ impl Base {
             });
             draft.topics.push(table! { "name" => name, "partitions" => i64::from(brokers), "replication" => 3 });
             notes.push(format!("the topic {name} is added, and stands for those that you create with three replicas"));
+        }
+    }
+
+    /// A scenario spreads controllers without racks over the brokers' zones. With two zones one of them then has the majority,
+    /// which the user's files do not say, and whose stop would hide what the zone does to the replicas.
+    fn separate_unknown_controllers(&mut self) {
+        let cluster = &self.whole;
+        let is_unknown = cluster.deployment.is_some() && cluster.controller_racks.is_none() && cluster.controllers == 0;
+        if is_unknown && cluster.voters() > 2 && !cluster.racks_that_hold_the_quorum().is_empty() {
+            self.spared_zones.extend((1..=cluster.voters()).map(|nth| format!("zone-of-controller-{nth}")));
+            self.draft.cluster.insert("controller_racks", Array::from_iter(&self.spared_zones).into());
+            self.notes.push(format!(
+                "the files do not name the zones of the {}s, so no fault of a zone hits them; in only two zones, one would hold \
+                 their majority",
+                self.voter()
+            ));
         }
     }
 

@@ -159,7 +159,7 @@ impl<'e> Experiment<'e> {
             .then(|| self.runner.variant(changes))
             .flatten()
             .into_iter()
-            .flat_map(|variant| failures::all(&variant.scenario));
+            .flat_map(|variant| failures::all(&self.runner.drill.base, &variant.scenario));
         let others = all.filter(|other| other.kind == own.kind && other.target != own.target);
         let moved = |other: Failure| match own.sought {
             Some(_) => Failure { name: format!("{}-{}", own.name, other.name), target: other.target, ..own.clone() },

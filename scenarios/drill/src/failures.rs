@@ -5,6 +5,7 @@ use tribunal_contract::StableSort;
 use tribunal_language::internal::{Commit, Scenario};
 
 use crate::aims::{self, Aim, Partition};
+use crate::base::Base;
 use crate::causes::Cause;
 use crate::load::{groups, hiding_stops, producers, weak_acks};
 use crate::placement::Internal;
@@ -130,11 +131,14 @@ impl Kind {
     }
 }
 
-pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
+/// The failures of the base's scenario, or of a variant of it.
+pub(crate) fn all(base: &Base, scenario: &Scenario) -> Vec<Failure> {
     let mut all = Vec::new();
     for &kind in Kind::value_variants() {
         let word = kind.to_possible_value().expect("no kind is skipped").get_name().to_owned();
-        let usual = targets(kind, scenario).into_iter().map(|(target, who)| (target, kind.title(&who), false));
+        let mut usual = targets(kind, scenario);
+        usual.retain(|(target, _)| !matches!(target, Target::Zone(zone) if base.spared_zones.contains(zone)));
+        let usual = usual.into_iter().map(|(target, who)| (target, kind.title(&who), false));
         let hidden = hidden_stops(kind, scenario).into_iter().map(|(target, title)| (target, title, true));
         for (nth, (target, title, has_only_acks_all)) in (1..).zip(usual.chain(hidden)) {
             // The name of a rack or topic need not be a valid name of a scenario.

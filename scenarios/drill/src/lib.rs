@@ -118,7 +118,8 @@ impl Drill {
     pub fn new(source: Source, origin: Origin, is_whole: bool, has_real_brokers: bool) -> Result<Drill, Diagnostics> {
         let base = Base::of(source, origin, is_whole)?;
         let (changes, sound) = Changes::of(&base, has_real_brokers);
-        let (pace, failures) = (Pace::of([&base.scenario, &sound], has_real_brokers), failures::all(&base.scenario));
+        let (pace, failures) =
+            (Pace::of([&base.scenario, &sound], has_real_brokers), failures::all(&base, &base.scenario));
         Ok(Drill { base, changes, pace, failures, has_real_brokers })
     }
 
@@ -176,7 +177,7 @@ impl Drill {
     /// Runs the failures, and finds the risks. [`Report::write`] writes their files.
     pub fn run<'d>(&'d self, options: &'d Options<'d>) -> Result<Report<'d>, RunError> {
         let runner = Runner::new(self, options);
-        let (rows, all) = (Rows::of(&runner)?, failures::all(&self.base.scenario));
+        let (rows, all) = (Rows::of(&runner)?, failures::all(&self.base, &self.base.scenario));
         let (by_design, mut risks): (Vec<_>, Vec<_>) =
             risks::ranked(self, &rows).into_iter().partition(|risk| risk.cause.is_by_design());
         let mut shorter_waits = None;

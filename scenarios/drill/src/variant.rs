@@ -169,7 +169,7 @@ impl Editor<'_> {
 
     /// Gives the nodes at these positions the zones in turn, if there are any. Returns the words for that.
     fn spread(&mut self, key: &str, positions: std::ops::Range<u32>) -> String {
-        let mut zones = self.base.scenario.cluster.rack_names();
+        let mut zones = self.base.whole.rack_names();
         if zones.is_empty() {
             return String::new();
         }

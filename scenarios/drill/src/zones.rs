@@ -75,8 +75,17 @@ pub(crate) struct Sought {
 /// The failures that the search finds, except for those that `rows` show already. `example` is the row that stood for them.
 pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> Result<Vec<Failure>, RunError> {
     let (drill, world) = (runner.drill, Some(runner.options.world_name));
-    let subject = Subject::of(&drill.base.scenario, world);
-    let sound = runner.variant(&drill.changes.resets()).map(|sound| Subject::of(&sound.scenario, world));
+    let of = |scenario: &_| {
+        let mut subject = Subject::of(scenario, world);
+        subject
+            .layout
+            .zones
+            .iter_mut()
+            .for_each(|zone| _ = zone.take_if(|zone| drill.base.spared_zones.contains(zone)));
+        subject
+    };
+    let subject = of(&drill.base.scenario);
+    let sound = runner.variant(&drill.changes.resets()).map(|sound| of(&sound.scenario));
     let Some(sound) = sound.filter(|sound| !suffer_alike(&subject, sound)) else { return Ok(Vec::new()) };
     let mut limits = Limits::of(MAX_FAULTS);
     (limits.hits_brokers, limits.jobs) = (false, runner.options.jobs.max(1));

@@ -167,6 +167,8 @@ impl<'s> Container<'s> {
         let mut node =
             Node { defaults, release, metadata_version: script.metadata_version(), ..Node::new(name, settings) };
         node.remarks.extend(&remarks);
+        let folders = node.settings.get("log.dirs").or(node.settings.get("log.dir")).unwrap_or(image.log_folder());
+        node.is_ephemeral = folders.split(',').any(|folder| service.is_in_memory(folder.trim()));
         Ok(Container { service, image, variables, script, has_unread_script, node })
     }
 

@@ -84,6 +84,16 @@ pub(crate) fn is_tool_name(name: &str) -> bool {
 }
 
 impl Image {
+    /// The folder of the logs, unless `log.dirs` is set.
+    pub(crate) fn log_folder(self) -> &'static str {
+        match self {
+            Image::Bitnami => "/bitnami/kafka/data",
+            Image::Confluent | Image::ConfluentLocal => "/var/lib/kafka/data",
+            Image::EditsSample => "/kafka/data",
+            _ => "/tmp/kafka-logs",
+        }
+    }
+
     pub(crate) fn of(reference: &str) -> Image {
         let reference = reference.to_lowercase();
         let (owner, name) = reference.rsplit_once('/').unwrap_or(("", &reference));

@@ -30,6 +30,8 @@ pub(crate) struct Service {
     pub(crate) profiles: Vec<String>,
     /// By the path in the container.
     pub(crate) mounts: SortedMap<String, Mount>,
+    /// The folders in the container that are in memory.
+    tmpfs: SortedSet<String>,
     /// The variables whose default was used.
     pub(crate) defaulted: SortedSet<String>,
     /// The environment files that could not be read.
@@ -54,12 +56,22 @@ pub(crate) enum Mount {
     Content(String),
     /// A named volume, whose content is unknown.
     Volume,
+    /// A volume of the type `tmpfs`.
+    Memory,
 }
 
 impl Service {
     /// The environment of its containers.
     pub(crate) fn variables(&self) -> Variables {
         [&self.from_image, &self.from_files, &self.environment].into_iter().flat_map(Variables::clone).collect()
+    }
+
+    /// Whether a folder of the container is in memory. The innermost mount decides.
+    pub(crate) fn is_in_memory(&self, folder: &str) -> bool {
+        let of_volumes = self.mounts.iter().map(|(target, mount)| (target, *mount == Mount::Memory));
+        let all = of_volumes.chain(self.tmpfs.iter().map(|target| (target, true)));
+        let around = all.filter(|(target, _)| Path::new(folder).starts_with(target));
+        around.max_by_key(|(target, _)| target.len()).is_some_and(|(_, is_in_memory)| is_in_memory)
     }
 
     /// Whether it has an image to start from.
@@ -95,6 +107,7 @@ impl Service {
                 "healthcheck" => self.health_check.clear(),
                 "links" => self.links.clear(),
                 "profiles" => self.profiles.clear(),
+                "tmpfs" => self.tmpfs.clear(),
                 "volumes" => self.mounts.retain(|_, mount| matches!(mount, Mount::Config(_))),
                 _ => {}
             }
@@ -153,6 +166,9 @@ impl Service {
             }
             "profiles" => self.profiles.extend(owned(value)),
             "scale" => self.replicas = owned(value).pop(),
+            "tmpfs" => {
+                self.tmpfs.extend(value.texts().iter().filter_map(|own| own.split(':').next()).map(str::to_owned))
+            }
             "volumes" => self.mounts.extend(value.items().iter().filter_map(|volume| mount(volume, folder))),
             _ => {}
         }
@@ -179,6 +195,9 @@ fn assign(into: &mut Variables, from: &Yaml, outer: &Variables) {
 }
 
 fn mount(volume: &Yaml, folder: &Path) -> Option<(String, Mount)> {
+    if volume["type"].text() == Some("tmpfs") {
+        return Some((volume["target"].text()?.trim_end_matches('/').to_owned(), Mount::Memory));
+    }
     let (source, target) = match volume.text() {
         Some(short) => short.rfind(":/").and_then(|at| Some((&short[..at], short[at + 1..].split(':').next()?)))?,
         None => (volume["source"].text()?, volume["target"].text()?),

@@ -222,7 +222,7 @@ fn server_keys(name: &str, service: &Service, server: Server, remarks: &mut Rema
                 scripts.extend(entries.flatten().map(|entry| (entry.file_name(), entry.path())))
             }
             (Mount::Path(file), Some(name)) if file.is_file() => _ = scripts.insert(name.into(), file.clone()),
-            (Mount::Volume, None) => {}
+            (Mount::Volume | Mount::Memory, None) => {}
             _ => remarks.list("mounts of servers that are left out", format!("{target} of {name}")),
         }
     }

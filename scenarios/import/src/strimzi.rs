@@ -313,6 +313,13 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
             ..Node::new(name, settings.clone())
         });
     }
+    if !kafka["rack"].is_set() {
+        if cluster.nodes.iter().any(|node| node.is_broker() && node.racks == Racks::None) {
+            cluster.nodes.iter_mut().for_each(|node| node.racks = Racks::None);
+        } else if !cluster.nodes.is_empty() {
+            cluster.remarks.risk(WITHOUT_RACK, first.name());
+        }
+    }
     cluster.has_zookeeper &= cluster.count(&[Role::Combined, Role::Controller]) == 0;
     let zookeeper = &first.yaml["spec"]["zookeeper"];
     cluster.zookeepers = zookeeper["replicas"].number();
@@ -323,10 +330,17 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
     Ok(cluster)
 }
 
-/// A pod's rack is a variable, or a label of its Kubernetes node, which only a node affinity tells beforehand.
+const WITHOUT_RACK: &str = "the runs spread replicas over the pools' zones, but Kafka may put all replicas of a partition into one \
+    zone, because spec.kafka.rack is not set";
+
+/// A pod's rack is a variable, or a label of its Kubernetes node, which only a node affinity tells beforehand. A pod that is
+/// bound to a zone fails with it, even if Kafka does not know that zone.
 fn racks(rack: &Yaml, pod: &Yaml, container: &Yaml) -> Racks {
     if !rack.is_set() {
-        Racks::None
+        match affinity::zones(&pod["affinity"], "topology.kubernetes.io/zone") {
+            Racks::Zones => Racks::None,
+            named => named,
+        }
     } else if rack["envVarName"].is_set() {
         let variable = container["env"].items().iter().rfind(|variable| variable["name"] == rack["envVarName"]);
         variable.and_then(|one| one["value"].text()).map_or(Racks::Zones, |name| Racks::Named(vec![name.to_owned()]))

@@ -111,13 +111,14 @@ fn a_remedy_changes_the_topic_that_overrides_and_names_what_it_makes_worse() {
 }
 
 #[test]
-fn a_guess_and_the_release_are_named_and_managed_controllers_get_no_remedy() {
+fn the_release_is_named_and_no_risk_rests_on_guessed_controllers() {
     let text = r#"{"ClusterInfo": {"NumberOfBrokerNodes": 2, "BrokerNodeGroupInfo": {"ZoneIds": ["z1", "z2"]},
                    "CurrentBrokerSoftwareInfo": {"KafkaVersion": "3.6.0"}}}"#;
     let folder = folder_with("guess", "msk.json", text);
     assert!(tribunal(&folder, &["new", "c", "--from", "msk.json"]).status.success());
-    let first = &answer(&folder, "c.toml --only zone-loss")["risks"][0];
-    assert!(says(&first["text"], "controllers are in zone z1 (assumed:") && first["remedy"].is_null(), "{first}");
+    let found = answer(&folder, "c.toml --only zone-loss");
+    assert!(found["risks"][0].is_object() && !says(&found["risks"], "controllers are in zone"), "{found}");
+    assert!(says(&found, "so no fault of a zone hits them") && !says(&found, "zone-of-controller"), "{found}");
     assert!(fs::read_to_string(folder.join("out/drill.html")).unwrap().contains("--world kafka:3.6.0 --deterministic"));
 }
 

@@ -99,7 +99,9 @@ fn a_producer_that_starts_and_a_pipeline_depend_on_more_than_their_partitions() 
 #[test]
 fn an_old_release_takes_no_writes_below_its_minimum() {
     let text = "cluster = { deployment = { release = '3.4.1' }, settings = { 'min.insync.replicas' = 2 } }\ntopic = [{ name = 't' }]";
-    assert_eq!(check("old-minimum", text, "1")[0]["always"]["harm"], "writes-stop");
+    let answer = check("old-minimum", text, "1000").remove(0);
+    assert_eq!(answer["always"]["harm"], "writes-stop");
+    assert!(answer["remedies"].to_string().contains("3 replicas for each partition of the topic"), "{answer}");
 }
 
 #[test]

@@ -92,6 +92,14 @@ pub fn candidates(subject: &Subject, faults: u8, unchangeable: &[Aspect]) -> Vec
 impl Change {
     /// Applies it. Returns it in Kafka's terms, unless it has changed nothing.
     pub fn apply(self, subject: &mut Subject) -> Option<String> {
+        let step = self.apply_to_settings(subject);
+        let mut stops = std::mem::take(&mut subject.topics[0].stops);
+        stops.retain(|stop| stop.needs.0.of(subject).0.sizes().first().is_some_and(|fewest| *fewest < stop.needs.1));
+        subject.topics[0].stops = stops;
+        step
+    }
+
+    fn apply_to_settings(self, subject: &mut Subject) -> Option<String> {
         let (topic, layout) = (&mut subject.topics[0], &mut subject.layout);
         match self {
             Change::SafeProducers => {

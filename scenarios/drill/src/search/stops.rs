@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tribunal_language::internal::{Acks, Cluster, Scenario, Topic};
 use tribunal_reports::words::count;
 
+use super::changes::Whose;
 use super::harm::Harm;
 use super::subject::Writer;
 use crate::base::Origin;
@@ -15,19 +16,36 @@ const MIN_INSYNC: &str = "min.insync.replicas";
 /// From this release on, a partition needs no more in-sync replicas than it has replicas.
 const CAPS_MINIMUM: (u32, u32) = (3, 7);
 
-/// Those of the internal topics, each with the reason.
-pub(super) fn of_cluster(scenario: &Scenario, release: Option<(u32, u32)>) -> Vec<(Harm, String)> {
+/// A stop that needs no fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stop {
+    pub(super) harm: Harm,
+    pub(super) why: String,
+    /// The topic that causes it, and the replicas for each partition with which it ends.
+    pub(super) needs: (Whose, u32),
+}
+
+/// Those of the internal topics.
+pub(super) fn of_cluster(scenario: &Scenario, release: Option<(u32, u32)>) -> Vec<Stop> {
     let (cluster, chosen) = (&scenario.cluster, Chosen::of(scenario, Origin::Written));
-    let of_offsets = cluster.settings.get(MIN_INSYNC).unwrap_or(cluster.offsets_min_insync);
+    let of_offsets = minimum_of_offsets(cluster);
     let of_transactions = cluster.settings.get("transaction.state.log.min.isr").unwrap_or(1);
     let all = [
-        (Harm::ConsumersStop, Internal::Offsets, [cluster.offsets_replicas()[0], of_offsets]),
-        (Harm::TransactionsStop, Internal::Transactions, [cluster.transaction_replicas()[0], of_transactions]),
+        (Harm::ConsumersStop, Whose::Offsets, Internal::Offsets, [cluster.offsets_replicas()[0], of_offsets]),
+        (
+            Harm::TransactionsStop,
+            Whose::Transactions,
+            Internal::Transactions,
+            [cluster.transaction_replicas()[0], of_transactions],
+        ),
     ];
-    let why = |topic: Internal, sizes| {
-        chosen.why_missing(topic, cluster.brokers).or_else(|| refusal(topic.name(), sizes, release))
+    let stop = |(harm, whose, topic, sizes): (Harm, Whose, Internal, [u32; 2])| {
+        let missing = chosen.why_missing(topic, cluster.brokers).zip(chosen.in_force(topic.settings()[0]));
+        let (why, replicas) = missing
+            .or_else(|| Some((refusal(&format!("a partition of {}", topic.name()), sizes, release)?, sizes[1])))?;
+        Some(Stop { harm, why, needs: (whose, replicas) })
     };
-    all.into_iter().filter_map(|(harm, topic, sizes)| Some((harm, why(topic, sizes)?))).collect()
+    all.into_iter().filter_map(stop).collect()
 }
 
 /// That of a topic's own writes.
@@ -36,17 +54,29 @@ pub(super) fn of_topic(
     topic: &Topic,
     writers: &BTreeSet<Writer>,
     release: Option<(u32, u32)>,
-) -> Option<(Harm, String)> {
+) -> Option<Stop> {
     writers.iter().find(|writer| writer.acks == Acks::All)?;
-    let shortest = cluster.replicas_of(&topic.name).and_then(|lists| lists.iter().map(|list| list.len() as u32).min());
-    let sizes = [shortest.unwrap_or(topic.replication), topic.settings.get(MIN_INSYNC).unwrap_or(topic.min_insync)];
-    Some((Harm::WritesStop, refusal("the topic", sizes, release)?))
+    let lists = cluster.replicas_of(&topic.name).into_iter().flatten().enumerate();
+    let shortest =
+        lists.map(|(index, list)| (list.len() as u32, format!("{}/{index}", topic.name))).min_by_key(|own| own.0);
+    let (replicas, whose) = shortest.unwrap_or((topic.replication, "a partition of the topic".to_owned()));
+    let why = refusal(&whose, [replicas, stated_minimum(topic)], release)?;
+    Some(Stop { harm: Harm::WritesStop, why, needs: (Whose::Topic, stated_minimum(topic)) })
 }
 
-fn refusal(topic: &str, [replicas, minimum]: [u32; 2], release: Option<(u32, u32)>) -> Option<String> {
+/// `min.insync.replicas` as the user has it. It applies in full once a remedy has added replicas.
+pub(super) fn stated_minimum(topic: &Topic) -> u32 {
+    topic.settings.get(MIN_INSYNC).unwrap_or(topic.min_insync)
+}
+
+/// The same for `__consumer_offsets`.
+pub(super) fn minimum_of_offsets(cluster: &Cluster) -> u32 {
+    let is_lowered = cluster.offsets_min_insync >= cluster.offsets_replicas()[0];
+    cluster.settings.get(MIN_INSYNC).filter(|_| is_lowered).unwrap_or(0).max(cluster.offsets_min_insync)
+}
+
+fn refusal(partition: &str, [replicas, minimum]: [u32; 2], release: Option<(u32, u32)>) -> Option<String> {
     let (major, minor) = release.filter(|release| *release < CAPS_MINIMUM && minimum > replicas)?;
     let replicas = count(replicas.into(), "replica");
-    Some(format!(
-        "Kafka {major}.{minor} refuses writes to a partition of {topic} with {replicas} and {MIN_INSYNC}={minimum}"
-    ))
+    Some(format!("Kafka {major}.{minor} refuses writes to {partition} with {replicas} and {MIN_INSYNC}={minimum}"))
 }

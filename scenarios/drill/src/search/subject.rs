@@ -100,8 +100,8 @@ pub struct Topic {
     pub readers: Vec<Reader>,
     /// Whether a group may read it. That is not so if the file has only consumers without a group.
     pub has_group: bool,
-    /// The stops that need no fault, each with the reason.
-    pub stops: Vec<(Harm, String)>,
+    /// The stops that need no fault.
+    pub stops: Vec<stops::Stop>,
     /// The client libraries that write it.
     pub writing_clients: BTreeSet<Client>,
     /// Those that read it.
@@ -217,7 +217,17 @@ impl Reader {
 impl Topic {
     /// Why a stop needs no fault, if that is so.
     pub fn always(&self, harm: Harm) -> Option<&str> {
-        self.stops.iter().find(|(own, _)| *own == harm).map(|(_, why)| why.as_str())
+        self.stops.iter().find(|stop| stop.harm == harm).map(|stop| stop.why.as_str())
+    }
+
+    /// The first stop that its clients have without any fault, with the reason.
+    pub fn certain_stop(&self) -> Option<(Harm, &str)> {
+        let needed = [
+            (Harm::WritesStop, true),
+            (Harm::ConsumersStop, self.has_group),
+            (Harm::TransactionsStop, self.needs_transactions()),
+        ];
+        needed.into_iter().find_map(|(harm, is_needed)| Some((harm, self.always(harm).filter(|_| is_needed)?)))
     }
 
     /// Whether one of its producers or groups stops if transactions do.
@@ -379,7 +389,7 @@ impl Subject {
         let internal = |name, setting, durability| {
             Stored::of(cluster, name, factor(setting).unwrap_or(3).min(layout.brokers), durability)
         };
-        let of_offsets = Durability { min_insync: cluster.offsets_min_insync, unclean_elections, flushes };
+        let of_offsets = Durability { min_insync: stops::minimum_of_offsets(cluster), unclean_elections, flushes };
         let min_insync = cluster.settings.get("transaction.state.log.min.isr").unwrap_or(2);
         let of_transactions = Durability { min_insync, unclean_elections: false, flushes };
         let transactions = internal(Assignment::TRANSACTIONS, TRANSACTION_REPLICAS, of_transactions);
@@ -483,6 +493,13 @@ fn topics(scenario: &Scenario, release: Option<(u32, u32)>, notes: &mut Vec<Stri
             _ => format!("a topic without a {client} of its own is checked with each {client} of the file"),
         }));
     }
+    for workload in &scenario.workloads {
+        if let Workload::Group(Group { group, to: Some(to), .. }) = workload {
+            notes.push(format!(
+                "the group {group} writes to {to}, so it also stops where the answer for {to} says that writes stop"
+            ));
+        }
+    }
     all_writers.0.extend(all_writers.0.is_empty().then_some(Writer::USUAL));
     all_groups.0.extend(all_groups.0.is_empty().then_some(Reader::USUAL));
     let of_cluster = stops::of_cluster(scenario, release);
@@ -491,7 +508,7 @@ fn topics(scenario: &Scenario, release: Option<(u32, u32)>, notes: &mut Vec<Stri
         let Clients(readers, reading_clients) = readers.get(&*topic.name).unwrap_or(&all_groups).clone();
         let flushes = topic.flush.unwrap_or(scenario.cluster.flush) == FlushPolicy::EveryWrite;
         let durability =
-            Durability { min_insync: topic.min_insync, unclean_elections: topic.unclean_election, flushes };
+            Durability { min_insync: stops::stated_minimum(topic), unclean_elections: topic.unclean_election, flushes };
         Topic {
             name: topic.name.clone(),
             stored: Stored::of(&scenario.cluster, &topic.name, topic.replication, durability),

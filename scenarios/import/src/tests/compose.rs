@@ -239,3 +239,19 @@ fn a_dockerfile_completes_its_service() {
     services(flags, &beside).topics("orders:8:2:2");
     services("  kafka: {build: gone}\n  web: {build: gone}", &[]).shape(1, 3, "").says("may hold further settings");
 }
+
+#[test]
+fn logs_in_memory_are_ephemeral() {
+    let broker = |id, keys| {
+        format!(
+            "  k{id}: {{image: apache/kafka, environment: {{KAFKA_NODE_ID: {id}, KAFKA_LOG_DIRS: /data/logs}}, {keys}}}\n"
+        )
+    };
+    let all = [
+        broker(1, "tmpfs: '/data:size=1g'"),
+        broker(2, "volumes: [{type: tmpfs, target: /data/logs}]"),
+        broker(3, "tmpfs: [/data], volumes: ['kept:/data/logs']"),
+        broker(4, "tmpfs: [/data/log]"),
+    ];
+    services(&all.concat(), &[]).writes("ephemeral_brokers = [1, 2]");
+}

@@ -118,3 +118,18 @@ fn forbidden_settings_are_left_out() {
 fn controllers_alone_are_no_cluster() {
     refused("k.yaml", &zoned("", "").replace("broker, controller", "controller"), "k has no broker in these files");
 }
+
+#[test]
+fn pools_keep_their_zones_without_rack() {
+    let pool = |zone: &str| {
+        let terms =
+            format!("[{{matchExpressions: [{{key: topology.kubernetes.io/zone, operator: In, values: [{zone}]}}]}}]");
+        let affinity = format!(
+            "{{nodeAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: {{nodeSelectorTerms: {terms}}}}}}}"
+        );
+        let spec = format!("{{replicas: 2, roles: [broker, controller], template: {{pod: {{affinity: {affinity}}}}}}}");
+        resource("KafkaNodePool", zone, "c", &spec)
+    };
+    let text = [resource("Kafka", "c", "c", "{kafka: {}}"), pool("a"), pool("b")].concat();
+    import(&[("k.yaml", &text)]).shape(4, 4, "a a b b").says("spec.kafka.rack is not set");
+}

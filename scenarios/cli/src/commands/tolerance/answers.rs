@@ -94,6 +94,7 @@ impl Cell {
         let holds = faults(self.needs_faults.saturating_sub(1));
         match (self.faults(), self.is_cut_short) {
             (Some(found), _) if found <= self.needs_faults => format!("after {}", faults(found)),
+            (Some(found), _) if self.needs_faults <= 1 => format!("after {}; fewer may suffice", faults(found)),
             (Some(found), _) => format!("after {}; fewer may suffice, but not {holds}", faults(found)),
             (None, false) => format!("never, with up to {holds}"),
             (None, true) => format!("not with up to {holds}; the search with more was cut short"),
@@ -181,14 +182,7 @@ impl<'s> Checked<'s> {
         for (topic, answers) in subject.topics.iter().zip(&of_cluster) {
             let lines = lines(subject, topic, answers, (searches, None))?;
             let (names, states) = (vec![&*topic.name], searches.partitions.states);
-            let needed = [
-                (Harm::WritesStop, true),
-                (Harm::ConsumersStop, topic.has_group),
-                (Harm::TransactionsStop, topic.needs_transactions()),
-            ];
-            let always = needed
-                .into_iter()
-                .find_map(|(harm, is_needed)| Some((harm, topic.always(harm).filter(|_| is_needed)?)));
+            let always = topic.certain_stop();
             let checked = Checked { topic, names, lines, always, states, remedies: Remedies::default() };
             match all.iter_mut().find(|known| known.is_like(&checked)) {
                 Some(known) => known.names.push(&topic.name),

@@ -38,10 +38,9 @@ pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mu
     for checked in all {
         progress::stage(format!("trying remedies for {}", checked.topic.name));
         let (subject, tolerated) = (context.subject.with_only(checked.topic), context.tolerated);
-        let mut goals = vec![(Vec::from_iter(checked.counted().map(|line| line.harm)), tolerated)];
+        let counts = |harm: &Harm| *harm != Harm::TransactionsStop || checked.topic.needs_transactions();
+        let mut goals = vec![(Vec::from_iter(Harm::ALL.into_iter().filter(counts)), tolerated)];
         let (ways, effect) = match checked.verdict(tolerated).0 {
-            // Its reason says what the cluster needs first.
-            _ if checked.always.is_some() => continue,
             Exit::Violation => (
                 candidates(&subject, tolerated, &context.deployment.unchangeable),
                 format!("it then tolerates {}", faults(tolerated)),
@@ -97,7 +96,9 @@ impl Trials<'_> {
     fn helps(&mut self, changes: &[Change]) -> Result<bool, String> {
         let (subject, _) = self.apply(changes);
         let topic = &subject.topics[0];
-        if topic.stored.replication > tribunal_checker::tolerance::Settings::MOST_REPLICAS.into() {
+        if topic.certain_stop().is_some()
+            || topic.stored.replication > tribunal_checker::tolerance::Settings::MOST_REPLICAS.into()
+        {
             return Ok(false);
         }
         for (harms, most) in &self.goals {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use tribunal_contract::StableSort;
 use tribunal_drill::search::Unit;
-use tribunal_reports::words::{count, list};
+use tribunal_reports::words::count;
 
 use super::Context;
 use super::answers::{Checked, faults};
@@ -51,7 +51,7 @@ impl Summary {
             let harms = format!(
                 "after {}{of_zones}, {}",
                 faults(line.faults().unwrap_or(0)),
-                list(first.iter().map(|harm| harm.text()))
+                first.iter().map(|harm| harm.text()).collect::<Vec<_>>().join(", ")
             );
             answer = if exit == Exit::Violation { harms } else { format!("{answer}; {harms}") };
             let example = cell.example.as_ref().filter(|_| exit == Exit::Violation);
