@@ -117,7 +117,7 @@ fn the_release_is_named_and_no_risk_rests_on_guessed_controllers() {
     let folder = folder_with("guess", "msk.json", text);
     assert!(tribunal(&folder, &["new", "c", "--from", "msk.json"]).status.success());
     let found = answer(&folder, "c.toml --only zone-loss");
-    assert!(found["risks"][0].is_object() && !says(&found["risks"], "controllers are in zone"), "{found}");
+    assert!(found["exit"] == 0 && found["risks"] == json!([]), "{found}");
     assert!(says(&found, "so no fault of a zone hits them") && !says(&found, "zone-of-controller"), "{found}");
     assert!(fs::read_to_string(folder.join("out/drill.html")).unwrap().contains("--world kafka:3.6.0 --deterministic"));
 }

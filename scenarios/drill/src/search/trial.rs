@@ -193,6 +193,11 @@ impl Writing<'_> {
         self.trial.last_fault() * 2 - START_S + self.hold
     }
 
+    /// The second of the producer's first record.
+    fn producer_start(&self) -> u64 {
+        if self.trial.is_early { self.trial.last_fault() + 2 } else { START_S / 2 }
+    }
+
     /// Whether each voter gets a node of its own, so that a network partition can leave the controllers' listener alone.
     fn splits_voters(&self) -> bool {
         self.layout.combined > 0 && self.trial.faults.iter().any(|fault| fault.action == Action::ReplicationCut)
@@ -282,7 +287,7 @@ impl Writing<'_> {
         // With Kafka's five minutes, clients stay with an isolated leader. One trial shows that, and in the others it would hide harm.
         let stays = matches!(self.trial.faults[..], [Fault { action: Action::Isolation, .. }]);
         let age = format!("metadata_max_age = \"{}\"\n", if stays { "300s" } else { "2s" });
-        let start = if self.trial.is_early { self.trial.last_fault() + 2 } else { START_S / 2 };
+        let start = self.producer_start();
         let (durability, mut text, mut groups) = (self.partition(None).1, String::new(), 0);
         for (topic, readers) in self.topics() {
             text += &format!(
@@ -319,6 +324,13 @@ impl Writing<'_> {
                 text += &format!("\n[[fault]]\nat = \"{at}s\"\n{action}\n");
                 text.extend(ending.map(|key| format!("{key} = \"{}s\"\n", end - at)));
             }
+        }
+        if self.trial.is_early && self.has_transactions() {
+            text += &format!(
+                "\n# A transactional producer asks for its id as soon as it runs, and not only at its first record.\n\
+                 [[fault]]\nat = \"0s\"\ncrash = {{ broker = \"producers\" }}\nrestart_after = \"{}s\"\n",
+                self.producer_start()
+            );
         }
         let restarted = match self.trial.probe {
             Probe::Commits if self.harm.is_none() => 2,
