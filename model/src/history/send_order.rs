@@ -154,9 +154,11 @@ pub(super) fn count_overtaken(analysis: &Analysis, promises: &Promises, prober: 
     let log = match promises.auditor {
         Some(auditor) => Vec::from_iter(final_log(analysis, auditor).0.into_iter().map(|one| (one.0, one.1, one.2))),
         None => {
-            // Without the final reads, nothing tells which of two records at one offset is left.
+            // Without the final reads, nothing tells which of two records at one offset is left. After a loss, new records can also
+            // lie between the lost ones, at the offsets of their transaction markers.
             let twice = analysis.known.windows(2).filter(|pair| (pair[0].0, pair[0].1) == (pair[1].0, pair[1].1));
-            let unclear = SortedSet::from_iter(twice.map(|pair| pair[0].0));
+            let lost = analysis.acks.iter().filter(|ack| analysis.is_lacked_by_later_leader(ack));
+            let unclear = SortedSet::from_iter(twice.map(|pair| pair[0].0).chain(lost.map(|ack| ack.partition)));
             Vec::from_iter(analysis.known.iter().copied().filter(|one| !unclear.contains(&one.0)))
         }
     };

@@ -148,3 +148,17 @@ fn figures_count_overtaken_records_and_failed_sends_in_the_log() {
     let counts = run.0.history.count_sends(&promises, &names(), None, NodeId(AUDITOR - 1));
     assert_eq!((counts.reordered, counts.failed, counts.failed_but_written, counts.duplicated), (2, 2, 1, 1));
 }
+
+#[test]
+fn a_record_between_lost_ones_has_overtaken_none() {
+    let mut run = start(Excuse::UncleanElection, true);
+    write(&mut run, STRONG, (1, 0), 0, "a");
+    run.tell(1, [append(1, 0)]);
+    write(&mut run, STRONG, (1, 0), 2, "b");
+    elect(&mut run, 2, 1, true);
+    run.tell(2, [append(0, 1)]);
+    write(&mut run, STRONG, (2, 1), 1, "c");
+    let truth = Some(run.0.invariants.truth());
+    let counts = run.0.history.count_sends(&Promises::default(), &names(), truth, NodeId(AUDITOR));
+    assert_eq!((counts.lost, counts.reordered), (2, 0));
+}
