@@ -155,6 +155,7 @@ fn a_record_between_lost_ones_has_overtaken_none() {
     write(&mut run, STRONG, (1, 0), 0, "a");
     run.tell(1, [append(1, 0)]);
     write(&mut run, STRONG, (1, 0), 2, "b");
+    run.1 += Span::from_secs(1);
     elect(&mut run, 2, 1, true);
     run.tell(2, [append(0, 1)]);
     write(&mut run, STRONG, (2, 1), 1, "c");

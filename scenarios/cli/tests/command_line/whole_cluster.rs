@@ -78,7 +78,7 @@ fn the_answer_is_that_of_the_users_release_and_library() {
         "cluster = {{ deployment = {{ release = '3.9.1' }} }}\n{ORDERS}\
          workload = [{{ kind = 'producer', topic = 'orders', client = 'librdkafka' }}]"
     );
-    let answer = &check("old-release", &text, "300")[0];
+    let answer = &check("old-release", &text, "30000")[0];
     assert_eq!(harm(answer, "lost")["faults"], 2);
     assert!(harm(answer, "lost")["defects"].to_string().contains("librdkafka"), "{answer}");
     assert!(answer["remedies"][0][0].as_str().unwrap().starts_with("eligible leader replicas"), "{answer}");
