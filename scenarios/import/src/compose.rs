@@ -1,7 +1,5 @@
 //! Merges compose files into services, as Compose does. It knows nothing about Kafka.
 
-pub(crate) mod choice;
-
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -44,7 +42,7 @@ struct File {
 }
 
 /// The files that `docker compose` looks for, in its order.
-const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+pub(crate) const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
 pub(crate) fn is_project(document: &Yaml) -> bool {
     let is_shared = |(key, value): (&str, &Yaml)| {
@@ -72,11 +70,11 @@ fn services(document: &Yaml) -> &Yaml {
     if is_first_format(document) { document } else { &document["services"] }
 }
 
-fn has_default_name(path: &Path) -> bool {
+pub(crate) fn has_default_name(path: &Path) -> bool {
     DEFAULTS.iter().any(|name| path.ends_with(name))
 }
 
-fn folder_of(path: &Path) -> &Path {
+pub(crate) fn folder_of(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedSet, StableSort};
 
-use crate::compose::choice;
+use crate::compose_files;
 use crate::remarks::{Remarks, joined};
 use crate::{Reader, Versions, is_in, kustomize, read_text, real_path, refusal, yaml};
 
@@ -37,7 +37,7 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
             joined(values.iter().map(|path| path.to_string_lossy()), 10)
         ));
     }
-    let (projects, included) = choice::files(folder, projects)?;
+    let (projects, included) = compose_files::of_project(folder, projects)?;
     let chosen = [projects, values, found.tops.clone(), chosen].concat();
     if chosen.is_empty() {
         return Err(refusal(&folder.to_string_lossy(), "a folder in which no file describes a cluster"));

@@ -1,7 +1,6 @@
 //! Finds the kustomizations that no other one builds on, and takes their Strimzi resources.
 
 mod build;
-pub(crate) mod patch;
 mod select;
 
 use std::path::{Path, PathBuf};

@@ -12,6 +12,7 @@ mod assignment;
 mod brokers;
 mod clusters;
 mod compose;
+mod compose_files;
 mod container;
 mod describe;
 mod dockerfile;
@@ -24,6 +25,7 @@ mod kustomize;
 mod librdkafka;
 mod model;
 mod msk;
+mod patch;
 mod properties;
 mod quorum;
 mod release;
@@ -45,6 +47,7 @@ mod yaml;
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::SortedSet;
+use tribunal_contract::StableSort;
 use tribunal_language::files;
 
 use self::model::Deployment;
@@ -169,7 +172,7 @@ impl Reader {
         self.resources.finish(self.versions.strimzi_version, &mut self.deployment)?;
         self.values.finish(self.versions.chart_version, &mut self.deployment)?;
         let services = container::read(compose::Project::of(&self.project)?, &mut self.deployment)?;
-        self.deployment.sort();
+        sort(&mut self.deployment);
         Ok((self.deployment, services))
     }
 }
@@ -235,4 +238,12 @@ fn other_yaml(path: &str, document: &Yaml) -> &'static str {
 /// Whether a list of words that are separated by spaces has this one.
 fn is_in(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
+}
+
+/// Orders what single files have added by its content, so that the order of the files cannot matter.
+fn sort(deployment: &mut Deployment) {
+    let Deployment { single_nodes, producers, consumers, .. } = deployment;
+    single_nodes.stable_sort_by_key(|node| (node.id().is_none(), node.id(), node.settings.content()));
+    producers.stable_sort_by_key(|one| (durability::rank("acks", one.get("acks").unwrap_or("all")), one.content()));
+    consumers.stable_sort_by_key(|one| (one.get("group.id").map(str::to_owned), one.content()));
 }

@@ -1,7 +1,7 @@
 //! A deployment as its files describe it, whatever their format and whatever can be simulated.
 
 use tribunal_common::settings::{self, items};
-use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_contract::{SortedMap, SortedSet};
 
 use crate::remarks::Remarks;
 use crate::version::Version;
@@ -107,17 +107,6 @@ pub(crate) struct Entry {
     pub(crate) place: String,
 }
 
-impl Deployment {
-    /// Orders what single files have added by its content, so that the order of the files cannot matter.
-    pub(crate) fn sort(&mut self) {
-        self.single_nodes.stable_sort_by_key(|node| (node.id().is_none(), node.id(), node.settings.content()));
-        self.producers.stable_sort_by_key(|one| {
-            (crate::durability::rank("acks", one.get("acks").unwrap_or("all")), one.content())
-        });
-        self.consumers.stable_sort_by_key(|one| (one.get("group.id").map(str::to_owned), one.content()));
-    }
-}
-
 impl Topic {
     /// Applies a value of `--replica-assignment`, such as `1:2,2:3`. With variables in it, only its shape counts.
     pub(crate) fn assigned(self, assignment: &str) -> Topic {
@@ -146,7 +135,7 @@ impl Topic {
 }
 
 impl Entries {
-    fn content(&self) -> Vec<(String, String)> {
+    pub(crate) fn content(&self) -> Vec<(String, String)> {
         self.0.iter().map(|(name, entry)| (name.clone(), entry.value.clone())).collect()
     }
 

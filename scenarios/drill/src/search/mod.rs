@@ -4,10 +4,7 @@
 //! has the user's controllers and zones, and the cluster settles after each fault. Trials that differ only in the names of nodes with
 //! the same roles run once. `docs/design/model-checker.md` has the reasons.
 //!
-//! ```text
-//! let subject = Subject::of(&scenario, release);
-//! let answers = Search::new(Limits::of(2)).answers(&subject)?;   // one for each topic
-//! ```
+//! [`Subject::of`] takes the cluster from a scenario, and [`Search::answers`] returns an answer for each of its topics.
 //!
 //! | For | Open |
 //! |---|---|

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use tribunal_contract::SortedSet;
 
 use super::select::{Object, Target};
-use super::{ADVICE, NAMES, patch};
+use super::{ADVICE, NAMES};
+use crate::patch;
 use crate::remarks::Remarks;
 use crate::strimzi::{is_of_cluster, is_resource};
 use crate::yaml::{self, Yaml};

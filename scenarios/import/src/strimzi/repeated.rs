@@ -6,7 +6,7 @@ use tribunal_contract::{SortedMap, StableSort};
 
 use super::Resource;
 use crate::durability;
-use crate::kustomize::patch;
+use crate::patch;
 use crate::remarks::{Remarks, joined};
 use crate::yaml::Yaml;
 

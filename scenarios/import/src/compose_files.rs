@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
-use super::{DEFAULTS, Project, folder_of, has_default_name};
+use crate::compose::{DEFAULTS, Project, folder_of, has_default_name};
 use crate::images::Image;
 use crate::model::Deployment;
 use crate::service::Service;
@@ -24,7 +24,10 @@ struct Candidate {
 
 /// The files of the project in the order in which they merge, and the real paths of those that they refer to. There are
 /// none if no service is a broker. `all` has the documents of each compose file in and below the folder.
-pub(crate) fn files(folder: &Path, all: Vec<Vec<(PathBuf, Yaml)>>) -> Result<(Vec<PathBuf>, Vec<PathBuf>), String> {
+pub(crate) fn of_project(
+    folder: &Path,
+    all: Vec<Vec<(PathBuf, Yaml)>>,
+) -> Result<(Vec<PathBuf>, Vec<PathBuf>), String> {
     if let Some(listed) = listed_in_env(folder) {
         return Ok((listed, Vec::new()));
     }

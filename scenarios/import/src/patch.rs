@@ -28,7 +28,7 @@ pub(crate) fn merge(into: &mut Yaml, patch: &Yaml) {
 
 /// Applies one operation of a JSON patch (RFC 6902). Kustomize also takes negative indexes, and `replace` for a missing
 /// key, which the libraries for Rust refuse.
-pub(super) fn operate(document: &mut Yaml, operation: &Yaml) -> Result<(), String> {
+pub(crate) fn operate(document: &mut Yaml, operation: &Yaml) -> Result<(), String> {
     let text = |key| operation[key].text().ok_or(format!("an operation has no `{key}`"));
     let (name, path, value) = (text("op")?, text("path")?, &operation["value"]);
     let done = match name {
