@@ -160,7 +160,9 @@ impl Report<'_> {
                 format!("median (worst) of {} seeds", options.seeds.count())
             },
         );
-        let (mut lines, assumed) = (vec![answer, about], assumptions(cluster, |_| true));
+        let (mut lines, mut assumed) = (vec![answer, about], assumptions(cluster, |_| true));
+        let are_spared = !self.runner.drill.base.spared_zones.is_empty();
+        assumed.extend(are_spared.then_some("that no zone holds a majority of the voters, which needs a third zone"));
         lines.extend(
             (!assumed.is_empty()).then(|| format!("assumed, because the files do not say: {}", assumed.join("; "))),
         );

@@ -123,6 +123,16 @@ fn the_release_is_named_and_no_risk_rests_on_guessed_controllers() {
 }
 
 #[test]
+fn the_summary_says_that_unknown_controllers_were_spared() {
+    let text = "name = 's'\ntopic = [{ name = 'o', replication = 2 }]\n\
+                cluster = { brokers = 2, racks = ['a', 'b'], dedicated_controllers = 3, deployment = { release = '4.1' } }";
+    let folder = folder_with("spared", "c.toml", text);
+    let done = tribunal(&folder, &["drill", "c.toml", "--only", "zone-loss", "--seeds", "0..1", "--no-remedies"]);
+    let said = out(&done);
+    assert!(said.rsplit("\n\n").next().unwrap().contains("no zone holds a majority of the voters"), "{said}");
+}
+
+#[test]
 fn a_rolling_restart_wipes_ephemeral_storage() {
     let text = "{apiVersion: kafka.strimzi.io/v1beta2, kind: Kafka, metadata: {name: c}, spec: {zookeeper: {replicas: 3}, kafka: \
                 {replicas: 3, storage: {type: ephemeral}, config: {default.replication.factor: 1, offsets.topic.num.partitions: 1}}}}";
