@@ -12,7 +12,7 @@ use crate::search::Reader;
 
 /// The topic and the transactional id with which a drill tries transactions if the user's clients have none.
 const ADDED_TRANSACTIONS: &str = "drill-transactions";
-/// The same for the groups that a drill adds.
+/// The name with which a drill adds groups of its own, to try commits.
 const ADDED_GROUP: &str = "drill-commits";
 
 /// A group or a transactional producer.

@@ -35,7 +35,7 @@ pub enum Use {
     CannotMatter(&'static str),
     /// The key is left out or overridden, at least in part, and [`notes`] names it.
     Named(Reason),
-    /// The same in a comparison of worlds. Other comparisons use the key.
+    /// A comparison of worlds leaves the key out and names it. Other comparisons use the key.
     NamedWithWorld(Reason),
     /// The command prints a line of its own, as this text describes.
     NamedElsewhere(&'static str),
@@ -167,7 +167,7 @@ impl Notes {
         }
     }
 
-    /// The same for a table whose keys are all named for one reason.
+    /// The row and the reason of a table whose keys are all named for one reason.
     fn of_whole(&self, table: &str) -> Option<(usize, Reason)> {
         let mut own = self.answers.range((table, "")..).take_while(|((own, _), _)| *own == table);
         let (_, &(row, first @ Use::Named(reason))) = own.next()? else { return None };

@@ -106,7 +106,7 @@ impl Search {
         self.answers_until(subject, &[])
     }
 
-    /// The same, but the search ends as soon as it has found one of these harms.
+    /// The answers for each topic, from a search that ends as soon as it has found one of these harms.
     pub fn answers_until(&mut self, subject: &Subject, enough: &[Harm]) -> Result<Vec<TopicAnswers>, RunError> {
         let (layout, mut questions) = (&subject.layout, Questions::default());
         let units = [(Unit::Zones, !layout.zone_names().is_empty()), (Unit::Brokers, self.limits.hits_brokers)];

@@ -12,7 +12,7 @@ use super::trial::{Probe, Trial};
 const SEEDS_OF_RACE: u64 = 48;
 /// The seeds where a power loss may take the last copy of something. In some runs a part of what was not synced survives it.
 const SEEDS_OF_LOSS: u64 = 2;
-/// The same for a group that skips only if none of its commits survives.
+/// The seeds for a restarted group, which skips records only if none of its commits survives a power loss.
 const SEEDS_OF_SKIP: u64 = 6;
 
 /// All that decides a trial's result in one cluster.

@@ -69,7 +69,7 @@ pub(super) fn stated_minimum(topic: &Topic) -> u32 {
     topic.settings.get(MIN_INSYNC).unwrap_or(topic.min_insync)
 }
 
-/// The same for `__consumer_offsets`.
+/// `min.insync.replicas` of `__consumer_offsets` as the user has it, even if the topic has fewer replicas.
 pub(super) fn minimum_of_offsets(cluster: &Cluster) -> u32 {
     let is_lowered = cluster.offsets_min_insync >= cluster.offsets_replicas()[0];
     cluster.settings.get(MIN_INSYNC).filter(|_| is_lowered).unwrap_or(0).max(cluster.offsets_min_insync)

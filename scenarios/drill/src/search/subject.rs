@@ -350,7 +350,7 @@ impl Layout {
         layout
     }
 
-    /// The same cluster with only these nodes, which have their ids by their order. They include every voter.
+    /// This layout with only these nodes, which get new ids in their order. They include every voter.
     pub(super) fn with_only(&self, nodes: &[u32]) -> Layout {
         let kept = || (1..).zip(nodes.iter().copied());
         Layout {

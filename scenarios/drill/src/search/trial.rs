@@ -16,7 +16,7 @@ const START_S: u64 = 8;
 const STEP_S: u64 = 12;
 /// The seconds for which all faults last together. A failover takes half of that at most.
 const HOLD_S: u64 = 28;
-/// The same where a stop is confirmed: a client may have waited for several silent brokers in turn.
+/// The seconds for which all faults last when a stop is confirmed: a client may have waited for several silent brokers in turn.
 const LONG_HOLD_S: u64 = 120;
 /// As Kafka's do, a session outlasts a broker's search for the successor of a silent controller.
 const SESSIONS: &str = "session_timeout = \"6s\"\nheartbeat_interval = \"1500ms\"\n";
@@ -35,7 +35,7 @@ pub enum Probe {
     Commits,
     /// `__consumer_offsets`, with a group of the user that reads on.
     Group(Reader),
-    /// The same, but the group is shut down at the last fault and starts again after all faults.
+    /// `__consumer_offsets`, with a group of the user that is shut down at the last fault and starts again after all faults.
     RestartedGroup(Reader),
     /// `__transaction_state`, with a transactional producer.
     Transactions,
