@@ -265,7 +265,7 @@ impl Checked<'_> {
             found.map(|(nth, steps)| format!("{}: {} (run: {})", label(nth), steps.join("; "), remedies.effect)),
         );
         lines.extend((lines.is_empty() && fails).then(|| match remedies.is_cut_short {
-            true => "remedy: the search for one was cut short; check these topics alone, or raise --limit".to_owned(),
+            true => "remedy: the search for one was cut short; check these topics alone, without --limit".to_owned(),
             false => "remedy: none found that you can apply".to_owned(),
         }));
         lines
