@@ -97,7 +97,7 @@ impl Services {
         let mut variables = service.variables();
         match server_of(service) {
             Some(Server::Registry) => return text + "server = \"registry\"\n",
-            Some(server) => text += &server_keys(name, service, server, remarks),
+            Some(server) => text += &server_keys(name, service, server, false, remarks),
             None => text += &self.program_keys(name, later, remarks),
         }
         for alias in service.aliases.iter().filter(|alias| *alias != name) {
@@ -195,7 +195,14 @@ pub(crate) fn on_this_computer(service: &Service, word: &str) -> String {
     found.map_or(word.to_owned(), |path| path.display().to_string())
 }
 
-pub(crate) fn server_keys(name: &str, service: &Service, server: Server, remarks: &mut Remarks) -> String {
+/// `keeps_password` is for a scenario that the user does not get as a file.
+pub(crate) fn server_keys(
+    name: &str,
+    service: &Service,
+    server: Server,
+    keeps_password: bool,
+    remarks: &mut Remarks,
+) -> String {
     let kind = match server {
         Server::MariaDb => "mariadb",
         Server::Postgres => "postgres",
@@ -210,7 +217,7 @@ pub(crate) fn server_keys(name: &str, service: &Service, server: Server, remarks
         // MariaDB lacks some of MySQL's options, and then only warns.
         let prefix = if ImageKind::of(&service.image) == Some(ImageKind::MySql) { "loose-" } else { "" };
         match word.strip_prefix("--") {
-            Some("requirepass") => unread.push(word),
+            Some("requirepass") if !keeps_password => unread.push(word),
             Some(setting) if setting.contains('=') => config.push(format!("{prefix}{setting}")),
             Some(setting) => config.push(format!(
                 "{prefix}{setting}={}",

@@ -34,7 +34,7 @@ impl Services {
         for (place, name) in servers.iter().enumerate() {
             let (service, variables) = (&self.all[*name], usable(self.all[*name].variables()));
             text += &format!("\n[[app]]\nname = {}\n", Value::from(*name));
-            text.extend(server_of(service).map(|server| server_keys(name, service, server, remarks)));
+            text.extend(server_of(service).map(|server| server_keys(name, service, server, true, remarks)));
             text.extend(service.published_ports.first().map(|port| format!("published_port = {port}\n")));
             // Servers start in turn, so all of them run when the last one is ready.
             if place + 1 == servers.len() && !jobs.is_empty() {

@@ -266,8 +266,11 @@ impl Writer {
         let mut assignment = self.assignment(&topics, internal);
         let trial = format!("{}[[topic]]\nname = 'u'\n", self.trial);
         for topic @ Topic { name, settings, .. } in &topics {
-            if topic.partitions.and(topic.replication).is_none() {
-                self.filter.remarks.list("topics that take the brokers' default, because their partitions or replicas are not given as a number", name);
+            for (number, what) in [(topic.partitions, "partitions"), (topic.replication, "replicas")] {
+                if number.is_none() {
+                    let heading = format!("topics with the brokers' default number of {what}, because none is given");
+                    self.filter.remarks.list(heading, name);
+                }
             }
             let given = topic.partitions.or(partitions).unwrap_or(1);
             let [fewest, replication] = match assignment.get(name) {

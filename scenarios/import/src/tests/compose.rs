@@ -270,3 +270,18 @@ fn monitoring_is_left_out_and_a_program_with_such_a_name_is_kept() {
     assert_eq!(apps, ["\"orders\"", "\"prices\""]);
     assert!(notes.contains("dashboards or monitoring: charts, metrics"), "{notes}");
 }
+
+#[test]
+fn a_function_creates_a_topic_at_each_call() {
+    for script in [
+        "make() { kafka-topics --create --topic $$1 --partitions $${2:-2}; }; make a 5; for t in b c; do make $$t; done",
+        "function make {\n local name=$$1\n shift\n kafka-topics --create --topic $$name --partitions 2 $$@\n}\n\
+         all ()\n{\n make a --partitions 5\n make b || { exit 1; }\n make c\n}\nunused() { make d; }\nall",
+    ] {
+        let maker = format!("  maker: {{image: apache/kafka, entrypoint: [sh, -c, {script:?}]}}");
+        services(&format!("  kafka: {{image: apache/kafka}}\n{maker}"), &[]).topics("a:5:1:1 b:2:1:1 c:2:1:1");
+    }
+    let endless =
+        "  kafka: {image: apache/kafka, command: 'f() { f; f; f; f; f; f; f; f; f; }; f; kafka-server-start'}";
+    services(endless, &[]).shape(1, 1, "");
+}
