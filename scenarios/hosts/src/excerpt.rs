@@ -91,9 +91,12 @@ fn cause(lines: &[&str]) -> Option<usize> {
     let error = |line: &&str| has(line, &["ERROR", "FATAL", "error: "]);
     // Jest words the message of any library in its own way, below the name of the test.
     let follows_test = |pair: &[&str]| begins(pair[0], &["● "]) && !pair[0].ends_with("● Console");
+    // Go prints a panic below the name of the test.
+    let is_panic = |at: &usize| lines.get(at + 1).is_some_and(|next| next.starts_with("panic: "));
     lines
         .iter()
         .position(assertion)
+        .map(|at| at + usize::from(is_panic(&at)))
         .or_else(|| lines.windows(2).position(follows_test).map(|at| at + 1))
         .or_else(|| lines.iter().rposition(exception))
         .or_else(|| lines.iter().rposition(error))
@@ -129,6 +132,7 @@ mod tests {
             assert_eq!((headline(&quoted), quoted.lines().count()), (Some(cause), LINES));
             assert!(quoted.ends_with("1 failed"));
         }
+        assert_eq!(headline("--- FAIL: TestA (0.00s)\npanic: no config\n\ngoroutine 7"), Some("panic: no config"));
         assert_eq!(
             headline("  ● Console\n log\n  ● orders › arrive\n  assert.equal(a, b)\nTime: 1 s"),
             Some("assert.equal(a, b)")

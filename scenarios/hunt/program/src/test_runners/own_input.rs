@@ -9,7 +9,7 @@ use super::pattern;
 /// Calls of the common libraries, in source text and in class files.
 const SENDS: &str = r"\.(produce|send|send_and_wait|sendBatch|Produce|ProduceSync|SendMessages?|WriteMessages)\(|ProducerRecord|KafkaTemplate|KafkaProducer";
 const READS: &str = r"\.(consume|poll|subscribe|ConsumePartition|FetchMessage|PollFetches|ReadMessage)\(|Kafka(Consumer|Listener)|ConsumerRecord";
-const OF_TESTS: &str = r"(?i)(^|/)(test-classes/|(conftest|test_[^/]*|[^/]*[._-](test|spec))\.(py|go|[cm]?[jt]s)$|tests?/[^/]*\.[cm]?[jt]s$)";
+const OF_TESTS: &str = r"(?i)(^|/)(test-classes/|(conftest|test_[^/]*|[^/]*[._-](test|spec))\.(py|go|[cm]?[jt]s)$|tests?/[^/]*\.(py|[cm]?[jt]s)$)";
 
 /// The first topic that gets records, if the test's own code sends and the application reads it. `files` are those that the run has read.
 pub(crate) fn own_input(run: &Observed, files: impl Iterator<Item = PathBuf>) -> Option<&String> {

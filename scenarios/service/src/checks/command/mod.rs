@@ -16,6 +16,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::{Action, PlaceEvent, ServiceAction};
 use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_process::TEMPORARY;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_reports::words::count;
 use tribunal_server::faults::Logged;
@@ -45,7 +46,10 @@ const LONG_WAIT: Duration = Duration::from_secs(25);
 
 /// Pytest hides what a passing test has printed, unless it is asked for that.
 pub(crate) fn pytest_options() -> (&'static str, String) {
-    ("PYTEST_ADDOPTS", format!("-rfEP {}", std::env::var("PYTEST_ADDOPTS").unwrap_or_default()))
+    let own = std::env::var("PYTEST_ADDOPTS").unwrap_or_default();
+    // This value replaces that of the simulation, which keeps the cache out of the working folder that all trials share.
+    let cache = if clock::is_simulated() { format!(" -o cache_dir={TEMPORARY}/pytest-cache") } else { String::new() };
+    ("PYTEST_ADDOPTS", format!("-rfEP {own}{cache}"))
 }
 
 /// Adds the check `silent-loss` to the verdict. `allows_reported_loss` may turn the ending into a success.

@@ -8,7 +8,9 @@ use tribunal_sim::stable_hash;
 /// What a Kafka library logs by itself. The program has not noticed such an error.
 const OF_LIBRARY: &str = r#"^%\d\||\[(Producer|Consumer|AdminClient) clientId=|LoggingProducerListener|"logger":"kafkajs"|\[[sS]arama\]|(^|[\s\[])(o(rg)?\.a(pache)?\.(k(afka)?\.(c(lients|ontroller|oordinator)?|raft|server|storage)|z(ookeeper)?)|aiokafka|k(afka)?\.(client|cluster|conn|consumer|controller|coordinator|log|network|producer|raft|server|zk))(\.[\w.$]+)?[\s:\]]"#;
 /// Words of a line that reports something that went wrong.
-const TROUBLE: &str = r"(?i)err(or|\b)|exception|fail|warn|fatal|severe|panic|refus|reject|time(d )?out|could ?n.t|can.?t |cannot|unable|drop|lost|discard|g[ai]v(e|ing) up|not (sent|delivered|stored|saved)|undeliver";
+const TROUBLE: &str = r"(?i)err(or|\b)|exception|fail|fatal|severe|panic|refus|reject|time(d )?out|could ?n.t|can.?t |cannot|unable|drop|lost|discard|g[ai]v(e|ing) up|not (sent|delivered|stored|saved)|undeliver";
+/// A warning counts only if it speaks of a send or a write. Others, such as one about a slow test, say nothing about a record.
+const WARNING: &str = r"(?i)warn.*(sen[dt]|produc|publish|deliver|stor|sav|writ|insert|commit|skip|ignor|retr|record|message|event|topic|kafka|broker)";
 /// The errors of Kafka libraries, and a program's own words for a failed send.
 const OF_KAFKA: &str = r"Kafka\w*(Error|Exception)|kafka\.(common\.)?errors|KafkaJS[A-Z]|kafka( server)?: |(Broker|Local): |\[\d+\] [A-Z]|(?i:not.?enough.?(in-sync.?)?replicas|not.?(the.)?leader|not.?coordinator|coordinator.?(not.?available|load)|invalid.?record|validat\w+ (record|on broker)|too.?large|unknown.?topic|request.?timed.?out)|([Ff]ailed to|[Uu]nable to|[Cc]ould not) (deliver|produce|publish|send)|[Ee]rror (producing|publishing|sending)|\b(?i:delivery|produc(e|ing)|publish(ing)?|send(ing)?)( \w+)? failed";
 /// The errors of database drivers, and those of a connection to any server.
@@ -51,7 +53,7 @@ impl Printed {
     pub(super) fn of(output: &str, usual: &SortedSet<String>) -> Printed {
         let [of_library, trouble, of_kafka, of_connection, assertion, head_of_trace, colours] = [
             OF_LIBRARY,
-            TROUBLE,
+            &format!("{TROUBLE}|{WARNING}"),
             OF_KAFKA,
             OF_CONNECTION,
             ASSERTION,
@@ -117,6 +119,7 @@ mod tests {
     fn the_log_of_a_library_is_no_report_of_the_program() {
         for silent in [
             "10:07:44 WARN cache 3 is cold\n--- PASS: TestFailover (9.1s)",
+            "WARN the pool is nearly full\n===== 1 passed, 1 warning in 361.02s =====",
             "%3|17.1|FAIL|rdkafka#producer-1| Disconnected",
             "WARN o.a.k.c.p.i.Sender : [Producer clientId=p-1] Got error produce response, retrying. Error: NOT_ENOUGH_REPLICAS",
             "ERROR o.s.k.support.LoggingProducerListener : Exception thrown when sending\n\norg.apache.kafka.common.InvalidRecordException: x\n\tat a.B\nCaused by: a.BException",
@@ -134,6 +137,11 @@ mod tests {
         ] {
             assert_eq!(of(told), (true, true), "{told}");
         }
+    }
+
+    #[test]
+    fn a_warning_about_a_record_is_a_report() {
+        assert_eq!(of("WARNING:shop:skipping order 7"), (true, false));
     }
 
     #[test]
