@@ -128,7 +128,7 @@ TABLE = "CREATE TABLE t (id int);"
 SERVERS = {
     "postgres": (TABLE, "psql -Xqc 'INSERT INTO t VALUES (1)'", "psql -XAtc 'SELECT count(*) FROM t'", [], ["synchronous_commit=off"]),
     "mariadb": (TABLE, "mariadb -uroot app -e 'INSERT INTO t VALUES (1)'", "mariadb -uroot app -Ne 'SELECT count(*) FROM t'", [], ["innodb_flush_log_at_trx_commit=2"]),
-    "redis": ("SET t 0", "redis-cli -u $REDIS_URL INCR t", "redis-cli -u $DB_URL GET t", ["appendonly=yes", "appendfsync=always"], []),
+    "redis": ("SET t 0", "redis-cli -u $REDIS_URL INCR t", "redis-cli -u $DB_URL GET t", ["appendonly=yes", "appendfsync=always", "requirepass=a@b"], []),
 }
 
 

@@ -49,10 +49,7 @@ def images():
     Path("s.toml").write_text("name = 's'\ncluster.brokers = 3\n")
     real_time = "--containers stand-in --listen 127.0.0.1:0"
     for flags in [STAND_IN, f"{STAND_IN} --scenario s.toml", real_time, f"{real_time} --scenario s.toml"]:
-        # In simulated time one of the run's brokers cannot stop alone, so that test must fail there, and a note must say why.
-        runs_on = flags == f"{STAND_IN} --scenario s.toml"
-        said = call(f"tribunal serve {flags} -- pytest --tb=short", 110 * runs_on)
-        assert not runs_on or all(text in said for text in ["1 failed, 10 passed", "stays in the ISR", "a broker runs on"]), said
+        said = call(f"tribunal serve {flags} -- pytest --tb=short")
         assert "mysql:8.4 is replaced by the installed MariaDB" in said, said
 
 

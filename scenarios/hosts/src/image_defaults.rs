@@ -54,13 +54,26 @@ pub(crate) fn for_initdb(app: &App, release: u32) -> Vec<String> {
     given_to_initdb(app).into_iter().filter(|word| !is_replaced(word)).chain(sorting).collect()
 }
 
+/// Whether an image of PostgreSQL is set up for logical replication.
+pub fn is_logical(image: &str) -> bool {
+    image.contains("debezium/")
+}
+
+/// The command that formats MariaDB's data folder, with this computer's named time zones. The images load theirs at the first start.
+pub(crate) fn with_time_zones(format: Vec<String>) -> Vec<String> {
+    // The server's bootstrap mode takes only the statements that insert rows.
+    let script = r#"{ echo 'USE mysql;'; mariadb-tzinfo-to-sql /usr/share/zoneinfo | sed -n '/^UNLOCK/q; /^INSERT INTO time_zone /,$p'; } >"$TMPDIR/zones.sql"
+exec "$@" --extra-file="$TMPDIR/zones.sql""#;
+    ["sh", "-c", script, "sh"].map(String::from).into_iter().chain(format).collect()
+}
+
 /// The server's arguments that come before the user's own.
 pub(crate) fn arguments(app: &App) -> Vec<String> {
     let zone = variable(app, "TZ").unwrap_or("Etc/UTC");
     match app.image.as_deref().and_then(ImageKind::of) {
         Some(ImageKind::MySql) => vec![format!("--sql-mode={SQL_MODE}")],
         Some(ImageKind::Postgres) => {
-            let is_logical = app.image.as_ref().is_some_and(|image| image.contains("debezium/"));
+            let is_logical = app.image.as_deref().is_some_and(is_logical);
             vec![
                 format!("--timezone={zone}"),
                 format!("--wal_level={}", if is_logical { "logical" } else { "replica" }),

@@ -67,7 +67,7 @@ pub use cluster::DrivenCluster;
 pub use connection::Connection;
 pub use decoder::Callers;
 pub use hosts::Hosts;
-pub use image_defaults::certificates;
+pub use image_defaults::{certificates, is_logical};
 pub use inspection::{Inspector, Mark, Moment, Stacks};
 pub use local_streams::Stream;
 pub use log_steps::{AppError, HostEvents, parts_of_log_line, statement_of_log_line};

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tribunal_contract::SortedMap;
 use tribunal_language::live::{App, Server};
 use tribunal_process::TEMPORARY;
@@ -77,7 +78,7 @@ const RECIPES: [Recipe; 4] = [
         // redis-cli succeeds whatever the commands on its standard input return.
         init: Some(r#"! redis-cli --no-raw -h "$0" <"$1" | grep '^(error)' && redis-cli -e -h "$0" save"#),
         login: [""; 2],
-        url: "redis://{host}:6379",
+        url: "redis://{login}{host}:6379",
         variables: "REDIS_URL={url}",
     },
     Recipe {
@@ -180,8 +181,11 @@ impl InstalledServer {
 
     fn words(&self, text: &str, name: &str) -> Vec<String> {
         let (user, database) = self.login().unwrap_or(self.recipe.login.map(String::from).into());
+        // In the URL of Redis, a password without a user makes redis-cli log in as a user with an empty name.
+        let login = self.password().map(|own| format!("default:{}@", utf8_percent_encode(own, NON_ALPHANUMERIC)));
         let fill = |word: &str| {
             word.replace("{url}", self.recipe.url)
+                .replace("{login}", login.as_deref().unwrap_or_default())
                 .replace("{user}", &user)
                 .replace("{database}", &database)
                 .replace("{host}", name)
@@ -193,8 +197,10 @@ impl InstalledServer {
     /// The command that fills the folder with this name in the temporary folder.
     pub fn format_command(&self, folder: &str) -> Option<Vec<String>> {
         let mut words = self.words(self.recipe.format?, folder);
-        if self.recipe.server == Server::Postgres && self.app.image.is_some() {
-            words.extend(image_defaults::for_initdb(&self.app, self.release()));
+        match self.app.image.as_ref().map(|_| self.recipe.server) {
+            Some(Server::MariaDb) => words = image_defaults::with_time_zones(words),
+            Some(Server::Postgres) => words.extend(image_defaults::for_initdb(&self.app, self.release())),
+            _ => {}
         }
         Some(words)
     }
@@ -225,9 +231,21 @@ impl InstalledServer {
                 _ => app.command.push(format!("--{name}={value}")),
             }
         }
-        app.ready.get_or_insert_with(|| self.words(self.recipe.ready, self.name()));
+        app.ready.get_or_insert_with(|| self.with_password(self.words(self.recipe.ready, self.name())));
         app.expire_sessions = false;
         app
+    }
+
+    /// The password that `config` gives to Redis.
+    fn password(&self) -> Option<&str> {
+        let all = self.app.config.iter().flatten().filter_map(|setting| setting.split_once('='));
+        all.rev().find(|(name, _)| name.trim() == "requirepass").map(|(_, password)| password.trim())
+    }
+
+    /// Lets `redis-cli` log in.
+    fn with_password(&self, command: Vec<String>) -> Vec<String> {
+        let login = self.password().map(|password| ["env".to_owned(), format!("REDISCLI_AUTH={password}")]);
+        login.into_iter().flatten().chain(command).collect()
     }
 
     /// The commands to run once it is ready for the first time.
@@ -237,9 +255,8 @@ impl InstalledServer {
         };
         let mut all = Vec::from_iter(self.recipe.set_up.map(|script| shell(script, self.app.init.as_ref())));
         let Some((user, database)) = self.login() else {
-            all.extend(
-                self.app.init.as_ref().and(self.recipe.init).map(|script| shell(script, self.app.init.as_ref())),
-            );
+            let init = self.app.init.as_ref().and(self.recipe.init);
+            all.extend(init.map(|script| self.with_password(shell(script, self.app.init.as_ref()))));
             return all.into_iter();
         };
         let (client, statements) = match self.recipe.server {
@@ -292,6 +309,7 @@ impl InstalledServer {
             self.words(&format!("{own}_HOST={{host}} {own}_PORT={port} {own}_URL={{url}} {variables}"), self.name());
         all.iter()
             .filter_map(|one| one.split_once('='))
+            .chain(self.password().map(|password| ("REDISCLI_AUTH", password)))
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect()
     }

@@ -53,6 +53,38 @@ def test_a_database_has_its_own_files(start):
     assert db.execute("SHOW wal_level").fetchone() == ("replica",)
 
 
+def test_init_scripts_change_the_settings(start):
+    folder = Path("scripts").absolute()
+    folder.mkdir(exist_ok=True)
+    (folder / "1.sql").write_text("ALTER SYSTEM SET wal_level = logical")
+    (folder / "2.sh").write_text('echo "max_connections = 37" >> "$PGDATA/postgresql.conf"')
+    _, db = postgres(start, volumes=[f"{folder}:/docker-entrypoint-initdb.d:ro"])
+    assert [db.execute(f"SHOW {name}").fetchone()[0] for name in ["wal_level", "max_connections"]] == ["logical", "37"]
+
+
+def test_a_server_that_cannot_start_ends_its_container(start):
+    for image, port, command, said in [("postgres:16", 5432, [], b"password"), ("redis:7", 6379, ["--no-such yes"], b"no-such")]:
+        container, _ = start(image, port, *command)
+        assert container.wait()["StatusCode"] == 1 and said in container.logs()
+
+
+def test_the_tools_change_a_topic(start):
+    kafka, _ = start(KAFKA, 9092)
+    topics, configs = "kafka-topics.sh --topic t", "kafka-configs.sh --entity-type topics --entity-name t"
+    for command in [
+        f"{topics} --create --replication-factor 1 --config segment.ms=60000",
+        f"{topics} --alter --partitions 3",
+        f"{configs} --alter --add-config cleanup.policy=[compact,delete],retention.ms=5000 --delete-config segment.ms",
+    ]:
+        assert kafka.exec_run(command).exit_code == 0, command
+    assert b"PartitionCount: 3\tReplicationFactor: 1\tConfigs: cleanup.policy=compact,delete,retention.ms=5000\n" in (
+        kafka.exec_run(f"{topics} --describe").output
+    )
+    assert b"retention.ms=5000" in kafka.exec_run(f"{configs} --describe").output
+    for command in [f"{topics} --alter --partitions 2", f"{configs} --alter --add-config no.such=1"]:
+        assert kafka.exec_run(command).exit_code == 1, command
+
+
 def test_a_volume_outlasts_its_container(start):
     for count in [1, 2]:
         container, port = start("redis:7", 6379, "redis-server --appendonly yes", volumes=["cache:/data"])

@@ -43,7 +43,9 @@ def test_redpanda_has_its_registry():
 def test_mysql_checks_its_password():
     with MySqlContainer("mysql:8.4", username="clerk", password="secret", dbname="shop") as server:
         login = {"host": "127.0.0.1", "port": int(server.get_exposed_port(3306)), "user": "clerk", "database": "shop"}
-        pymysql.connect(**login, password="secret").close()
+        with pymysql.connect(**login, password="secret") as db, db.cursor() as cursor:
+            cursor.execute("SELECT HOUR(CONVERT_TZ('2026-07-01 12:00', 'UTC', 'Europe/Berlin'))")
+            assert cursor.fetchone() == (14,)
         with pytest.raises(pymysql.OperationalError, match="denied"):
             pymysql.connect(**login, password="wrong")
 

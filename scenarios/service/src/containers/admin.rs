@@ -6,10 +6,14 @@ use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedSet};
 use tribunal_hosts::{caller, clock, local_address_of};
-use tribunal_protocol::messages::create_topics_request::CreatableTopic;
+use tribunal_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use tribunal_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use tribunal_protocol::messages::metadata_response::MetadataResponseTopic;
 use tribunal_protocol::messages::{
-    CreateTopicsRequest, DeleteGroupsRequest, DeleteTopicsRequest, ListGroupsRequest, MetadataRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+    IncrementalAlterConfigsRequest, ListGroupsRequest, MetadataRequest,
 };
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 
@@ -18,6 +22,9 @@ use crate::run::handle::Handle;
 
 const POLL: Duration = Duration::from_millis(100);
 const WITHIN: Duration = Duration::from_secs(50);
+/// The protocol's numbers for the kind of a resource, and for the source of a setting.
+const TOPIC: i8 = 2;
+const SET_FOR_TOPIC: i8 = 1;
 
 pub(super) enum Admin<'e> {
     /// The run's brokers. The handle is `None` for a cluster without faults and checks.
@@ -112,24 +119,76 @@ impl Admin<'_> {
         Ok(())
     }
 
-    /// Creates a topic, and waits until all brokers know it.
-    pub(super) async fn create(&self, topic: CreatableTopic) -> Result<(), String> {
-        let (began, name, mut error) = (clock::now(), topic.name.clone(), ErrorCode::RequestTimedOut);
-        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 5_000, ..Default::default() };
-        while clock::since(began) < WITHIN
-            && (error.is_retriable() || matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists))
-        {
-            let responses = self.ask_all(7, request.clone()).await;
-            responses
-                .iter()
-                .for_each(|response| response.for_each_error(&mut |code| error = ErrorCode::from_code(code)));
+    /// Repeats a request until its effect shows, or it gets an error that a repetition does not cure.
+    async fn bring_about(
+        &self,
+        (version, request): (i16, RequestBody),
+        is_done: impl AsyncFn() -> bool,
+    ) -> Result<(), String> {
+        let (began, mut error, mut is_accepted) = (clock::now(), ErrorCode::RequestTimedOut, false);
+        while clock::since(began) < WITHIN && (is_accepted || error.is_retriable()) {
+            // Every broker gets the request, so the later ones may refuse what the first has done.
+            for response in if is_accepted { Vec::new() } else { self.ask_all(version, request.clone()).await } {
+                error = ErrorCode::None;
+                response.for_each_error(&mut |code| {
+                    error = Some(ErrorCode::from_code(code)).filter(|own| *own != ErrorCode::None).unwrap_or(error)
+                });
+                is_accepted |= matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists);
+            }
             clock::sleep(POLL).await;
-            if let known @ [_, ..] = &self.names().await[..]
-                && known.iter().all(|all| all.contains(&name))
-            {
+            // A simulated broker gives only those responses that it has at once.
+            if is_done().await {
                 return Ok(());
             }
         }
-        Err(error.sentence().to_string())
+        Err(if is_accepted { ErrorCode::RequestTimedOut } else { error }.sentence().to_string())
+    }
+
+    /// Whether all brokers know a topic with at least so many partitions.
+    async fn has_partitions(&self, name: &str, least: i32) -> bool {
+        let is_meant =
+            |one: &MetadataResponseTopic| one.name.as_deref() == Some(name) && one.partitions.len() as i32 >= least;
+        let known = self.topics().await;
+        !known.is_empty() && known.iter().all(|all| all.iter().any(is_meant))
+    }
+
+    pub(super) async fn create(&self, topic: CreatableTopic) -> Result<(), String> {
+        let name = topic.name.clone();
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 5_000, ..Default::default() };
+        self.bring_about((7, request.into()), async || self.has_partitions(&name, 0).await).await
+    }
+
+    pub(super) async fn add_partitions(&self, name: &str, count: i32) -> Result<(), String> {
+        if self.has_partitions(name, count).await {
+            return Err(format!("Topic '{name}' has at least {count} partitions already."));
+        }
+        let topics = vec![CreatePartitionsTopic { name: name.into(), count, assignments: None }];
+        let request = CreatePartitionsRequest { topics, timeout_ms: 5_000, ..Default::default() };
+        self.bring_about((3, request.into()), async || self.has_partitions(name, count).await).await
+    }
+
+    /// A setting without a value is deleted.
+    pub(super) async fn change_settings(&self, name: &str, changes: &[CreatableTopicConfig]) -> Result<(), String> {
+        let configs = Vec::from_iter(changes.iter().cloned().map(|CreatableTopicConfig { name, value }| {
+            AlterableConfig { name, config_operation: value.is_none().into(), value }
+        }));
+        let resources = vec![AlterConfigsResource { resource_type: TOPIC, resource_name: name.into(), configs }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let is_done = async || {
+            let now = self.settings(name).await;
+            let value = |name: &Str| now.iter().find(|(own, _)| own == name).map(|(_, value)| value);
+            changes.iter().all(|change| value(&change.name) == change.value.as_ref())
+        };
+        self.bring_about((1, request.into()), is_done).await
+    }
+
+    /// A topic's own settings, each with its value.
+    pub(super) async fn settings(&self, name: &str) -> Vec<(Str, Str)> {
+        let topic =
+            DescribeConfigsResource { resource_type: TOPIC, resource_name: name.into(), configuration_keys: None };
+        let request = DescribeConfigsRequest { resources: vec![topic], ..Default::default() };
+        let Some(ResponseBody::DescribeConfigs(all)) = self.ask_all(4, request).await.pop() else { return Vec::new() };
+        let own = all.results.into_iter().flat_map(|one| one.configs).filter(|one| one.config_source == SET_FOR_TOPIC);
+        own.map(|one| (one.name, one.value.unwrap_or_default())).collect()
     }
 }

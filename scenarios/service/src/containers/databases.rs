@@ -6,14 +6,15 @@ use std::io::Read;
 use std::path::Path;
 
 use tribunal_hosts::excerpt::headline;
-use tribunal_hosts::{Accounts, InstalledServer, at, certificates};
+use tribunal_hosts::{Accounts, InstalledServer, at, certificates, is_logical};
 use tribunal_language::internal::ImageKind;
 use tribunal_language::live::{App, Server};
 use tribunal_process::TEMPORARY;
 use tribunal_sim::stable_hash;
 
-use super::container::{Container, Kind, variables};
-use super::exec::Script;
+use super::container::{Container, Kind, State, variables};
+use super::exec::{NOT_FOUND, Script};
+use super::lifecycle::{NotStarted, STOPS_WITHIN};
 use super::{Engine, files};
 use crate::commands::command;
 use crate::run::servers::write_data_folder;
@@ -81,6 +82,8 @@ impl Engine {
             Kind::Known(ImageKind::Postgres) => {
                 let [user, password, database] = Accounts(&variables(&container.config)).of_postgres();
                 vec![
+                    ("LANG", container.variable(&["LANG"]).unwrap_or_else(|| "en_US.utf8".to_owned())),
+                    ("PGDATA", data.clone()),
                     ("PGHOST", data),
                     ("PGPASSWORD", password),
                     ("PGPORT", port),
@@ -100,7 +103,7 @@ impl Engine {
         container: &Container,
         kind: ImageKind,
         is_first: bool,
-    ) -> Result<String, String> {
+    ) -> Result<String, NotStarted> {
         let (server, name) = (installed(container, kind)?, data_name(container));
         let data = format!("{}/{name}", self.folder.1);
         let fixed = container.wanted_ports().get(&kind.port()).copied().flatten();
@@ -118,6 +121,8 @@ impl Engine {
                 (format!("--port={port} --bind-address=127.0.0.1"), "mariadb-admin --silent ping".to_owned())
             }
             Some(Server::Postgres) => {
+                // That is the server's default. As an argument, it would override what an init script sets.
+                words.retain(|word| !word.starts_with("--wal_level=") || is_logical(container.image()));
                 words.push(format!("--unix_socket_directories={data}"));
                 (format!("--port={port} --listen_addresses=127.0.0.1"), "pg_isready -q -U postgres".to_owned())
             }
@@ -153,20 +158,32 @@ impl Engine {
         if is_new {
             self.initialise(container, kind).await?;
         }
+        // The image starts its server again, which then has the settings that the scripts have changed.
+        if is_new && kind == ImageKind::Postgres && !self.files_at(container, Path::new(INIT_SCRIPTS)).is_empty() {
+            Engine::end_process(container, STOPS_WITHIN).await;
+            container.set_state(State::Created);
+            self.launch_database(container, &words, &name)?;
+            self.connect(container, |_| port)?;
+            self.await_ready(container, &ready).await?;
+        }
         Ok(server.description())
     }
 
-    fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), String> {
+    fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), NotStarted> {
         let (mut more, own) = (Vec::new(), variables(&container.config));
         match container.kind() {
-            Kind::Known(ImageKind::Postgres) => more.push(("pg_hba.conf", access_rules(container)?.into_bytes())),
+            Kind::Known(ImageKind::Postgres) => {
+                more.push(("pg_hba.conf", access_rules(container).map_err(NotStarted::Exited)?.into_bytes()))
+            }
             Kind::Known(kind @ (ImageKind::MariaDb | ImageKind::MySql)) => {
                 let is_of_root = |name: &String| name.contains("ROOT_PASSWORD") || name.contains("ALLOW_EMPTY");
                 // Oracle's own image makes a password.
                 if !own.iter().any(|(name, value)| is_of_root(name) && !value.is_empty())
                     && !container.image().contains("mysql-server")
                 {
-                    return Err("it needs MYSQL_ROOT_PASSWORD, MYSQL_ALLOW_EMPTY_PASSWORD or MYSQL_RANDOM_ROOT_PASSWORD, as the image does".to_owned());
+                    let why = "Database is uninitialized and password option is not specified. Set MYSQL_ROOT_PASSWORD, \
+                               MYSQL_ALLOW_EMPTY_PASSWORD or MYSQL_RANDOM_ROOT_PASSWORD";
+                    return Err(NotStarted::Exited(why.to_owned()));
                 }
                 if kind == ImageKind::MySql {
                     more.extend(["ca.pem", "cert.pem", "key.pem"].into_iter().zip(certificates()?));
@@ -190,8 +207,8 @@ impl Engine {
             |folder: &Path, (name, bytes): (&str, Vec<u8>)| fs::write(folder.join(name), bytes).map_err(at(folder));
         self.make(&data_name(container), key, move |folder| {
             write_data_folder(&server, folder).and_then(|()| more.into_iter().try_for_each(|file| write(folder, file)))
-        })
-        .map(drop)
+        })?;
+        Ok(())
     }
 
     /// The arguments that the container's command gives to its database. `None` if that command is more than a start of the server.
@@ -259,7 +276,7 @@ impl Engine {
         Ok(())
     }
 
-    async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), String> {
+    async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), NotStarted> {
         let variables = variables(&container.config);
         let (statements, set_up, of_file) = match kind.server() {
             Some(Server::MariaDb) => (
@@ -302,7 +319,9 @@ impl Engine {
             let ran = self.run_script(container, script).await?;
             container.print(&String::from_utf8_lossy(&ran.output));
             if ran.code != 0 {
-                return Err(format!("{name} has failed: {}", headline(&ran.messages).unwrap_or_default()));
+                let why = format!("{name} has failed: {}", headline(&ran.messages).unwrap_or_default());
+                // The image may have the program that is missing here.
+                return Err(if ran.code == NOT_FOUND { why.into() } else { NotStarted::Exited(why) });
             }
         }
         Ok(())
@@ -312,7 +331,9 @@ impl Engine {
 fn access_rules(container: &Container) -> Result<String, String> {
     let has_password = container.variable(&["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"]).is_some();
     let method = container.variable(&["POSTGRES_HOST_AUTH_METHOD"]).or(has_password.then(|| "md5".to_owned()));
-    let method = method.ok_or("it needs POSTGRES_PASSWORD or POSTGRES_HOST_AUTH_METHOD, as the image does")?;
+    let method = method.ok_or(
+        "Database is uninitialized and superuser password is not specified. Set POSTGRES_PASSWORD or POSTGRES_HOST_AUTH_METHOD",
+    )?;
     Ok(format!("local all all trust\nhost all,replication all all {method}\n"))
 }
 

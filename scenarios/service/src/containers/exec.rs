@@ -256,7 +256,7 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
         let words = Vec::from_iter(
             words.into_iter().skip_while(|word| word.is_empty() || word.ends_with("docker-entrypoint.sh")),
         );
-        let file = words.iter().position(|word| !["bash", "sh"].contains(&word.rsplit('/').next().unwrap_or_default()));
+        let file = words.iter().position(|word| !is_shell(word));
         let text = file
             .filter(|at| words[*at].starts_with('/'))
             .and_then(|at| Some((at, self.files_at(container, words[at].as_ref()).remove(Path::new(&words[at]))?)));
@@ -293,10 +293,14 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
     }
 }
 
+fn is_shell(program: &str) -> bool {
+    ["ash", "bash", "dash", "sh"].contains(&program.rsplit('/').next().unwrap_or_default())
+}
+
 /// The words of a command as a script for a shell, and its arguments.
 fn as_script(words: &[String]) -> (String, Vec<String>) {
     match words {
-        [shell, flag, script, rest @ ..] if shell.ends_with("sh") && flag.starts_with('-') && flag.ends_with('c') => (
+        [shell, flag, script, rest @ ..] if is_shell(shell) && flag.starts_with('-') && flag.ends_with('c') => (
             format!("{}{script}", if flag.contains('e') { "set -e; " } else { "" }),
             rest.iter().skip(1).cloned().collect(),
         ),

@@ -13,6 +13,7 @@ use tribunal_protocol::Str;
 
 use super::admin::{Admin, bootstrap};
 use super::container::{Container, Kind, State, variables};
+use super::lifecycle::NotStarted;
 use super::{Engine, kafka_tools};
 use crate::commands::command;
 use crate::run::handle::Handle;
@@ -240,7 +241,7 @@ impl Engine {
         })
     }
 
-    pub(super) async fn start_kafka(&self, container: &Container, is_first: bool) -> Result<String, String> {
+    pub(super) async fn start_kafka(&self, container: &Container, is_first: bool) -> Result<String, NotStarted> {
         self.check_kafka(container)?;
         let chosen = container.backing.borrow().clone();
         let backing = chosen.map_or_else(|| self.choose_backing(container), Ok)?;
@@ -300,7 +301,7 @@ impl Engine {
         ports: &[u16],
         place: usize,
         has_registry: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), NotStarted> {
         let program = std::env::current_exe().map_err(|error| error.to_string())?.display().to_string();
         let (port, data) = (ports[place], format!("{}/{}", self.folder.1, container.folder));
         let mut words =
@@ -368,11 +369,6 @@ impl Engine {
             _ if before == access => return Ok(()),
             // The brokers themselves go on, so that the run can empty and check them.
             (Some(programs), _) => programs.change(|all| programs.hosts.borrow_mut().set_broker_access(access, all)),
-            // A simulated run takes no fault beyond its plan.
-            (None, Some(_)) if Programs::current().is_some() => self.note(
-                "a broker runs on while its container is stopped or paused and others of its quorum run; leave out --deterministic"
-                    .to_owned(),
-            ),
             (None, Some(run)) => {
                 let action = if access == BrokerAccess::Held { "pause" } else { "crash" };
                 let target = broker.map_or("\"all\"".to_owned(), |id| format!("\"broker {id}\""));

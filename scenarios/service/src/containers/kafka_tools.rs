@@ -1,4 +1,4 @@
-//! The tools of the images for Kafka that create and list topics, or wait for a broker.
+//! The tools of the images for Kafka that create, change and list topics, or wait for a broker.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::admin::Admin;
 use super::container::Container;
 use super::exec::NOT_FOUND;
 
-pub(super) const TOOLS: [&str; 4] = ["cub", "kafka-broker-api-versions", "kafka-topics", "rpk"];
+pub(super) const TOOLS: [&str; 5] = ["cub", "kafka-broker-api-versions", "kafka-configs", "kafka-topics", "rpk"];
 const READY_WITHIN: Duration = Duration::from_secs(20);
 
 /// The functions by which a shell calls them. A call that the stand-in lacks ends the whole script.
@@ -25,6 +25,7 @@ pub(super) fn functions() -> String {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Verb {
+    Alter,
     Create,
     Delete,
     Describe,
@@ -38,6 +39,8 @@ struct Call {
     brokers: String,
     names: Vec<String>,
     topic: CreatableTopic,
+    /// Whether the tool is `kafka-configs`.
+    is_of_settings: bool,
     /// Whether a topic that exists already, or no longer, is no error.
     is_lenient: bool,
 }
@@ -49,6 +52,7 @@ fn parse(words: &[String]) -> Option<Call> {
     let (tool, rest) = words.split_first()?;
     let mut rest = rest.iter().flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='));
     call.verb = ["cub", "kafka-broker-api-versions"].contains(&tool.as_str()).then_some(Verb::Wait);
+    call.is_of_settings = tool == "kafka-configs";
     while let Some(word) = rest.next() {
         match word {
             "--bootstrap-server" | "--brokers" | "--zookeeper" | "-X" | "-b" => call.brokers = rest.next()?.to_owned(),
@@ -57,13 +61,27 @@ fn parse(words: &[String]) -> Option<Call> {
                 let (name, value) = rest.next()?.split_once('=')?;
                 call.topic.configs.push(CreatableTopicConfig { name: name.into(), value: Some(value.into()) });
             }
+            "--add-config" => {
+                // A value in brackets is a list.
+                let pairs = regex_lite::Regex::new(r"([^,=\s]+)=(?:\[([^\]]*)\]|([^,]*))").ok()?;
+                call.topic.configs.extend(pairs.captures_iter(rest.next()?).map(|pair| CreatableTopicConfig {
+                    name: pair[1].into(),
+                    value: pair.get(2).or(pair.get(3)).map(|value| value.as_str().into()),
+                }));
+            }
+            "--alter" => call.verb = Some(Verb::Alter),
+            "--delete-config" => call
+                .topic
+                .configs
+                .extend(rest.next()?.split(',').map(|name| CreatableTopicConfig { name: name.into(), value: None })),
+            "--entity-type" => (rest.next()? == "topics").then_some(())?,
             "--exclude-internal" => {}
             "--if-exists" | "--if-not-exists" => call.is_lenient = true,
             "--partitions" | "-p" => call.topic.num_partitions = rest.next()?.parse().ok()?,
             "--replicas" | "--replication-factor" | "-r" => {
                 call.topic.replication_factor = rest.next()?.parse().ok()?
             }
-            "--topic" => call.names.push(rest.next()?.to_owned()),
+            "--entity-name" | "--topic" => call.names.push(rest.next()?.to_owned()),
             _ if tool == "rpk" && call.verb.is_some() && !word.starts_with('-') => call.names.push(word.to_owned()),
             "topic" => {}
             "cluster" => call.verb = ["health", "info"].contains(&rest.next()?).then_some(Verb::Wait).map(Some)?,
@@ -112,19 +130,31 @@ async fn run(admin: &Admin<'_>, call: Call) -> Result<String, String> {
                 admin.create(CreatableTopic { name: name.as_str().into(), ..call.topic.clone() }).await?;
                 said += &format!("Created topic {name}.\n");
             }
+            Some(Verb::Alter) if call.is_of_settings => {
+                admin.change_settings(name, &call.topic.configs).await?;
+                said += &format!("Completed updating config for topic {name}.\n");
+            }
+            Some(Verb::Alter) => admin.add_partitions(name, call.topic.num_partitions).await?,
             Some(Verb::Delete) => admin.delete(|topic| **topic == **name).await?,
             _ => {}
         }
     }
     known.retain(|topic| call.names.is_empty() || call.names.iter().any(|name| topic.name.as_deref() == Some(name)));
     for (topic, name) in known.iter().filter_map(|topic| Some((topic, topic.name.as_ref()?))) {
+        let settings = if call.verb == Some(Verb::Describe) { admin.settings(name).await } else { Vec::new() };
+        let settings = Vec::from_iter(settings.iter().map(|(name, value)| format!("{name}={value}")));
         if call.verb == Some(Verb::List) {
             said += &format!("{name}\n");
+        } else if call.verb == Some(Verb::Describe) && call.is_of_settings {
+            said += &format!("Dynamic configs for topic {name} are:\n");
+            said.extend(settings.iter().map(|setting| format!("  {setting} sensitive=false\n")));
         } else if call.verb == Some(Verb::Describe) {
             let list = |ids: &[i32]| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
             let replicas = topic.partitions.first().map_or(0, |first| first.replica_nodes.len());
-            said +=
-                &format!("Topic: {name}\tPartitionCount: {}\tReplicationFactor: {replicas}\n", topic.partitions.len());
+            let (count, settings) = (topic.partitions.len(), settings.join(","));
+            said += &format!(
+                "Topic: {name}\tPartitionCount: {count}\tReplicationFactor: {replicas}\tConfigs: {settings}\n"
+            );
             said.extend(topic.partitions.iter().map(|one| {
                 format!(
                     "\tTopic: {name}\tPartition: {}\tLeader: {}\tReplicas: {}\tIsr: {}\n",

@@ -25,6 +25,20 @@ const STARTS_WITHIN: Duration = Duration::from_secs(50);
 pub(super) const STOPS_WITHIN: Duration = Duration::from_secs(10);
 const NOBODY: u32 = 65_534;
 
+/// Why a container does not run.
+pub(super) enum NotStarted {
+    /// The stand-in cannot do what the image would. The request fails.
+    Refused(String),
+    /// The image would end too. As with Docker, the request succeeds, and the container's state and log tell it.
+    Exited(String),
+}
+
+impl From<String> for NotStarted {
+    fn from(why: String) -> NotStarted {
+        NotStarted::Refused(why)
+    }
+}
+
 impl Engine {
     pub(super) async fn start(&self, container: &Rc<Container>) -> Result<(), String> {
         let is_first = container.state() == State::Created;
@@ -38,17 +52,26 @@ impl Engine {
             Kind::Command(words) => self.start_command(container, &words).await,
             Kind::Known(ImageKind::Kafka | ImageKind::Redpanda) => self.start_kafka(container, is_first).await,
             Kind::Known(ImageKind::ZooKeeper) => {
-                self.lead_to_run(container, 1).map(|()| "nothing, because the brokers use KRaft".to_owned())
+                let leads = self.lead_to_run(container, 1).map_err(NotStarted::Refused);
+                leads.map(|()| "nothing, because the brokers use KRaft".to_owned())
             }
             Kind::Known(kind) => self.start_server(container, kind, is_first).await,
-            Kind::Script(_) => self.start_script(container),
+            Kind::Script(_) => self.start_script(container).map_err(NotStarted::Refused),
         };
-        let what = started.inspect_err(|why| {
+        if let Err(NotStarted::Refused(why) | NotStarted::Exited(why)) = &started {
             container.print(why);
             container.started.take();
             container.relays.take();
             container.set_state(State::Exited(1));
-        })?;
+        }
+        let what = match started {
+            Ok(what) => what,
+            Err(NotStarted::Refused(why)) => return Err(why),
+            Err(NotStarted::Exited(why)) => {
+                self.note(format!("the container of {} has ended with exit code 1: {why}", container.image()));
+                return Ok(());
+            }
+        };
         self.note(format!("the image {} is replaced by {what}", container.image()));
         if container.state() == State::Created {
             container.set_state(State::Running);
@@ -60,7 +83,7 @@ impl Engine {
     }
 
     /// The program listens at the container's own ports, and reaches other containers at `localhost`.
-    async fn start_command(&self, container: &Container, words: &[String]) -> Result<String, String> {
+    async fn start_command(&self, container: &Container, words: &[String]) -> Result<String, NotStarted> {
         let mut own = variables(&container.config);
         own.values_mut().for_each(|value| *value = self.with_addresses(value));
         container.ports.replace(container.wanted_ports().into_keys().map(|port| (port, port)).collect());
@@ -114,7 +137,7 @@ impl Engine {
     }
 
     /// Waits until a script succeeds.
-    pub(super) async fn await_ready(&self, container: &Container, script: &str) -> Result<(), String> {
+    pub(super) async fn await_ready(&self, container: &Container, script: &str) -> Result<(), NotStarted> {
         let began = clock::now();
         while !matches!(container.state(), State::Exited(_)) && clock::since(began) < STARTS_WITHIN {
             clock::sleep(POLL).await;
@@ -123,11 +146,26 @@ impl Engine {
             }
         }
         let said = excerpt_of_text(&String::from_utf8_lossy(&container.log_from(0)));
-        Err(format!("its server does not start: {}", headline(&said).unwrap_or("it has printed nothing")))
+        let why = format!("its server does not start: {}", headline(&said).unwrap_or("it has printed nothing"));
+        Err(if matches!(container.state(), State::Exited(_)) { NotStarted::Exited(why) } else { why.into() })
     }
 
     pub(super) fn signal(container: &Container, signal: Signal) {
         container.started.borrow_mut().iter_mut().for_each(|started| started.process.signal(signal));
+    }
+
+    /// Asks its process to end, and waits at most `within` for that. With no time, the process is killed.
+    pub(super) async fn end_process(container: &Container, within: Duration) {
+        // At SIGTERM, PostgreSQL would wait for its clients.
+        let polite = if container.kind() == Kind::Known(ImageKind::Postgres) { Signal::INT } else { Signal::TERM };
+        [Signal::CONT, if within.is_zero() { Signal::KILL } else { polite }]
+            .into_iter()
+            .for_each(|signal| Engine::signal(container, signal));
+        let began = clock::now();
+        let has_process = || !matches!(container.state(), State::Exited(_)) && container.started.borrow().is_some();
+        while has_process() && clock::since(began) < within {
+            clock::sleep(POLL).await;
+        }
     }
 
     /// It is killed after `within`.
@@ -136,15 +174,7 @@ impl Engine {
         if !container.is_running() {
             return Ok(());
         }
-        // At SIGTERM, PostgreSQL would wait for its clients.
-        let polite = if container.kind() == Kind::Known(ImageKind::Postgres) { Signal::INT } else { Signal::TERM };
-        [Signal::CONT, if kills { Signal::KILL } else { polite }]
-            .into_iter()
-            .for_each(|signal| Engine::signal(container, signal));
-        let began = clock::now();
-        while container.is_running() && container.started.borrow().is_some() && clock::since(began) < within {
-            clock::sleep(POLL).await;
-        }
+        Engine::end_process(container, within).await;
         if container.is_running() {
             container.set_state(State::Exited(if container.started.take().is_some() || kills { 137 } else { 0 }));
         }

@@ -79,7 +79,7 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
             |_, _, _| false,
         )?;
         ran.map_err(|said| {
-            format!("{} has failed for app {}{}", words[0], server.name(), quoted(&excerpt_of_text(&said)))
+            format!("the data folder of app {} cannot be made{}", server.name(), quoted(&excerpt_of_text(&said)))
         })?;
         fs::rename(scratch.join("data"), made).map_err(at(made))
     };

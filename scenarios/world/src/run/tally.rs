@@ -39,7 +39,9 @@ pub(crate) fn fates(plan: &Plan, struck: &[Struck]) -> BTreeMap<u32, Fate> {
     let mut fates: BTreeMap<u32, Fate> = plan.faults.iter().map(|fault| (fault.line, Fate::NotDue)).collect();
     for struck in struck {
         let fate = if struck.is_left_out { Fate::LeftOut } else { Fate::Struck };
-        fates.entry(plan.faults[struck.fault].line).and_modify(|known| *known = fate.max(*known));
+        // A test that stops a container adds a fault, which has no line.
+        let Some(fault) = plan.faults.get(struck.fault) else { continue };
+        fates.entry(fault.line).and_modify(|known| *known = fate.max(*known));
     }
     fates
 }
