@@ -131,12 +131,17 @@ fn select<'c>(all: &'c [Container<'c>], project: &Project, remarks: &mut Remarks
 impl<'s> Container<'s> {
     fn new(name: &str, service: &'s Service, project: &mut Project) -> Result<Container<'s>, String> {
         let (image, mut variables, mut script) = (Image::of(&service.image), service.variables(), Script::default());
-        script.add(&format!("{} {}", service.entrypoint, service.command), &mut variables);
+        let mut add = |script: &mut Script, text: &str, project: &mut Project| {
+            // The items of a loop then stay unknown, which a remark tells.
+            let mut files = |path: &str| Some(project.mounted(service, &absolute(service, path)).ok()??.1);
+            script.add(text, &mut variables, &mut files);
+        };
+        add(&mut script, &format!("{} {}", service.entrypoint, service.command), project);
         let (mut remarks, mut has_unread_script) = (Remarks::default(), false);
         let is_related = image.is_kafka() || name.contains("kafka") || name.contains("topic");
         for path in script.scripts() {
             match if is_related { project.mounted(service, &absolute(service, &path))? } else { None } {
-                Some((_, text)) => script.add(&text, &mut variables),
+                Some((_, text)) => add(&mut script, &text, project),
                 None => has_unread_script = true,
             }
         }

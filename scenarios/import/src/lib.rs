@@ -41,6 +41,7 @@ mod suite;
 mod tests;
 mod topics;
 mod topology;
+mod unrolling;
 mod variables;
 mod version;
 mod write;

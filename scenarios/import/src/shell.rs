@@ -1,18 +1,19 @@
 //! Finds Kafka's tools and their flags in a container's command. Nothing is run.
 
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::SortedSet;
 
 use crate::input::is_in;
 use crate::model::{Entries, Topic};
-use crate::variables::{self, Variables};
+use crate::unrolling::{self, Files};
+use crate::variables::Variables;
 use crate::version::Version;
 
-/// The words of each simple command. Quotes are dropped, so that the commands inside `sh -c '…'` count too.
+/// The words of each simple command.
 #[derive(Default)]
 pub(crate) struct Script(Vec<Vec<String>>);
 
 /// A program's name without its folder and `.sh`.
-fn program(word: &str) -> &str {
+pub(crate) fn program(word: &str) -> &str {
     word.rsplit(['/', '(']).next().unwrap_or(word).trim_end_matches(')').trim_end_matches(".sh")
 }
 
@@ -44,83 +45,10 @@ fn replica_assignment(words: &[String]) -> String {
     list
 }
 
-/// The commands of each function of a script.
-type Functions<'t> = SortedMap<&'t str, Vec<&'t str>>;
-
-/// The name of the function that a command begins to define, and what follows that name.
-fn definition(command: &str) -> Option<(&str, &str)> {
-    let (before, rest) = command.split_once("()").or_else(|| {
-        let at = command.find("function ")? + "function ".len();
-        Some(command.split_at(command[at..].find(' ').map_or(command.len(), |length| at + length)))
-    })?;
-    let name = before.split_whitespace().next_back()?;
-    let is_name = name.chars().all(|letter| variables::is_in_name(letter) || letter == '-');
-    let has_body = rest.trim().is_empty() || rest.trim_start().starts_with('{');
-    (is_name && has_body && !before.trim_start().starts_with("echo")).then_some((name, rest))
-}
-
 impl Script {
-    /// Appends commands, with the body of a function in place of each call. Their plain assignments change `variables`.
-    pub(crate) fn add(&mut self, text: &str, variables: &mut Variables) {
-        let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-        let lines = Vec::from_iter(lines.map(|line| line.split(" # ").next().unwrap_or(line)));
-        let text = lines.join("\n").replace("\\\n", " ").replace("\n--", " --").replace(['"', '\'', '\\'], "");
-        let (mut commands, mut room) = (text.split(['\n', ';', '&', '|']), text.len() * 16 + (1 << 20));
-        let mut functions = Functions::new();
-        while let Some(command) = commands.next() {
-            let Some((name, first)) = definition(command) else {
-                self.add_command(command, (&functions, 0), variables, &mut room);
-                continue;
-            };
-            let mut open = 0;
-            let body = [first].into_iter().chain(commands.by_ref()).map_while(|command| {
-                let words = command.split_whitespace();
-                open += words.map(|word| i32::from(word == "{") - i32::from(word == "}")).sum::<i32>();
-                (open > 0 || !command.contains('}')).then(|| command.trim_start().trim_start_matches('{'))
-            });
-            functions.insert(name, body.collect());
-        }
-    }
-
-    /// `depth` is the number of calls of functions around it. `room` is the number of bytes that expansions may still add.
-    fn add_command(
-        &mut self,
-        command: &str,
-        (functions, depth): (&Functions<'_>, u32),
-        variables: &mut Variables,
-        room: &mut usize,
-    ) {
-        let command =
-            if *room > 0 { variables::expand(command, variables, &mut SortedSet::new()) } else { command.to_owned() };
-        *room = room.saturating_sub(command.len() + 1);
-        let is_prefix =
-            |word: &&str| word.starts_with('-') || is_in("bash sh exec export env local then do", program(word));
-        let words = Vec::from_iter(command.split_whitespace().skip_while(is_prefix).map(str::to_owned));
-        for (name, value) in words.iter().map_while(|word| word.split_once('=')) {
-            if name.chars().all(variables::is_in_name) {
-                variables.insert(name.to_owned(), value.replace('`', "$"));
-            }
-        }
-        match words.first().map(String::as_str) {
-            Some("echo") if !command.contains('>') => {}
-            Some(name) if let Some(body) = functions.get(name).filter(|_| depth < 8 && *room > 0) => {
-                let mut arguments = &words[1..];
-                for command in body {
-                    if let Some(number) = command.trim().strip_prefix("shift") {
-                        arguments = &arguments[number.trim().parse().unwrap_or(1).min(arguments.len())..];
-                    }
-                    for place in 0..9 {
-                        let value = arguments.get(place).cloned().unwrap_or_default();
-                        variables.insert((place + 1).to_string(), value);
-                    }
-                    let command = command.replace("$@", &arguments.join(" ")).replace("$*", &arguments.join(" "));
-                    self.add_command(&command, (functions, depth + 1), variables, room);
-                }
-                (1..=9).for_each(|place: u32| _ = variables.remove(&place.to_string()));
-            }
-            Some(_) => self.0.push(words),
-            None => {}
-        }
+    /// Appends commands. Their plain assignments change `variables`.
+    pub(crate) fn add<'v>(&mut self, text: &str, variables: &'v mut Variables, files: Files<'v>) {
+        self.0.extend(unrolling::commands(text, variables, files));
     }
 
     pub(crate) fn words(&self) -> impl Iterator<Item = &str> {
@@ -173,13 +101,8 @@ impl Script {
 
     /// The topics that it creates, each with the address that it sends the request to.
     pub(crate) fn topics(&self, service: &str) -> Vec<(Topic, String)> {
-        let (mut topics, mut looped) = (Vec::new(), None);
+        let mut topics = Vec::new();
         for words in &self.0 {
-            match &words[..] {
-                [first, variable, _, names @ ..] if first == "for" => looped = Some((variable, names)),
-                [first, ..] if first == "done" => looped = None,
-                _ => {}
-            }
             let value = |flag| values(words, flag).last();
             let (Some(_), Some(name)) = (value("create"), value("topic")) else { continue };
             let number = |flag| value(flag).and_then(|number| number.parse().ok());
@@ -192,16 +115,7 @@ impl Script {
             };
             let topic = topic.assigned(&replica_assignment(words));
             let address = value("bootstrap-server").or(value("zookeeper")).unwrap_or_default();
-            let is_plain =
-                |names: &[String]| topics.len() < 10_000 && names.iter().all(|name| !name.contains(['$', '`', '{']));
-            let Some((variable, names)) = looped.filter(|(_, names)| is_plain(names)) else {
-                topics.push((topic, address.to_owned()));
-                continue;
-            };
-            for each in names {
-                let name = variables::expand(name, &[(variable.clone(), each.clone())].into(), &mut SortedSet::new());
-                topics.push((Topic { name, ..topic.clone() }, address.to_owned()));
-            }
+            topics.push((topic, address.to_owned()));
         }
         topics
     }

@@ -19,7 +19,8 @@ fn expand_nested<'v>(
     defaulted: &mut SortedSet<String>,
     depth: u32,
 ) -> String {
-    let name_length = |text: &str| text.find(|c| !is_in_name(c)).unwrap_or(text.len());
+    let name_length =
+        |text: &str| if text.starts_with('@') { 1 } else { text.find(|c| !is_in_name(c)).unwrap_or(text.len()) };
     let (mut result, mut rest) = (String::new(), text);
     while let Some((before, after)) =
         rest.split_once('$').filter(|_| depth < 16 && result.len() < text.len() + MAX_VALUE)
@@ -43,12 +44,26 @@ fn expand_nested<'v>(
             ("-", None) | ("+", Some(_)) => result += &expand_nested(argument, find, defaulted, depth + 1),
             ("+", None) => {}
             ("" | "-" | "?", Some(value)) if value.len() <= MAX_VALUE => result += value,
+            ("#" | "%", Some(value)) if let Some(rest) = trimmed(value, form) => result += rest,
             _ if inner.is_empty() => result.push('$'),
             _ => result.extend(["$", &after[..length]]),
         }
         rest = &after[length..];
     }
     result + rest
+}
+
+/// What a shell's `${NAME#*:}`, `${NAME%%:*}` and the like leave of a value.
+fn trimmed<'v>(value: &'v str, form: &str) -> Option<&'v str> {
+    let pattern = form.trim_start_matches(['#', '%']);
+    let (after, before) = (pattern.strip_prefix('*'), pattern.strip_suffix('*'));
+    let rest = match &form[..form.len() - pattern.len()] {
+        "#" => value.split_once(after?).map(|parts| parts.1),
+        "##" => value.rsplit_once(after?).map(|parts| parts.1),
+        "%" => value.rsplit_once(before?).map(|parts| parts.0),
+        _ => value.split_once(before?).map(|parts| parts.0),
+    };
+    (value.len() <= MAX_VALUE && !value.contains('$')).then(|| rest.unwrap_or(value))
 }
 
 pub(crate) fn is_in_name(c: char) -> bool {

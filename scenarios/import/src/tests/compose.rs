@@ -272,14 +272,22 @@ fn monitoring_is_left_out_and_a_program_with_such_a_name_is_kept() {
 }
 
 #[test]
-fn a_function_creates_a_topic_at_each_call() {
+fn functions_and_loops_create_each_of_their_topics() {
     for script in [
         "make() { kafka-topics --create --topic $$1 --partitions $${2:-2}; }; make a 5; for t in b c; do make $$t; done",
         "function make {\n local name=$$1\n shift\n kafka-topics --create --topic $$name --partitions 2 $$@\n}\n\
          all ()\n{\n make a --partitions 5\n make b || { exit 1; }\n make c\n}\nunused() { make d; }\nall",
+        "while IFS=: read -r t n; do kafka-topics --create --topic $$t --partitions $$n; done < /list",
+        "cat /list | while read one; do kafka-topics --create --topic $${one%%:*} --partitions $${one#*:}; done",
+        "for x in $$(cat /list); do IFS=: read t n <<< \"$$x\"; kafka-topics --create --topic $$t --partitions $$n; done",
+        "all=(\n a:5\n b:2 c:2\n)\nfor x in \"$${all[@]}\"; do until kafka-topics --list; do sleep 1; done\n\
+         kafka-topics --create --topic $${x%:*} --partitions $${x##*:}; done",
+        "while read t n; do kafka-topics --create --topic $$t --partitions $${n:-2}; done <<END\na  5\nb\nc\nEND",
     ] {
-        let maker = format!("  maker: {{image: apache/kafka, entrypoint: [sh, -c, {script:?}]}}");
-        services(&format!("  kafka: {{image: apache/kafka}}\n{maker}"), &[]).topics("a:5:1:1 b:2:1:1 c:2:1:1");
+        let maker =
+            format!("  maker: {{image: apache/kafka, volumes: [./list:/list], entrypoint: [sh, -c, {script:?}]}}");
+        services(&format!("  kafka: {{image: apache/kafka}}\n{maker}"), &[("list", "a:5\nb:2\nc:2\n")])
+            .topics("a:5:1:1 b:2:1:1 c:2:1:1");
     }
     let endless =
         "  kafka: {image: apache/kafka, command: 'f() { f; f; f; f; f; f; f; f; f; }; f; kafka-server-start'}";
