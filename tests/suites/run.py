@@ -65,6 +65,7 @@ def records():
     assert hunt("short_lived", 100, "--fail-fast")[1][0].startswith("silent loss at Produce")
     said, causes = hunt("log or divert or mail", 0, "--requests-only")
     assert "test_mail is set aside" in said and "no mail server" in next(Path("out/logs").glob("*test_mail*")).read_text(), said
+    assert "test_health got no faults, because no fault applies" in hunt("health", 120, "--requests-only")[0]
     said, causes = hunt("pass_on or own_reader", 110, "--requests-only")
     assert sorted(causes) == ["error-passed-on", "fragile-test"] and "FAIL" not in said and "--allow fragile-test" in said, said
     hunt("own_reader", 0, "--requests-only --allow fragile-test")

@@ -300,8 +300,8 @@ const SHORTEN: &str = "Select a few tests that use Kafka (pytest -k, go test -ru
 
 fn too_long(over: &str, run: Duration, budget: Duration) -> String {
     format!(
-        "the program is too long for the budget of {budget:?}: one run takes {over}{:.1} s, and a hunt needs two without \
-         faults before its first trial. {SHORTEN} to {:.0}m or more",
+        "the program is too long for the budget of {budget:?}: one run takes {over}{:.1} s, and a hunt needs time for \
+         its trials after that. {SHORTEN} to {:.0}m or more",
         run.as_secs_f64(),
         (run.as_secs_f64() * FEW_RUNS / 60.0).ceil(),
     )

@@ -24,6 +24,8 @@ pub(crate) const LONGEST_DEFAULT_BUDGET: Duration = Duration::from_secs(900);
 const LEAST_SEARCH: u32 = 4;
 /// A slow start does not raise that time beyond this.
 const ENOUGH_SEARCH: Duration = Duration::from_secs(25);
+const NOTHING_TO_HIT: &str =
+    "no fault applies to its requests: it only asks for metadata, or the options leave its faults out";
 
 /// What the hunt in one test shares with those in the others.
 #[derive(Default)]
@@ -40,6 +42,8 @@ pub(crate) struct Turn {
     pub(crate) name: String,
     /// How that test has failed without faults, and where its output is.
     pub(crate) failure: Option<String>,
+    /// The reason if it passes and gets no fault.
+    pub(crate) why_no_fault: &'static str,
     /// Whether it has started a container in that run.
     pub(crate) has_containers: bool,
     /// Whether the last test that was hunted has had the Compose project.
@@ -163,6 +167,7 @@ fn hunt_in(
     }
     if let Some(turn) = turn {
         turn.accepted.append(&mut accepted);
+        turn.why_no_fault = if has_tried_all { NOTHING_TO_HIT } else { "its share of the budget was used up" };
         turn.has_containers = has_containers && options.template.scenario.live().apps.is_empty();
         let not_started = problem.as_ref().filter(|why| matches!(why, Problem::Usage(_))).and(turn.failure.take());
         turn.failure = failure.map(|(why, log)| format!("{}; {log}", options.template.hide(&why))).or(not_started);

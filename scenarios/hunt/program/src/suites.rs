@@ -163,7 +163,11 @@ impl Suite<'_> {
                     self.put_aside(&test.name, why.lines().next().unwrap_or_default());
                 }
                 (problem, _) => {
+                    let has_no_fault = problem.is_none() && !own.has_injected();
                     self.record = std::mem::take(&mut self.record).with_test(&test.name, own);
+                    if has_no_fault && !self.interrupted.load(Ordering::Relaxed) {
+                        self.warn(format!("{} got no faults, because {}", test.name, self.turn.why_no_fault));
+                    }
                     problem.map_or(Ok(()), Err)?;
                 }
             }
@@ -233,7 +237,7 @@ impl Suite<'_> {
             let none = (!record.has_injected()).then_some(match record.traffic.is_empty() && self.set_aside > 0 {
                 true => "no test that uses Kafka passes without faults. Make one pass on a healthy cluster first; --create makes \
                          the topics that it needs",
-                false => "no fault was tested; check --budget and --skip-client",
+                false => "no fault was tested, for the reasons in the warnings",
             });
             problem = not_hunted
                 .filter(|_| more.min_coverage > 0 || !record.has_injected())

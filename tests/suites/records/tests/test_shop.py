@@ -22,6 +22,10 @@ def test_short_lived_topic():
     admin.delete_topics([topic])[topic].result()
 
 
+def test_health():
+    assert AdminClient(shop.BROKERS).list_topics(timeout=10).brokers
+
+
 def test_own_reader():
     shop.divert("a")
     reader = Consumer({**shop.BROKERS, "group.id": "test", "client.id": "reader"})
