@@ -6,8 +6,10 @@ use tribunal_security::TestCa;
 
 use crate::{at, cache};
 
-/// The first release of PostgreSQL whose databases can sort with ICU. A computer seldom has the image's own locale.
+/// The first release of PostgreSQL whose databases can sort with ICU. That serves where the image's locale cannot be made.
 pub(crate) const HAS_ICU: u32 = 15;
+/// The folder with the image's locale, in a data folder.
+pub(crate) const LOCALES: &str = "locales";
 /// That of MySQL 8, which MariaDB also understands.
 const SQL_MODE: &str = "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION";
 
@@ -43,12 +45,28 @@ pub(crate) fn collation(app: &App) -> Option<String> {
         .then(|| name.replace('_', "-"))
 }
 
+/// The image's locale, such as `en_US`, if this computer has its source and the compiler for it.
+pub(crate) fn locale_to_make(app: &App) -> Option<String> {
+    let name = collation(app)?.replace('-', "_");
+    let has_source = std::path::Path::new("/usr/share/i18n/locales").join(&name).is_file();
+    (has_source && !name.contains('/') && crate::find_program("localedef").is_some()).then_some(name)
+}
+
+/// The command that formats PostgreSQL's data folder with this locale, which it puts into [`LOCALES`] there.
+pub(crate) fn with_locale(name: &str, data: &str, format: Vec<String>) -> Vec<String> {
+    // initdb makes a collation for each name that `locale -a` prints, and that program ignores LOCPATH.
+    let script = r#"set -e; export LOCPATH="$TMPDIR/$1"; data=$2; shift 2; mkdir "$LOCPATH"; localedef -i "$0" -f UTF-8 "$LOCPATH/$0.utf8"
+printf '#!/bin/sh\necho C.utf8; echo %s\n' "$0.utf8" >"$LOCPATH/locale"; chmod +x "$LOCPATH/locale"
+PATH="$LOCPATH:$PATH" "$@" --locale="$0.utf8"; rm "$LOCPATH/locale"; mv "$LOCPATH" "$TMPDIR/$data""#;
+    ["sh", "-c", script, name, LOCALES, data].map(String::from).into_iter().chain(format).collect()
+}
+
 /// The further arguments of `initdb`. Passwords and the rules of access are set later.
-pub(crate) fn for_initdb(app: &App, release: u32) -> Vec<String> {
+pub(crate) fn for_initdb(app: &App, uses_icu: bool) -> Vec<String> {
     let is_replaced = |word: &String| {
         ["--auth", "--lc-", "--locale=", "--pw", "-A", "-W"].iter().any(|start| word.starts_with(start))
     };
-    let sorting = collation(app).filter(|_| release >= HAS_ICU);
+    let sorting = collation(app).filter(|_| uses_icu);
     let sorting =
         sorting.into_iter().flat_map(|name| ["--locale-provider=icu".to_owned(), format!("--icu-locale={name}")]);
     given_to_initdb(app).into_iter().filter(|word| !is_replaced(word)).chain(sorting).collect()
@@ -103,7 +121,7 @@ mod tests {
             let mut app = App::default();
             app.image = Some(image.to_owned());
             app.env.extend(variables.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-            for_initdb(&app, 16).join(" ")
+            for_initdb(&app, true).join(" ")
         };
         assert_eq!(arguments("postgres:16", &[]), "--locale-provider=icu --icu-locale=en-US");
         assert_eq!(arguments("postgres:16", &[("LANG", "sv_SE.utf8")]), "--locale-provider=icu --icu-locale=sv-SE");

@@ -144,7 +144,7 @@ impl InstalledServer {
         };
         let version = self.version();
         let lacks_locale = self.recipe.server == Server::Postgres && self.release() < image_defaults::HAS_ICU;
-        let sorting = image_defaults::collation(&self.app).filter(|_| lacks_locale);
+        let sorting = image_defaults::collation(&self.app).filter(|_| lacks_locale && self.locale().is_none());
         let sorting = sorting.map(|name| format!(", which sorts text by its bytes and not as {name} does"));
         format!(
             "the installed {product} {}{}",
@@ -194,12 +194,23 @@ impl InstalledServer {
         text.split(' ').map(fill).collect()
     }
 
+    /// The image's locale, if the data folder has it.
+    fn locale(&self) -> Option<String> {
+        image_defaults::locale_to_make(&self.app).filter(|_| self.recipe.server == Server::Postgres)
+    }
+
     /// The command that fills the folder with this name in the temporary folder.
     pub fn format_command(&self, folder: &str) -> Option<Vec<String>> {
         let mut words = self.words(self.recipe.format?, folder);
         match self.app.image.as_ref().map(|_| self.recipe.server) {
             Some(Server::MariaDb) => words = image_defaults::with_time_zones(words),
-            Some(Server::Postgres) => words.extend(image_defaults::for_initdb(&self.app, self.release())),
+            Some(Server::Postgres) => {
+                let uses_icu = self.locale().is_none() && self.release() >= image_defaults::HAS_ICU;
+                words.extend(image_defaults::for_initdb(&self.app, uses_icu));
+                if let Some(name) = self.locale() {
+                    words = image_defaults::with_locale(&name, folder, words);
+                }
+            }
             _ => {}
         }
         Some(words)
@@ -232,6 +243,8 @@ impl InstalledServer {
             }
         }
         app.ready.get_or_insert_with(|| self.with_password(self.words(self.recipe.ready, self.name())));
+        let locales = self.locale().map(|_| format!("{TEMPORARY}/{}/{}", self.name(), image_defaults::LOCALES));
+        app.env.extend(locales.map(|folder| ("LOCPATH".to_owned(), folder)));
         app.expire_sessions = false;
         app
     }

@@ -51,6 +51,9 @@ def test_a_database_has_its_own_files(start):
         with pytest.raises(psycopg.Error):
             db.execute(f"COPY t TO '{path}'")
     assert db.execute("SHOW wal_level").fetchone() == ("replica",)
+    if os.path.exists("/usr/share/i18n/locales/en_US"):
+        asked = """SELECT datcollate, upper('äß' COLLATE "en_US.utf8") FROM pg_database WHERE datname = 'postgres'"""
+        assert db.execute(asked).fetchone() == ("en_US.utf8", "Äß")
 
 
 def test_init_scripts_change_the_settings(start):
@@ -66,6 +69,12 @@ def test_a_server_that_cannot_start_ends_its_container(start):
     for image, port, command, said in [("postgres:16", 5432, [], b"password"), ("redis:7", 6379, ["--no-such yes"], b"no-such")]:
         container, _ = start(image, port, *command)
         assert container.wait()["StatusCode"] == 1 and said in container.logs()
+
+
+def test_a_broker_without_a_plain_listener_is_refused(start):
+    own = {"KAFKA_LISTENERS": "OUTER://:9092,INNER://:9094", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "OUTER:SASL_SSL,INNER:PLAINTEXT"}
+    with pytest.raises(docker.errors.APIError, match="listener OUTER needs TLS or SASL"):
+        start(KAFKA, 9092, environment=own)
 
 
 def test_the_tools_change_a_topic(start):

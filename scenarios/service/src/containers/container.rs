@@ -240,7 +240,9 @@ impl Container {
             (json!(network), json!(ports), json!("localhost"));
         (config["Tty"], config["Labels"]) =
             (json!(config["Tty"] == true), json!(config["Labels"].as_object().cloned().unwrap_or_default()));
-        let address = self.address.get().unwrap_or(Ipv4Addr::LOCALHOST).to_string();
+        // Only a command listens at its own ports on loopback. For a server, that would be the address of another one.
+        let of_command = matches!(self.kind(), Kind::Command(_)).then_some(Ipv4Addr::LOCALHOST);
+        let address = self.address.get().or(of_command).map(|address| address.to_string()).unwrap_or_default();
         let (code, finished) =
             if let State::Exited(code) = state { (code, CREATED) } else { (0, "0001-01-01T00:00:00Z") };
         json!({

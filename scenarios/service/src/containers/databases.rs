@@ -148,7 +148,7 @@ impl Engine {
             let registry = Engine::launch(container, command(&words, &BTreeMap::new(), &self.environment));
             container.started.replace(Some(Engine::run(registry)?));
         } else {
-            self.launch_database(container, &words, &name)?;
+            self.launch_database(container, &words, &server)?;
         }
         match container.has_brokers() {
             true => _ = container.ports.borrow_mut().insert(kind.port(), port),
@@ -162,7 +162,7 @@ impl Engine {
         if is_new && kind == ImageKind::Postgres && !self.files_at(container, Path::new(INIT_SCRIPTS)).is_empty() {
             Engine::end_process(container, STOPS_WITHIN).await;
             container.set_state(State::Created);
-            self.launch_database(container, &words, &name)?;
+            self.launch_database(container, &words, &server)?;
             self.connect(container, |_| port)?;
             self.await_ready(container, &ready).await?;
         }

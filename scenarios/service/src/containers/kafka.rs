@@ -62,6 +62,19 @@ fn named_settings(container: &Container) -> BTreeMap<String, String> {
     variables(&container.config).into_iter().filter_map(|(variable, value)| Some((name(&variable)?, value))).collect()
 }
 
+/// The listeners other than the controller's, each with whether it has TLS or SASL, and its port.
+fn listeners(settings: &BTreeMap<String, String>) -> Vec<(&str, bool, u16)> {
+    let list = |name: &str| settings.get(name).into_iter().flat_map(|all| all.split(',')).map(str::trim);
+    let given = if settings.contains_key("listeners") { list("listeners") } else { list("advertised.listeners") };
+    let all = given.filter_map(|listener| {
+        let (name, address) = listener.split_once("://")?;
+        let mapped = list("listener.security.protocol.map").find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':'));
+        let is_secured = ["SASL", "SSL"].iter().any(|start| mapped.unwrap_or(name).to_uppercase().starts_with(start));
+        Some((name, is_secured, address.rsplit(':').next()?.parse().ok()?))
+    });
+    all.filter(|(name, ..)| list("controller.listener.names").all(|other| other != *name)).collect()
+}
+
 /// Whether our brokers use a setting. `None` if it is unknown, or has Kafka's default.
 pub(super) fn takes_effect(name: &str, value: &str) -> Option<bool> {
     let is_set = settings::broker(name)?.default != Some(value) || name.ends_with("replication.factor");
@@ -180,9 +193,20 @@ impl Engine {
             }
             self.note(format!("the authorizer of {image} is not set up: every client may do everything"));
         }
-        if ["SASL", "SSL"].iter().any(|protocol| has("listener.security.protocol.map", protocol)) {
+        let (secured, plain): (Vec<_>, Vec<_>) =
+            listeners(&own).into_iter().partition(|(_, is_secured, _)| *is_secured);
+        let names = Vec::from_iter(secured.iter().map(|(name, ..)| *name)).join(", ");
+        let is_published = |(.., port): &(&str, bool, u16)| container.wanted_ports().contains_key(port);
+        if !secured.is_empty()
+            && !plain.iter().any(is_published)
+            && (plain.is_empty() || secured.iter().any(is_published))
+        {
+            return Err(format!(
+                "its listener {names} needs TLS or SASL, which the stand-in does not set up; --containers docker uses a real engine"
+            ));
+        } else if !secured.is_empty() {
             self.note(format!(
-                "the TLS and SASL listeners of {image} are not set up: all its ports lead to one plain listener"
+                "the listener {names} of {image} has no TLS or SASL: all its ports lead to one plain listener"
             ));
         }
         if let Some(id) =

@@ -10,8 +10,9 @@ use std::{fs, io};
 
 use rustix::process::{Signal, geteuid};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
-use tribunal_hosts::{Launch, Role, at, clock};
+use tribunal_hosts::{InstalledServer, Launch, Role, at, clock};
 use tribunal_language::internal::ImageKind;
+use tribunal_process::TEMPORARY;
 
 use super::container::{Container, Kind, State, texts, variables};
 use super::exec::Script;
@@ -109,15 +110,22 @@ impl Engine {
         Started::new(launch).map_err(|error| format!("cannot run {program}: {error}"))
     }
 
-    /// Starts a database in the container's own file system, with only the container's variables. `data` is its folder.
-    pub(super) fn launch_database(&self, container: &Container, words: &[String], data: &str) -> Result<(), String> {
-        let mut server = Command::new(&words[0]);
+    /// Starts a database in the container's own file system, with only the container's variables.
+    pub(super) fn launch_database(
+        &self,
+        container: &Container,
+        words: &[String],
+        installed: &InstalledServer,
+    ) -> Result<(), String> {
+        let (mut server, data) = (Command::new(&words[0]), installed.name());
         // The user's own variables may lead to another database.
         std::env::vars_os()
             .filter(|(name, _)| name != "LD_LIBRARY_PATH")
             .for_each(|(name, _)| _ = server.env_remove(name));
         server.args(&words[1..]).envs(variables(&container.config)).env("PATH", "/usr/bin:/bin");
         server.envs(std::env::var_os("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)));
+        server
+            .envs(installed.app().env.get("LOCPATH").map(|path| ("LOCPATH", path.replace(TEMPORARY, &self.folder.1))));
         let mut launch = Engine::launch(container, server);
         launch.container_host = container.image_kind().and_then(|kind| kind.server()?.container_host());
         launch.refuses_root = true;
