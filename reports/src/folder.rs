@@ -68,7 +68,8 @@ fn is_attachment(name: &str) -> bool {
     let exports = [Format::Csv, Format::Edn, Format::Jsonl, Format::Perfetto, Format::Shiviz].map(Format::file);
     matches!(log, Some(("broker" | "driver", node)) if node.parse::<u32>().is_ok())
         || exports.contains(&name)
-        || ["broker-files.txt", "charts", "kafka-homes.json", "stacks.txt", "system-calls.txt"].contains(&name)
+        || ["broker-files.txt", "charts", "kafka-homes.json", "paths.jsonl", "stacks.txt", "system-calls.txt"]
+            .contains(&name)
         || name == "trace.part"
         || name.starts_with('.') && name.ends_with(".part")
 }

@@ -28,6 +28,8 @@ pub struct RecordPath {
 pub struct PathRow {
     pub harmed: Option<PathStep>,
     pub compared: Option<PathStep>,
+    /// Whether both have the step, with different results.
+    pub differs: bool,
 }
 
 /// A call of a process, or something that happens to it.
@@ -67,10 +69,10 @@ impl RecordPath {
     /// Two columns for a terminal.
     pub fn lines(&self) -> Vec<String> {
         let mut cells = vec![(String::new(), self.harmed.clone(), self.compared.clone().unwrap_or_default())];
-        for (index, PathRow { harmed, compared }) in self.rows.iter().enumerate() {
+        for (index, PathRow { harmed, compared, differs }) in self.rows.iter().enumerate() {
             let left = harmed.as_ref().map_or(vec!["(not for this record)".to_owned()], PathStep::lines);
             let right = match (harmed, compared) {
-                (Some(_), Some(same)) => vec![format!("the same at {:.3} s", same.time_s)],
+                (Some(_), Some(same)) if !differs => vec![format!("the same at {:.3} s", same.time_s)],
                 _ => compared.as_ref().map(PathStep::lines).unwrap_or_default(),
             };
             let mut margin = if self.first_difference == Some(index) { "> " } else { "  " }.to_owned();

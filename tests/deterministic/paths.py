@@ -1,7 +1,18 @@
 #!/usr/bin/env python3
 """Tests of the path of a harmed record: its calls, the line of code, and a remedy only where the path shows the cause."""
 
-from hosts import VIOLATED, run, run_part
+import argparse
+import csv
+import json
+import os
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+import statements
+from hosts import HERE, INSTALLED, VIOLATED, lines, run, run_part
 
 # It speaks enough of Redis's protocol, and keeps the results in a file.
 STORE = """import os, socketserver
@@ -81,5 +92,73 @@ fault = [{{ episode = 0, place = {{ of = "app:{app}", to = "store", text = "HSET
         assert "before episode 1, so it never injected the 2 faults" in finding
 
 
+def claim(text: str) -> str:
+    """What a reader learns from the step of a write."""
+    result = text.split(": ", 1)[1] if ": " in text else ""
+    if result.endswith(("later rolled back", "never committed")):
+        return "undone"
+    return {"1 row": "stored", "1": "stored", "no row": "empty", "0": "empty"}.get(result, "refused")
+
+
+def untruths(path: dict[str, Any], program: list[list[Any]], held: list[str], claims: Counter[str]) -> Iterator[str]:
+    """Compares the path of a record with its program, and with the tables that have the record in the end."""
+    texts = [row["harmed"]["text"] for row in path["rows"] if row["harmed"]]
+    for table, intent in ((one["table"], one["intent"]) for group in program for one in group if isinstance(one, dict)):
+        own = [text for text in texts if re.match(f"sends (INSERT INTO|COPY|SADD|RPUSHX) {table} to db", text)]
+        if len(own) != 1:
+            yield f"{len(own)} steps write to {table}"
+            continue
+        claims[said := claim(own[0])] += 1
+        # Any write is refused in a transaction that has failed, and Redis runs none of a discarded one.
+        possible = {"row": ["stored", "undone", "refused"], "empty": ["empty", "refused"], "bad": ["refused"]}[intent]
+        if (said == "stored") != (table in held) or said not in possible + ["undone"] * ("queued" in own[0]):
+            yield f"the write to {table} is called {said}"
+        if said == "undone" and "outside a transaction" in own[0]:
+            yield f"the write to {table} is undone outside a transaction"
+        is_explained = any(re.search("rolled back|(ROLLBACK|DISCARD|EXEC) to|: [a-zA-Z ]{20}", text) for text in texts[texts.index(own[0]) + 1 :])
+        if "rolled back" in own[0] and not is_explained:
+            yield f"no step has rolled back the write to {table}"
+    if (read := sorted(found[2] for text in texts if (found := re.match(r"sends (SELECT FROM|SMEMBERS) (\w) .*this record", text)))) != held:
+        yield f"it is read from {read}"
+    for row in path["rows"]:
+        results = {row[side]["text"].partition(": ")[2] for side in ("harmed", "compared") if row[side]}
+        if len(results) > 1 and not row["differs"]:
+            yield f"{results} are called the same"
+
+
+def databases(args: argparse.Namespace) -> None:
+    """What a path says was stored, refused, empty or rolled back agrees with what the server holds. Names are SERVER:SEED."""
+    # The date gives each night other seeds. Three in a row have all types of identity.
+    first = int(os.environ.get("ROTATION", "0").split(":")[0]) * args.seeds
+    names = args.names or [f"{server}:{seed}" for seed in range(first, first + args.seeds) for server in statements.OTHERS]
+    python, wrong = INSTALLED / "suites/bin/python", 0
+    for server, seed in ((name.split(":")[0], int(name.split(":")[1])) for name in names):
+        identities = [one if isinstance(one, int) else str(one) for one in statements.identities(seed)]
+        with (args.work / "in.csv").open("w") as file:
+            rows = [["k", json.dumps({"id": one}), 1735689600000 + 10 * number] for number, one in enumerate(identities)]
+            csv.writer(file).writerows([["key", "value", "timestamp"], *rows])
+        (args.work / "schema").write_text(statements.schema(server, seed))
+        (args.work / "held.json").unlink(missing_ok=True)
+        # Only the first record counts as delivered, so each other one gets a path.
+        scenario = f"""name = "s"
+cluster = {{ brokers = 1 }}
+topic = [{{ name = "in", partitions = 1 }}]
+app = [{{ name = "db", server = "{server}", init = "schema" }},
+    {{ name = "sink", command = {json.dumps([str(python), str(HERE / "statements.py"), server, str(seed)])} }}]
+workload = [{{ kind = "producer", topic = "in", file = "in.csv" }}]
+delivery = [{{ from = "in", match = "json:id", to_command = {json.dumps(["echo", str(identities[0])])}, within = "5s" }}]
+"""
+        run(args, scenario, codes=[VIOLATED])
+        paths, claims = lines(args, "paths.jsonl"), Counter[str]()
+        for path, (program, held) in zip(paths, json.loads((args.work / "held.json").read_text())[1:], strict=True):
+            for untruth in untruths(path, program, held, claims):
+                steps = [row["harmed"]["text"] for row in path["rows"] if row["harmed"]]
+                print(f"{server}:{seed} {path['harmed']}: {untruth}", program, f"held in {held}", *steps, sep="\n    ", file=sys.stderr)
+                wrong += 1
+        print(f"{server}:{seed}: {len(paths)} programs, writes: {dict(sorted(claims.items()))}", flush=True)
+        assert len(claims) == 4, "the programs reach each result"
+    assert not wrong
+
+
 if __name__ == "__main__":
-    run_part([mistakes], __doc__)
+    run_part([mistakes, databases], __doc__)

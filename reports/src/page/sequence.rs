@@ -22,20 +22,25 @@ pub(super) fn diagram(path: &RecordPath) -> String {
         let (class, label) = match row {
             PathRow { harmed: None, .. } => ("absent", format!("only for {compared}:")),
             PathRow { compared: None, .. } if path.compared.is_some() => ("extra", format!("{:.3} s", step.time_s)),
+            PathRow { differs: true, .. } => ("extra", format!("{:.3} s", step.time_s)),
             _ => ("same", format!("{:.3} s", step.time_s)),
         };
+        let other = row.compared.as_ref().filter(|_| row.differs);
+        let other =
+            other.map(|other| format!("<br><span class=\"hint\">for {compared}:</span> {}", escaped(&other.text)));
         format!(
-            "<li class=\"{class}\"><p>{}<span class=\"hint\">{label}</span> {} {} <code>{}</code></p>\
+            "<li class=\"{class}\"><p>{}<span class=\"hint\">{label}</span> {} {} <code>{}</code>{}</p>\
              <div class=\"{direction}\" style=\"margin-left:{:.2}%;width:{:.2}%\"></div></li>",
             if path.first_difference == Some(index) { "<strong>First difference:</strong> " } else { "" },
             escaped(&step.process),
             escaped(&step.text),
             escaped(step.code.as_deref().unwrap_or_default()),
+            other.unwrap_or_default(),
             own.min(peer),
             (own - peer).abs()
         )
     });
-    let legend = path.compared.as_ref().map(|_| format!(" It is compared with {compared}. Orange steps happen only to the harmed record, and dashed ones only to the other."));
+    let legend = path.compared.as_ref().map(|_| format!(" It is compared with {compared}. Orange steps happen only to the harmed record or end differently for it, and dashed ones happen only to the other."));
     format!(
         "<div class=\"sequence\" style=\"--lanes:{}\"><p>The path of <strong>{}</strong>.{}</p><div class=\"lanes\">{}</div><ol>{}</ol></div>",
         lanes.len(),

@@ -78,7 +78,7 @@ pub use program::{Launch, Role};
 pub use programs::{Echo, Programs, SimulatedProcess};
 pub use registry::{RegistryOrders, registry_requests};
 pub use relay::{keep_output, kept_output};
-pub use request_names::{RequestNames, is_read};
+pub use request_names::{RequestNames, is_read, statement_name};
 pub use retries::Retries;
 pub use run_loop::{Notice, RunLoop};
 pub use servers::{InstalledServer, find_program};

@@ -2,8 +2,34 @@
 
 use tribunal_contract::SortedMap;
 
-const READS: [&str; 11] =
-    ["BEGIN", "EXISTS", "GET", "HEAD", "HGET", "HGETALL", "PING", "SELECT", "SHOW", "SISMEMBER", "START"];
+const READS: [&str; 26] = [
+    "BEGIN",
+    "EXISTS",
+    "GET",
+    "HEAD",
+    "HEXISTS",
+    "HGET",
+    "HGETALL",
+    "HKEYS",
+    "HMGET",
+    "KEYS",
+    "LINDEX",
+    "LLEN",
+    "LRANGE",
+    "MGET",
+    "PING",
+    "SCAN",
+    "SCARD",
+    "SELECT",
+    "SHOW",
+    "SISMEMBER",
+    "SMEMBERS",
+    "START",
+    "TTL",
+    "XRANGE",
+    "ZRANGE",
+    "ZSCORE",
+];
 /// The commands of Redis whose arguments may be passwords.
 const LOGINS: [&str; 2] = ["AUTH", "HELLO"];
 /// MySQL's `COM_QUERY`, `COM_STMT_PREPARE`, `COM_STMT_EXECUTE` and `COM_STMT_CLOSE`.
@@ -41,11 +67,11 @@ impl RequestNames {
             // A record of TLS.
             [23, 3, 3, ..] => None,
             _ if self.is_postgres => return self.of_postgres(bytes),
-            [_, _, 0, 0, QUERY, sql @ ..] => self.in_transaction(statement(sql)),
+            [_, _, 0, 0, QUERY, sql @ ..] => self.in_transaction(statement_name(sql)),
             [low, high, 0, 0, PREPARE, rest @ ..] => {
                 let length = usize::from(u16::from_le_bytes([*low, *high])).saturating_sub(1);
                 let (sql, next) = rest.split_at(length.min(rest.len()));
-                self.in_order.push(statement(sql));
+                self.in_order.push(statement_name(sql));
                 self.has_names = true;
                 return self.name(next);
             }
@@ -58,14 +84,6 @@ impl RequestNames {
         };
         self.has_names |= name.is_some();
         name.or_else(|| (!self.has_names).then(|| (String::new(), true)))
-    }
-
-    pub fn is_postgres(&self) -> bool {
-        self.is_postgres
-    }
-
-    pub fn is_in_transaction(&self) -> bool {
-        self.transaction.is_some()
     }
 
     fn of_mysql(&mut self, number: [u8; 4]) -> Option<String> {
@@ -88,8 +106,8 @@ impl RequestNames {
             let [first, second] = [(); 2].map(|()| texts.next().unwrap_or_default());
             match kind {
                 b'B' => last = self.prepared.get(second).cloned().and_then(|name| self.in_transaction(name)),
-                b'P' => _ = self.prepared.insert(first.to_vec(), statement(second)),
-                b'Q' => last = self.in_transaction(statement(first)),
+                b'P' => _ = self.prepared.insert(first.to_vec(), statement_name(second)),
+                b'Q' => last = self.in_transaction(statement_name(first)),
                 _ => {}
             }
             bytes = &rest[length..];
@@ -126,7 +144,7 @@ fn is_word(text: &str) -> bool {
 }
 
 /// The verb of an SQL statement, and its first table.
-fn statement(sql: &[u8]) -> String {
+pub fn statement_name(sql: &[u8]) -> String {
     let sql = String::from_utf8_lossy(sql).replace(['"', '`'], "");
     let code = sql.lines().filter(|line| !line.trim_start().starts_with("--")).collect::<Vec<_>>().join(" ");
     // Every second part is a quoted value.

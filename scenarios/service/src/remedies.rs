@@ -72,6 +72,8 @@ fn of_requests(run: &Observed, faults: &[&RequestFault], has_registry_outage: bo
         hit.response.as_deref() == Some(ErrorCode::UnknownServerError.name())
             && run.requests.iter().find(ends).is_none_or(|end| end.api == "EndTxn" && !end.aborts)
     };
+    // A client that has waited for a slow response has repeated nothing.
+    let is_waited_out = is_slow && run.diagnosis.records.as_ref().is_some_and(|own| own.repeated + own.overtaken == 0);
     let all = [
         (produced(&|one| one.acks == Some(0)), Remedy::AcksAllForNone),
         (
@@ -80,7 +82,7 @@ fn of_requests(run: &Observed, faults: &[&RequestFault], has_registry_outage: bo
             Remedy::AcksAllForLeader,
         ),
         (!is_slow && produced(&|one| failed(one) && one.groups.is_empty() && !is_followed(one)), Remedy::Retries),
-        (produced(&|one| !one.idempotent && failed(one) && is_followed(one)), Remedy::Idempotence),
+        (!is_waited_out && produced(&|one| !one.idempotent && failed(one) && is_followed(one)), Remedy::Idempotence),
         (aborted && uncommitted.into_iter().any(is_transactional), Remedy::ReadCommitted),
         (produced(&is_never_aborted), Remedy::AbortFailed),
         (produced(&|one| one.idempotent) && is_slow, Remedy::AwaitResult),

@@ -18,6 +18,8 @@ use super::{DeterministicWorld, Inspection, Ran, date_of_input, known_bugs};
 
 /// The file of a run's folder with all stacks that were taken.
 const STACKS: &str = "stacks.txt";
+/// The one with the path of each harmed record.
+const PATHS: &str = "paths.jsonl";
 /// The seconds after a finding's last step in which an event still belongs to it.
 const AFTERMATH: f64 = 1.0;
 /// The seconds after which a call of a client library counts as hanging.
@@ -138,7 +140,11 @@ impl DeterministicWorld {
             let usual =
                 self.usual_complaints(plan, how.bugs, ran, folder.filter(|_| ran.answer.outage.is_none()).map(|_| end));
             let mut told = SortedSet::new();
-            self.add_path(plan, how.bugs, ran, &usual);
+            let paths = self.add_path(plan, how, ran, &usual).filter(|paths| !paths.is_empty());
+            if let Some((folder, paths)) = how.folder.zip(paths) {
+                let lines = paths.iter().filter_map(|path| serde_json::to_string(path).ok()).map(|line| line + "\n");
+                folder.write_text(PATHS, &String::from_iter(lines))?;
+            }
             for (finding, period) in ran.answer.findings.iter_mut().chain(&mut ran.answer.outage).zip(&periods) {
                 ran.events.add_steps(finding, period, &usual, &mut told);
             }

@@ -7,7 +7,9 @@ use tribunal_hosts::process::scratch;
 use tribunal_language::internal::Plan;
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Following, ProcessStacks};
+use tribunal_reports::RecordPath;
 use tribunal_service::path::Explanation;
+use tribunal_world::internal::How;
 
 use super::explanation::{first_fault, span};
 use super::{DeterministicWorld, Inspection, Ran};
@@ -28,16 +30,23 @@ pub(super) fn add_to_trial(ran: &mut Ran) -> Option<()> {
     let diagnosis = &mut ran.observed.as_mut()?.diagnosis;
     let records = diagnosis.to_follow.take().filter(|_| !followed.is_cut)?;
     let usual = ran.events.complaints(&(f64::MIN..=first_fault.unwrap_or(0.0).next_down()));
-    let mut explanation = records.explain(followed.activities, &ran.events, (&usual, first_fault), &[])?;
+    let mut explanation = records.explain(followed.activities, &ran.events, (&usual, first_fault), &[], false)?;
     diagnosis.wrong_call = explanation.wrong_call.take();
     diagnosis.remedy_of_path = explanation.remedy.map(|remedy| remedy.to_string());
+    diagnosis.remedies.retain(|remedy| !explanation.contradicts(remedy));
     diagnosis.path = Some(explanation.with_code(&SortedMap::new()));
     Some(())
 }
 
 impl DeterministicWorld {
-    /// `usual` has the complaints of a healthy run.
-    pub(super) fn add_path(&self, plan: &Plan, bugs: &[Bug], ran: &mut Ran, usual: &SortedSet<u64>) -> Option<()> {
+    /// `usual` has the complaints of a healthy run. Returns the paths of the first harmed records, if the run explains itself.
+    pub(super) fn add_path(
+        &self,
+        plan: &Plan,
+        how: &How<'_>,
+        ran: &mut Ran,
+        usual: &SortedSet<u64>,
+    ) -> Option<Vec<RecordPath>> {
         let (records, followed) =
             (ran.observed.as_mut()?.diagnosis.to_follow.take()?, std::mem::take(&mut ran.followed));
         if followed.is_cut {
@@ -51,18 +60,27 @@ impl DeterministicWorld {
             libraries.map(|(name, version)| format!("{} {version}", name.replace("kafkajs", "KafkaJS"))),
         );
         let usual = if ran.trial.struck.is_empty() { &SortedSet::new() } else { usual };
-        let mut explanation =
-            records.explain(followed.activities, &ran.events, (usual, first_fault(ran)), &libraries)?;
-        let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, bugs, &explanation)).flatten();
+        let mut explanation = records.explain(
+            followed.activities,
+            &ran.events,
+            (usual, first_fault(ran)),
+            &libraries,
+            self.explains(how),
+        )?;
+        let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, how.bugs, &explanation)).flatten();
         let is_of_program = |name: &String| ProgramProperty::from_name(name).is_some();
         let finding = ran.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;
+        finding
+            .details
+            .retain(|detail| !detail.strip_prefix("remedy: ").is_some_and(|one| explanation.contradicts(one)));
         if let Some(remedy) = explanation.remedy {
             finding.details.retain(|detail| !detail.starts_with("remedy: "));
             finding.remedy = Some(format!("remedy: {remedy}"));
         }
         finding.details.extend(explanation.note.take());
+        let all_paths = std::mem::take(&mut explanation.all_paths);
         finding.path = Some(explanation.with_code(&stacks.unwrap_or_default()));
-        Some(())
+        Some(all_paths)
     }
 
     fn stacks_at_calls(&self, plan: &Plan, bugs: &[Bug], path: &Explanation) -> Option<SortedMap<u64, ProcessStacks>> {

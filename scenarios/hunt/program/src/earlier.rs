@@ -10,7 +10,7 @@ use crate::failures::{Explanation, Failures};
 use crate::fault::{Episode, Fault, attempt, requests_of};
 use crate::options::Problem;
 use crate::queue::Queue;
-use crate::requests::Injection;
+use crate::requests::{AT_USUAL_TIME, Injection};
 use crate::runner::Runner;
 use crate::trial::{Course, Trial};
 
@@ -18,16 +18,20 @@ const EARLIER: &str = "in an earlier hunt";
 
 /// The waiting fault that a record describes. Runs differ in their number of requests, so one at the nearest request is moved there.
 fn find(queue: &Queue<'_>, entry: &(String, String)) -> Option<Fault> {
-    let nth = entry.0.split(' ').find_map(|word| word.parse().ok());
+    // A finding names the request that a fault with a time has met, and so do the records of earlier releases.
+    let plain = |place: &str| place.trim_start_matches(AT_USUAL_TIME).to_owned();
+    let (request, is_same) =
+        (plain(&entry.0), |one: &Fault| (plain(&one.place), &one.what) == (plain(&entry.0), &entry.1));
+    let nth = request.split(' ').find_map(|word| word.parse().ok());
     let moved = queue.waiting.iter().filter(|one| one.is_fixed() && one.what == entry.1).filter_map(|one| {
-        let (own, nth) = (one.request.as_ref().filter(|own| entry.0.starts_with(&own.selector.api))?, nth?);
+        let (own, nth) = (one.request.as_ref().filter(|own| request.starts_with(&own.selector.api))?, nth?);
         Some((
             own.nth.abs_diff(nth),
             Fault { id: one.id, ..queue.profile.fixed(Injection { nth, ..own.clone() }, one.rank) },
         ))
     });
-    let nearest = moved.filter(|(_, one)| one.described() == *entry).min_by_key(|(distance, _)| *distance);
-    let same = queue.waiting.iter().find(|one| (one.request.is_none() || !one.is_fixed()) && one.described() == *entry);
+    let nearest = moved.filter(|(_, one)| is_same(one)).min_by_key(|(distance, _)| *distance);
+    let same = queue.waiting.iter().find(|one| (one.request.is_none() || !one.is_fixed()) && is_same(one));
     same.cloned().or(nearest.map(|(_, one)| one))
 }
 

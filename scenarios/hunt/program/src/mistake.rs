@@ -7,7 +7,7 @@ use tribunal_service::diagnosis::Absence;
 
 use crate::fault::{Fault, Generator};
 use crate::options::Options;
-use crate::requests::Selector;
+use crate::requests::{Selector, subject_as_met};
 use crate::trial::Trial;
 
 /// The most places that a name has. Only a trial that could not be shrunk has more.
@@ -160,6 +160,7 @@ fn first_to_meet(fault: &Fault, trial: &Trial) -> Option<Selector> {
 
 fn call_of(fault: &Fault, trial: &Trial) -> String {
     match &fault.suspects[0] {
+        _ if let Some(met) = subject_as_met(fault, trial, of_request) => met,
         _ if let Some(at) = &fault.request => of_request(&at.selector),
         _ if fault.generator == Generator::Input => format!("the input ({})", fault.kind),
         (_, Some(app)) if fault.generator != Generator::Cluster => format!("app {app}"),

@@ -11,9 +11,9 @@ use crate::diagnosis::{Absence, Diagnosis};
 use crate::path::{FollowedRecord, Harm, RecordsToFollow, mentions};
 use crate::run::further_input::is_odd;
 
-/// The most records among which each of the two is chosen. A verifier may not say which it means, so it gets more.
+/// The most records among which the compared one is chosen, and the most harmed records.
 const CANDIDATES: usize = 12;
-const OF_VERIFIER: usize = 200;
+const HARMED: usize = 200;
 
 impl Settled {
     /// The records of a topic, in the order of their sends.
@@ -60,7 +60,7 @@ impl Settled {
             Some((_, first)) if harm == Harm::Overtaken => one.identity == *first,
             _ => compared.arrived_once.contains(&one.identity),
         });
-        let harmed = later.iter().filter(|one| harmed.contains(&one.identity)).take(CANDIDATES).cloned().collect();
+        let harmed = later.iter().filter(|one| harmed.contains(&one.identity)).take(HARMED).cloned().collect();
         let output_of = |one: &Delivery| one.to_command.as_ref().map_or(one.to.clone(), |words| words.join(" "));
         let (output, all_outputs) = (output_of(delivery), Vec::from_iter(deliveries.iter().map(output_of)).join(" "));
         let others = others.take(CANDIDATES).cloned().collect();
@@ -78,7 +78,7 @@ impl Settled {
             .into_iter()
             .find(|all| !all.is_empty())
             .unwrap_or_else(|| others.clone());
-        harmed.truncate(OF_VERIFIER);
+        harmed.truncate(HARMED);
         others.truncate(CANDIDATES);
         RecordsToFollow {
             harm: Harm::Unknown,

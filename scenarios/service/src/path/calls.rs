@@ -9,7 +9,8 @@ use tribunal_hosts::HostEvents;
 use tribunal_process::{Act, Activity, FileCall, Transfer, Tree};
 use tribunal_protocol::ErrorCode;
 
-use super::kafka::{BrokerConnection, TopicNames};
+use super::identity::Forms;
+use super::kafka::{BrokerConnection, Lookups};
 use super::servers::ServerConnection;
 
 /// Every fault at a call stops its process for a moment. A stop of fewer seconds is no pause.
@@ -35,8 +36,10 @@ pub(super) struct Call {
     /// Its data, in which identities are looked for.
     pub(super) sent: Vec<u8>,
     pub(super) received: Vec<u8>,
+    /// For each record of a Produce or a Fetch: its offset, and its end in the data. A send has them once it is acknowledged.
+    pub(super) offsets: Vec<(i64, usize)>,
     pub(super) outcome: Outcome,
-    /// Whether it fails in the same way without faults.
+    /// Whether it fails in the same way without faults, or is as slow.
     pub(super) is_usual: bool,
 }
 
@@ -48,6 +51,11 @@ pub(super) enum Kind {
         in_transaction: bool,
     },
     Connect,
+    /// The records below an offset are deleted. Without one, the whole topic is.
+    Delete {
+        topic: String,
+        below: Option<(i32, i64)>,
+    },
     EndTransaction {
         commits: bool,
     },
@@ -65,10 +73,19 @@ pub(super) enum Kind {
         acks: i16,
         in_transaction: bool,
     },
-    /// A consumer without a committed offset has asked for the log end.
-    StartAtEnd {
+    /// A Fetch from this offset has got OFFSET_OUT_OF_RANGE.
+    OutOfRange {
         partition: Partition,
         offset: i64,
+    },
+    /// A consumer fetches from an offset at which its last fetch has not ended.
+    Seek {
+        partition: Partition,
+        offset: i64,
+        /// The end of the log that the process has looked up for it.
+        reset: Option<Reset>,
+        /// Whether it lies before the last fetch of the same connection.
+        is_back: bool,
     },
     Request(Request),
     Read,
@@ -91,16 +108,58 @@ pub(super) enum Kind {
     },
 }
 
-/// A request to a database or another app.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Reset {
+    ToEnd,
+    ToStart,
+}
+
+/// A statement for a database, or a request to another app.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Request {
     pub(super) name: String,
+    pub(super) purpose: Purpose,
+    /// The first argument of a Redis command.
+    pub(super) key: Option<Vec<u8>>,
+    /// Its number within its connection.
+    pub(super) number: u32,
     /// Whether it changes something for good by itself.
     pub(super) is_lasting: bool,
     /// The number of its transaction within its connection.
     pub(super) transaction: Option<u32>,
     /// The number of rows that it has changed, if its reply says that.
     pub(super) rows: Option<u64>,
+    pub(super) fate: Fate,
+    /// The number of the request that has committed it, undone it, or kept it from running.
+    pub(super) decided_by: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) enum Purpose {
+    Begin,
+    Change,
+    Commit,
+    /// It reads, or changes only its session.
+    #[default]
+    Other,
+    /// These three have the name of their savepoint.
+    Release(String),
+    RollbackTo(String),
+    Savepoint(String),
+    Rollback,
+}
+
+/// What has become of the changes of a request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Fate {
+    Refused,
+    RolledBack,
+    Stored,
+    /// Its transaction was still open when its connection or the run ended.
+    Uncommitted,
+    /// No reply says whether it was committed.
+    #[default]
+    Unknown,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -135,9 +194,31 @@ impl Call {
         matches!(self.kind, Kind::Produce { .. } | Kind::Request(Request { is_lasting: true, .. }) | Kind::Write { .. })
     }
 
+    /// Whether it has stored something, or may have, unless that was in a Kafka transaction.
+    pub(super) fn may_be_stored(&self) -> bool {
+        match &self.kind {
+            Kind::Request(request) => request.may_be_stored(),
+            Kind::Produce { .. } => true,
+            Kind::Write { .. } => self.is_done(),
+            _ => false,
+        }
+    }
+
+    /// Whether its reply has taken long enough for a path to say so.
+    pub(super) fn is_slow(&self) -> bool {
+        self.ended - self.at >= 1.0 && self.kind != Kind::Pause
+    }
+
+    /// The offset of a record among those that it has sent or fetched.
+    pub(super) fn offset_of(&self, forms: &Forms) -> Option<i64> {
+        let (data, mut start) = (if self.sent.is_empty() { &self.received } else { &self.sent }, 0);
+        let found = self.offsets.iter().find(|(_, end)| forms.are_in(&data[std::mem::replace(&mut start, *end)..*end]));
+        found.map(|(offset, _)| *offset)
+    }
+
     /// Something that happens to the same process at another time.
     pub(super) fn event(&self, at: f64, kind: Kind) -> Call {
-        let (origin, connection, peer, sent, received, is_usual) = Default::default();
+        let (origin, connection, peer, sent, received, offsets, is_usual) = Default::default();
         let (process, outcome) = (self.process.clone(), Outcome::Done(String::new()));
         Call {
             at,
@@ -150,6 +231,7 @@ impl Call {
             kind,
             sent,
             received,
+            offsets,
             outcome,
             is_usual,
         }
@@ -162,8 +244,17 @@ impl Request {
         self.name.rsplit_once(' ').map(|(_, last)| last)
     }
 
-    pub(super) fn ends_transaction(&self) -> bool {
-        ["COMMIT", "DISCARD", "EXEC", "ROLLBACK"].contains(&self.name.split(' ').next().unwrap_or_default())
+    pub(super) fn verb(&self) -> &str {
+        self.name.split(' ').next().unwrap_or_default()
+    }
+
+    /// Whether it is an SQL statement whose reply says how many rows it has changed.
+    pub(super) fn counts_rows(&self) -> bool {
+        self.name.contains(' ') && ["DELETE", "INSERT", "LOAD", "REPLACE", "UPDATE"].contains(&self.verb())
+    }
+
+    pub(super) fn may_be_stored(&self) -> bool {
+        self.purpose == Purpose::Change && self.rows != Some(0) && matches!(self.fate, Fate::Stored | Fate::Unknown)
     }
 }
 
@@ -187,11 +278,11 @@ pub(super) fn file_name(path: &str) -> String {
 
 /// The calls up to a time, in the order of their beginnings.
 pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64) -> Vec<Call> {
-    let (mut calls, mut topics) = (Vec::new(), TopicNames::new());
+    let (mut calls, mut lookups) = (Vec::new(), Lookups::default());
     let (mut brokers, mut servers) = (SortedMap::<_, BrokerConnection>::new(), SortedMap::<_, ServerConnection>::new());
     let mut pauses = SortedMap::new();
     for one in activities.into_iter().filter(|one| events.seconds(one.at) < until) {
-        let (at, (connection, peer, sent, received, is_usual)) = (events.seconds(one.at), Default::default());
+        let (at, (connection, peer, sent, received, offsets, is_usual)) = (events.seconds(one.at), Default::default());
         let (process, origin) = (one.command.trim_start_matches("app ").into(), (one.call, one.thread));
         let (kind, outcome) = (Kind::Connect, Outcome::Done(String::new()));
         let call = Call {
@@ -205,6 +296,7 @@ pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64)
             kind,
             sent,
             received,
+            offsets,
             outcome,
             is_usual,
         };
@@ -216,7 +308,7 @@ pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64)
                     true => brokers.entry(link.id).or_default().take(
                         transfer,
                         (call, one.clock_ms),
-                        &mut topics,
+                        &mut lookups,
                         &mut calls,
                     ),
                     false => servers.entry(link.id).or_default().take(transfer, call, &mut calls),
@@ -256,43 +348,5 @@ fn of_file(what: FileCall, call: Call) -> Call {
         FileCall::Synced => Call { kind: Kind::Sync, ..call },
         FileCall::Truncated => Call { kind: Kind::Truncate, ..call },
         FileCall::Written { bytes: sent, in_place } => Call { kind: Kind::Write { in_place }, sent, ..call },
-    }
-}
-
-/// Whether the bytes have this identity, and not as a part of a longer one.
-pub(crate) fn mentions(bytes: &[u8], identity: &[u8]) -> bool {
-    let is_number = identity.iter().all(u8::is_ascii_digit);
-    // Binary formats put the next field directly behind a text, so only a character of the same kind continues it.
-    let continues = |edge: Option<&u8>, next: Option<&u8>| match edge.zip(next) {
-        Some((_, next)) if is_number => next.is_ascii_alphanumeric() || b"$*-.".contains(next),
-        Some((edge, next)) => {
-            edge.is_ascii_digit() && next.is_ascii_digit() || edge.is_ascii_lowercase() && next.is_ascii_lowercase()
-        }
-        None => false,
-    };
-    !identity.is_empty()
-        && memchr::memmem::find_iter(bytes, identity).any(|at| {
-            // The length in front of a text may look like a letter or a digit.
-            let follows_its_length = !is_number && bytes[..at].last() == Some(&(identity.len() as u8));
-            (follows_its_length || !continues(identity.first(), bytes[..at].last()))
-                && !continues(identity.last(), bytes.get(at + identity.len()))
-        })
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn an_identity_is_not_found_inside_a_longer_one() {
-        let value = format!("{:.<100}", "p0-1");
-        assert!(super::mentions(format!("\0\0\0\x64{value}").as_bytes(), value.as_bytes()));
-        for (bytes, identity, is_found) in [
-            ("{p0-17,p0-1}", "p0-1", true),
-            ("p0-17", "p0-1", false),
-            ("\x04p0-1D\0", "p0-1", true),
-            ("/orders/1 ", "1", true),
-            ("HTTP/1.1 $1", "1", false),
-        ] {
-            assert_eq!(super::mentions(bytes.as_bytes(), identity.as_bytes()), is_found, "{bytes}");
-        }
     }
 }

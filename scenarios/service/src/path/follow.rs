@@ -1,13 +1,14 @@
 //! Picks the calls that concern one record.
 //!
 //! Most have its identity in their bytes. The others are linked by what came before them: the end of its transaction, the commit of its
-//! offset, the sync of its file, and what happens to a process that has it.
+//! offset, its deletion, a position that passes it, the sync of its file, and what happens to a process that has it.
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_process::Tree;
 
 use super::FollowedRecord;
-use super::calls::{Call, Kind, Outcome, Partition, Request, mentions};
+use super::calls::{Call, Kind, Outcome, Partition, Purpose, Request};
+use super::identity::{Forms, mentions};
 
 /// The most calls of other tasks that a path shows.
 const MOST_OF_OTHERS: usize = 4;
@@ -23,6 +24,10 @@ pub(super) enum Role {
     Follows,
     /// It happens to a process that has the record, or that should get it.
     Befalls,
+    /// A consumer goes back to a position before the record.
+    Rewinds,
+    /// It removes rows or keys where the record was stored, and does not name it.
+    MayRemove,
     /// Another task uses the same row or key in between.
     Interferes,
 }
@@ -35,6 +40,11 @@ pub(super) type Path = SortedMap<usize, Role>;
 struct Links<'c> {
     /// The offsets that a commit must pass.
     fetched: SortedMap<(Tree, &'c Partition), i64>,
+    /// Its offset in each partition that has it.
+    places: SortedMap<&'c Partition, i64>,
+    /// The apps that have fetched it from a partition, each with whether it has committed an offset past it.
+    readers: SortedMap<(&'c str, &'c Partition), bool>,
+    deleted: SortedSet<&'c Partition>,
     transactions: SortedSet<(Option<u64>, u32)>,
     kafka_transactions: SortedSet<Tree>,
     /// The tables from which a process has last read it. It may then name the row by another column.
@@ -47,21 +57,20 @@ struct Links<'c> {
 }
 
 impl<'c> Links<'c> {
-    fn role_of(&mut self, call: &'c Call, record: &FollowedRecord) -> Option<Role> {
+    fn role_of(&mut self, call: &'c Call, record: &FollowedRecord, forms: &Forms) -> Option<Role> {
         let (tree, peer) = (call.tree, call.peer.as_str());
-        let has_it = || mentions(&call.sent, &record.identity) || mentions(&call.received, &record.identity);
+        let has_it = || forms.are_in(&call.sent) || forms.are_in(&call.received);
         let own_offset = |partition: &Partition| {
             record.place.as_ref().filter(|(own, _)| own == partition).map(|(_, offset)| *offset)
         };
         let follows = match &call.kind {
             Kind::Fetch { partition, offsets, .. } => {
                 let is_input = record.place.as_ref().is_some_and(|((topic, _), _)| *topic == partition.0);
-                let offset = if is_input {
-                    own_offset(partition).filter(|own| offsets.contains(own))
-                } else {
-                    has_it().then_some(offsets.end - 1)
-                }?;
+                let own = own_offset(partition).filter(|own| offsets.contains(own));
+                let offset = if is_input { own } else { has_it().then(|| call.offset_of(forms))? }?;
                 self.fetched.insert((tree, partition), offset);
+                self.places.insert(partition, offset);
+                self.readers.entry((call.app(), partition)).or_default();
                 self.is_passed = true;
                 return Some(Role::Carries);
             }
@@ -71,20 +80,29 @@ impl<'c> Links<'c> {
                 own.filter(|own| own < offset)?;
                 if call.is_done() {
                     self.fetched.remove(&(tree, partition));
+                    self.readers.insert((call.app(), partition), true);
                     self.is_passed = true;
                 }
                 self.kafka_transactions.extend(in_transaction.then_some(tree));
                 true
             }
-            Kind::StartAtEnd { partition, offset } => !self.is_passed && own_offset(partition)? < *offset,
+            Kind::Delete { topic, below } if !matches!(call.outcome, Outcome::Refused(_)) => {
+                let (partition, _) = self.places.iter().find(|(partition, own)| {
+                    partition.0 == *topic && below.is_none_or(|(index, offset)| index == partition.1 && **own < offset)
+                })?;
+                self.deleted.insert(*partition)
+            }
+            Kind::OutOfRange { .. } | Kind::Seek { .. } => return self.role_of_position(call),
             Kind::EndTransaction { .. } if call.is_done() => self.kafka_transactions.remove(&tree),
             Kind::EndTransaction { .. } => self.kafka_transactions.contains(&tree),
-            Kind::Produce { in_transaction, .. } if has_it() => {
+            Kind::Produce { partition, in_transaction, acks } if has_it() => {
+                let offset = call.offset_of(forms).filter(|_| call.is_done() && *acks != 0);
+                self.places.extend(offset.filter(|_| own_offset(partition).is_none()).map(|own| (partition, own)));
                 self.kafka_transactions.extend(in_transaction.then_some(tree));
                 return Some(Role::Carries);
             }
-            Kind::Request(request) => return self.role_of_request(call, request, record),
-            // The data of a COPY follows the reply to its statement.
+            Kind::Request(request) => return self.role_of_request(call, request, forms),
+            // In an unknown protocol, only the first request has a name.
             Kind::Connect if has_it() => return Some(Role::Carries),
             Kind::Read | Kind::Write { .. } => {
                 let (is_read, is_append) = (call.kind == Kind::Read, call.kind == Kind::Write { in_place: false });
@@ -106,8 +124,24 @@ impl<'c> Links<'c> {
         follows.then_some(Role::Follows)
     }
 
-    fn role_of_request(&mut self, call: &Call, request: &'c Request, record: &FollowedRecord) -> Option<Role> {
-        let [is_sent, is_returned] = [&call.sent, &call.received].map(|bytes| mentions(bytes, &record.identity));
+    /// A consumer's position counts if it passes the record unread, or lets its app read it again.
+    fn role_of_position(&self, call: &Call) -> Option<Role> {
+        let (Kind::OutOfRange { partition, offset } | Kind::Seek { partition, offset, .. }) = &call.kind else {
+            return None;
+        };
+        let (own, is_committed) = (*self.places.get(partition)?, self.readers.get(&(call.app(), partition)).copied());
+        match call.kind {
+            Kind::Seek { reset, is_back, .. } if *offset <= own => {
+                (is_committed.is_some() && (is_back || reset.is_some())).then_some(Role::Rewinds)
+            }
+            Kind::Seek { .. } => (is_committed != Some(true) && !self.fetched.contains_key(&(call.tree, partition)))
+                .then_some(Role::Befalls),
+            _ => (*offset <= own).then_some(Role::Befalls),
+        }
+    }
+
+    fn role_of_request(&mut self, call: &Call, request: &'c Request, forms: &Forms) -> Option<Role> {
+        let [is_sent, is_returned] = [&call.sent, &call.received].map(|bytes| forms.are_in(bytes));
         let transaction = request.transaction.map(|number| (call.connection, number));
         let table = request.subject().map(|table| (call.tree, table));
         let was_read = table.is_some_and(|table| self.tables.remove(&table));
@@ -115,9 +149,7 @@ impl<'c> Links<'c> {
         let role = match () {
             () if is_sent || is_returned => Role::Carries,
             () if was_read && ["DELETE", "UPDATE"].iter().any(|verb| request.name.starts_with(verb)) => Role::Follows,
-            () if self.transactions.contains(&transaction?) && (request.ends_transaction() || !call.is_done()) => {
-                Role::Follows
-            }
+            () if self.transactions.contains(&transaction?) && !call.is_done() => Role::Follows,
             () => return None,
         };
         self.transactions.extend(transaction);
@@ -126,20 +158,56 @@ impl<'c> Links<'c> {
 }
 
 /// The calls that carry the record, and those that follow from them.
-pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord) -> Path {
-    let mut links = Links::default();
-    let mut path =
-        Path::from_iter(calls.iter().enumerate().filter_map(|(at, call)| Some((at, links.role_of(call, record)?))));
+pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord, forms: &Forms) -> Path {
+    let mut links =
+        Links { places: record.place.iter().map(|(own, offset)| (own, *offset)).collect(), ..Links::default() };
+    let roles = calls.iter().enumerate().filter_map(|(at, call)| Some((at, links.role_of(call, record, forms)?)));
+    let mut path = Path::from_iter(roles);
     // A record that only its key identifies, such as a tombstone, is not the one in earlier calls with that key.
     let fetched = path.keys().copied().find(|at| matches!(calls[*at].kind, Kind::Fetch { .. }));
     if let Some(fetched) = fetched.filter(|_| record.identity == record.key) {
         path.retain(|at, _| *at == fetched || calls[*at].at >= calls[fetched].ended);
     }
-    // Clients also ask for the log end to measure their lag.
-    if path.keys().any(|at| matches!(calls[*at].kind, Kind::Fetch { .. })) {
-        path.retain(|at, _| !matches!(calls[*at].kind, Kind::StartAtEnd { .. }));
+    let deciding =
+        path.keys().map(|at| &calls[*at]).filter_map(|call| Some((call.connection, call.request()?.decided_by?)));
+    let deciding = SortedSet::from_iter(deciding);
+    for (at, call) in calls.iter().enumerate() {
+        if call.request().is_some_and(|request| deciding.contains(&(call.connection, request.number))) {
+            path.entry(at).or_insert(Role::Follows);
+        }
     }
     path
+}
+
+/// Adds the statements that may have removed a stored record without naming it. `matters` says whether a table or key can explain
+/// the harm, and `names_another` whether a statement is about another record.
+pub(super) fn add_removals(
+    path: &mut Path,
+    calls: &[Call],
+    matters: impl Fn(&[u8]) -> bool,
+    names_another: impl Fn(&Call) -> bool,
+) {
+    let own = path.iter().filter(|(_, role)| **role == Role::Carries).map(|(at, _)| (*at, &calls[*at]));
+    let stored = own.filter_map(|(at, call)| Some((at, call, call.request().filter(|own| own.may_be_stored())?)));
+    for (first, write, request) in Vec::from_iter(stored) {
+        let target = request.key.as_deref().or(request.subject().map(str::as_bytes));
+        let Some(target) = target.filter(|target| matters(target)) else { continue };
+        let removes = |call: &Call, other: &Request| match other.verb() {
+            "FLUSHALL" | "FLUSHDB" => true,
+            "DEL" | "UNLINK" => call.sent.split(|byte| *byte == 0).any(|key| key == target),
+            "DROP" | "TRUNCATE" => mentions(&call.sent, target),
+            "DELETE" => other.subject() == request.subject() && !names_another(call),
+            "EXPIRE" | "LTRIM" | "PEXPIRE" | "RENAME" | "XTRIM" | "ZREMRANGEBYRANK" | "ZREMRANGEBYSCORE" => {
+                other.key == request.key
+            }
+            _ => false,
+        };
+        for (at, call) in calls.iter().enumerate().skip(first + 1).filter(|(_, call)| call.peer == write.peer) {
+            if call.request().is_some_and(|other| other.may_be_stored() && removes(call, other)) {
+                path.entry(at).or_insert(Role::MayRemove);
+            }
+        }
+    }
 }
 
 /// Adds the failures of the processes that have had the record. A process for which `is_unfinished` holds counts until its end.
@@ -170,8 +238,9 @@ pub(super) fn add_failures(
                 last == f64::MAX && (is_within || call.at + HANGS_AFTER < end || at + 1 == calls.len())
             }
             // An answer such as 404 to the request for another record is no failure of the process.
-            Kind::Request(_) if call.received.starts_with(b"HTTP/") => false,
-            Kind::Commit { .. } | Kind::StartAtEnd { .. } => false,
+            Kind::Request(_) if call.has_failed() && call.received.starts_with(b"HTTP/") => false,
+            Kind::Request(_) if call.is_done() => is_within && call.at >= first && call.is_slow(),
+            Kind::Commit { .. } | Kind::OutOfRange { .. } => false,
             _ => is_within && call.has_failed(),
         };
         if counts {
@@ -185,31 +254,29 @@ fn previous(calls: &[Call], at: usize) -> Option<usize> {
     let own = &calls[at];
     calls[..at].iter().rposition(|one| {
         (one.tree, one.origin.1, &one.peer) == (own.tree, own.origin.1, &own.peer)
-            && one.request().is_some_and(|request| request.name != "BEGIN")
+            && one.request().is_some_and(|request| !matches!(request.purpose, Purpose::Begin | Purpose::Savepoint(_)))
     })
 }
 
 /// Whether two requests name one row or key: the record's key, or the same first argument of Redis.
-fn is_same_row(one: &Call, other: &Call, key: &[u8]) -> bool {
-    let of_redis = |call: &'_ Call| {
-        call.sent.starts_with(b"*").then(|| call.sent.split(|byte| *byte == b'\n').nth(4).map(<[u8]>::to_vec))?
-    };
+fn is_same_row(one: &Call, other: &Call, key: &Forms) -> bool {
     one.peer == other.peer
-        && one.request().zip(other.request()).is_some_and(|(own, theirs)| match of_redis(one) {
-            name @ Some(_) => name == of_redis(other),
+        && one.request().zip(other.request()).is_some_and(|(own, theirs)| match own.key {
+            Some(_) => own.key == theirs.key,
             None => {
                 own.subject().is_some()
                     && own.subject() == theirs.subject()
-                    && (mentions(&other.sent, key) || !mentions(&one.sent, key))
+                    && (key.are_in(&other.sent) || !key.are_in(&one.sent))
             }
         })
 }
 
 /// Adds the reads on which its writes rest.
 pub(super) fn add_reads(path: &mut Path, calls: &[Call], record: &FollowedRecord) {
+    let key = Forms::of(&record.key);
     let writes = Vec::from_iter(path.keys().copied().filter(|at| calls[*at].request().is_some()));
     for (write, read) in writes.into_iter().filter_map(|at| Some((at, previous(calls, at)?))) {
-        if is_read(&calls[read]) && !is_read(&calls[write]) && is_same_row(&calls[write], &calls[read], &record.key) {
+        if is_read(&calls[read]) && !is_read(&calls[write]) && is_same_row(&calls[write], &calls[read], &key) {
             path.entry(read).or_insert(Role::Follows);
         }
     }
@@ -224,14 +291,14 @@ pub(super) fn add_races(path: &mut Path, calls: &[Call], record: &FollowedRecord
     let own = Vec::from_iter(
         path.iter().filter(|(at, role)| **role <= Role::Follows && calls[**at].request().is_some()).map(|(at, _)| *at),
     );
-    let mut others = Vec::new();
+    let (mut others, key) = (Vec::new(), Forms::of(&record.key));
     for (nth, &first) in own.iter().enumerate() {
         let one = &calls[first];
         let is_rival = |at: &usize| {
             let other = &calls[*at];
             !path.contains_key(at)
                 && other.connection != one.connection
-                && is_same_row(one, other, &record.key)
+                && is_same_row(one, other, &key)
                 && !(is_read(one) && is_read(other))
         };
         let is_open = is_read(one) || one.request().is_some_and(|request| request.transaction.is_some());

@@ -2,15 +2,16 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | from bytes to calls and their results | `calls.rs`, `kafka.rs`, `servers.rs` |
-//! | which calls concern a record | `follow.rs` |
+//! | from bytes to calls and their results | `calls.rs`, `kafka.rs`, `servers` |
+//! | which calls concern a record | `identity.rs`, `follow.rs` |
 //! | their words, and the comparison | `steps.rs` |
-//! | the causes that a path shows | `remedies.rs` |
+//! | the causes that a path shows or contradicts | `remedies.rs` |
 //! | the call that names a mistake | `wrong_call.rs` |
 //! | what a command has stored outside Kafka | `writes.rs` |
 
 mod calls;
 mod follow;
+mod identity;
 mod kafka;
 mod remedies;
 mod servers;
@@ -22,16 +23,23 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_hosts::{HostEvents, stacks};
 use tribunal_process::{Activity, IncidentKind, ProcessStacks};
 use tribunal_reports::{PathRow, RecordPath};
+use tribunal_world::internal::Remedy;
 
-pub(crate) use self::calls::mentions;
 use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;
+use self::identity::Forms;
+pub(crate) use self::identity::mentions;
 pub use self::remedies::PathRemedy;
 use self::steps::Step;
 pub use self::wrong_call::WrongCall;
 
 /// The most calls whose line is looked up. Each needs a copy of the run's processes.
 const MOST_LINES: usize = 12;
+/// The harmed records among which a finding chooses, unless a verifier has not said which it means.
+const CANDIDATES: usize = 12;
+/// The paths of further records are listed until so many bytes are searched. Each call counts as `BYTES_OF_CALL` more.
+const MOST_SEARCHED: usize = 256 << 20;
+const BYTES_OF_CALL: usize = 256;
 
 /// An input of the service.
 #[derive(Clone, Debug)]
@@ -80,6 +88,10 @@ pub struct Explanation {
     /// The seconds since the workload's zero at which the last of them is made.
     pub last_call_at: f64,
     pub remedy: Option<PathRemedy>,
+    /// The remedies of other evidence that it rules out.
+    contradicted: Vec<Remedy>,
+    /// The paths of the first harmed records, if they were asked for.
+    pub all_paths: Vec<RecordPath>,
     pub note: Option<String>,
     pub wrong_call: Option<WrongCall>,
 }
@@ -105,15 +117,17 @@ fn add_host_events(calls: &mut Vec<Call>, events: &HostEvents, usual: &SortedSet
     *calls = added;
 }
 
-/// Marks the errors that a server also gives before the first fault, such as to a client's probe for a newer feature.
+/// Marks the errors and the waits that a request also has before the first fault, such as a client's probe for a newer feature.
 fn mark_usual_errors(calls: &mut [Call], first_fault: Option<f64>) {
     let error_of = |call: &Call| match (&call.kind, &call.outcome) {
         (Kind::Request(request), Outcome::Failed(error)) if !call.received.is_empty() => {
-            Some((request.name.clone(), error.clone()))
+            Some((request.name.clone(), Some(error.clone())))
         }
+        (Kind::Request(request), Outcome::Done(_)) if call.is_slow() => Some((request.name.clone(), None)),
         _ => None,
     };
     let early = calls.iter().take_while(|call| first_fault.is_some_and(|first| call.at < first));
+    let early = early.filter(|call| !call.is_slow() || first_fault > Some(call.ended));
     let usual = SortedSet::from_iter(early.filter_map(error_of));
     calls.iter_mut().for_each(|call| call.is_usual = error_of(call).is_some_and(|error| usual.contains(&error)));
 }
@@ -126,17 +140,51 @@ impl RecordsToFollow {
         events: &HostEvents,
         (usual, first_fault): (&SortedSet<u64>, Option<f64>),
         libraries: &[String],
+        lists_all: bool,
     ) -> Option<Explanation> {
         let mut calls = calls::decode(activities, events, self.judged_at);
         add_host_events(&mut calls, events, usual, self.judged_at);
         mark_usual_errors(&mut calls, first_fault);
         let (other, compared) = self.most_usual(&calls).unzip();
         let compared = compared.unwrap_or_default();
+        let candidates = if self.harm == Harm::Unknown { usize::MAX } else { CANDIDATES };
         let paths = self.harmed.iter().map(|record| (record, self.steps_of_harmed(record, &calls, &compared)));
-        let (record, harmed) = paths.min_by_key(|(_, steps)| {
+        let (record, harmed) = paths.clone().take(candidates).min_by_key(|(_, steps)| {
             steps.iter().all(|step| step.role == Role::Befalls || step.call.is_done() && step.role != Role::Interferes)
         })?;
         let rows = steps::side_by_side(&harmed, &compared);
+        let path = self.path_of(record, other, &rows);
+        (!rows.is_empty() && (self.harm != Harm::Unknown || path.first_difference.is_some())).then_some(())?;
+        let size: usize = calls.iter().map(|call| BYTES_OF_CALL + call.sent.len() + call.received.len()).sum();
+        let listed = paths.take(if lists_all && self.harm != Harm::Unknown { MOST_SEARCHED / size } else { 0 });
+        let all_paths = listed.map(|(record, own)| self.path_of(record, other, &steps::side_by_side(&own, &compared)));
+        let (mut seen, steps) = (SortedSet::new(), rows.iter().filter_map(|[own, other]| own.or(*other)));
+        let with_code = steps.enumerate().filter(|(_, step)| {
+            let is_of_library = matches!(
+                step.call.kind,
+                Kind::Fetch { .. } | Kind::OfBroker(_) | Kind::OutOfRange { .. } | Kind::Seek { .. }
+            );
+            step.call.origin.0 > 0 && !is_of_library && seen.insert((step.call.app(), &step.action))
+        });
+        let with_code = Vec::from_iter(with_code.take(MOST_LINES));
+        Some(Explanation {
+            path,
+            origins: with_code.iter().map(|(row, step)| (*row, step.call.origin)).collect(),
+            last_call_at: with_code.iter().map(|(_, step)| step.call.at).fold(0.0, f64::max),
+            remedy: remedies::of(self.harm, &harmed, &compared, self.judged_at),
+            contradicted: remedies::contradicted(&harmed, &compared),
+            all_paths: all_paths.collect(),
+            wrong_call: wrong_call::of(self, &harmed, &compared),
+            note: remedies::of_library(&harmed, libraries).filter(|_| self.harm == Harm::Lost),
+        })
+    }
+
+    fn path_of(
+        &self,
+        record: &FollowedRecord,
+        other: Option<&FollowedRecord>,
+        rows: &[[Option<&Step<'_>>; 2]],
+    ) -> RecordPath {
         let name = |record: &FollowedRecord| format!("{:.40}", String::from_utf8_lossy(&record.identity));
         let (own_words, other_words) = match self.harm {
             Harm::Lost => ("is lost", "arrived"),
@@ -149,43 +197,38 @@ impl RecordsToFollow {
         let mut path = RecordPath::default();
         path.harmed = format!("{}, which {own_words}", name(record));
         path.compared = other.map(|other| format!("{}, which {other_words}", name(other)));
-        path.first_difference = rows.iter().filter(|_| other.is_some()).position(|row| match row {
-            [Some(own), Some(other)] => self.harm == Harm::Overtaken && other.call.at < own.call.at,
-            _ => true,
-        });
-        path.rows.extend(rows.iter().map(|pair| {
+        let first = |differs: &dyn Fn(&Step<'_>, &Step<'_>) -> bool| {
+            rows.iter()
+                .filter(|_| other.is_some())
+                .position(|[own, other]| own.zip(*other).is_none_or(|(own, other)| differs(own, other)))
+        };
+        // Healthy records differ in such results as the length of a list, so those count only if nothing else does.
+        path.first_difference = first(&|own, other| {
+            own.gist() != other.gist() || self.harm == Harm::Overtaken && other.call.at < own.call.at
+        })
+        .or_else(|| first(&|own, other| !own.is_same(other)).filter(|_| self.harm != Harm::Unknown));
+        path.rows.extend(rows.iter().map(|[own, other]| {
             let mut row = PathRow::default();
-            [row.harmed, row.compared] = pair.map(|step| step.map(Step::shown));
+            row.harmed = own.map(Step::shown);
+            row.compared = other.map(|other| own.map_or_else(|| other.shown(), |own| other.shown_beside(own)));
+            row.differs = own.zip(*other).is_some_and(|(own, other)| !own.is_same(other));
             row
         }));
-        (!rows.is_empty() && (self.harm != Harm::Unknown || path.first_difference.is_some())).then_some(())?;
-        let (mut seen, steps) = (SortedSet::new(), rows.iter().filter_map(|[own, other]| own.or(*other)));
-        let with_code = steps.enumerate().filter(|(_, step)| {
-            let is_of_library =
-                matches!(step.call.kind, Kind::Fetch { .. } | Kind::OfBroker(_) | Kind::StartAtEnd { .. });
-            step.call.origin.0 > 0 && !is_of_library && seen.insert((step.call.app(), &step.action))
-        });
-        let with_code = Vec::from_iter(with_code.take(MOST_LINES));
-        Some(Explanation {
-            path,
-            origins: with_code.iter().map(|(row, step)| (*row, step.call.origin)).collect(),
-            last_call_at: with_code.iter().map(|(_, step)| step.call.at).fold(0.0, f64::max),
-            remedy: remedies::of(self.harm, &harmed, &compared, self.judged_at),
-            wrong_call: wrong_call::of(self, &harmed, &compared),
-            note: remedies::of_library(&harmed, libraries).filter(|_| self.harm == Harm::Lost),
-        })
+        path
     }
 
     fn most_usual<'c>(&self, calls: &'c [Call]) -> Option<(&FollowedRecord, Vec<Step<'c>>)> {
         let mut all = Vec::from_iter(self.others.iter().map(|record| {
-            let mut path = follow::own_calls(calls, record);
+            let forms = Forms::of(&record.identity);
+            let mut path = follow::own_calls(calls, record, &forms);
+            path.retain(|_, role| *role <= Role::Follows);
             follow::add_reads(&mut path, calls, record);
-            (record, steps::steps(&path, calls, &record.identity))
+            (record, steps::steps(&path, calls, &forms))
         }));
         all.retain(|(_, steps)| !steps.is_empty());
-        let shapes = Vec::from_iter(
-            all.iter().map(|(_, steps)| (steps.len(), SortedSet::from_iter(steps.iter().map(Step::likeness)))),
-        );
+        let shapes = Vec::from_iter(all.iter().map(|(_, steps)| {
+            (steps.len(), SortedSet::from_iter(steps.iter().map(|step| (step.likeness(), step.gist()))))
+        }));
         let best = (0..all.len()).min_by_key(|at| {
             let is_repeated = shapes[*at].0 > shapes[*at].1.len();
             (is_repeated, shapes.iter().filter(|shape| **shape != shapes[*at]).count())
@@ -195,9 +238,10 @@ impl RecordsToFollow {
     }
 
     fn steps_of_harmed<'c>(&self, record: &FollowedRecord, calls: &'c [Call], compared: &[Step<'_>]) -> Vec<Step<'c>> {
-        let mut path = follow::own_calls(calls, record);
+        let forms = Forms::of(&record.identity);
+        let mut path = follow::own_calls(calls, record, &forms);
         follow::add_reads(&mut path, calls, record);
-        let own = steps::steps(&path, calls, &record.identity);
+        let own = steps::steps(&path, calls, &forms);
         let lacks = |usual: &Step<'_>, tree| {
             own.iter().all(|own| own.likeness() != usual.likeness() || Some(own.call.tree) != tree && tree.is_some())
         };
@@ -227,11 +271,21 @@ impl RecordsToFollow {
         follow::add_failures(&mut path, calls, &since, |call| {
             compared.is_empty() || unfinished.get(&call.tree).copied().unwrap_or(first_lacking == Some(call.app()))
         });
-        steps::steps(&path, calls, &record.identity)
+        if matches!(self.harm, Harm::Lost | Harm::Missing) {
+            let all = Vec::from_iter(self.others.iter().chain(&self.harmed).map(|one| Forms::of(&one.identity)));
+            let matters = |target: &[u8]| first_lacking.is_none() || mentions(self.output.as_bytes(), target);
+            follow::add_removals(&mut path, calls, matters, |call| all.iter().any(|one| one.are_in(&call.sent)));
+        }
+        steps::steps(&path, calls, &forms)
     }
 }
 
 impl Explanation {
+    /// Whether the path rules out the remedy with this text.
+    pub fn contradicts(&self, remedy: &str) -> bool {
+        self.contradicted.iter().any(|one| one.to_string() == remedy)
+    }
+
     /// The calls at which a replay should take stacks.
     pub fn calls(&self) -> SortedSet<u64> {
         self.origins.values().map(|(call, _)| *call).collect()

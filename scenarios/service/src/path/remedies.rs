@@ -1,17 +1,19 @@
-//! The remedies whose cause a path shows. Each rule is about calls of one process, in their order.
+//! The remedies whose cause a path shows, and those that it contradicts. Each rule is about calls of one process, in their order.
 
 use std::fmt;
 
 use tribunal_world::internal::Remedy;
 
 use super::Harm;
-use super::calls::{Call, Kind, Outcome};
+use super::calls::{Call, Fate, Kind, Outcome, Purpose, Reset};
 use super::follow::{HANGS_AFTER, Role};
 use super::steps::Step;
+use super::wrong_call::is_kept;
 
 /// A remedy whose cause a path shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathRemedy {
+    DeleteAfterCommit,
     /// One of the list that runs and drills use too.
     Listed(Remedy),
     RetryBeforeCommit,
@@ -20,6 +22,10 @@ pub enum PathRemedy {
 impl fmt::Display for PathRemedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            PathRemedy::DeleteAfterCommit => f.write_str(
+                "the record was deleted before an offset past it was committed: \
+                 delete only below the committed offsets",
+            ),
             PathRemedy::Listed(remedy) => remedy.fmt(f),
             PathRemedy::RetryBeforeCommit => f.write_str(
                 "the offset was committed after the record's last attempt had failed: \
@@ -35,6 +41,91 @@ fn is_commit(call: &Call) -> bool {
 
 fn is_effect(step: &Step<'_>) -> bool {
     step.role <= Role::Follows && step.call.is_effect()
+}
+
+/// The topic from which its process has last fetched the record before a call.
+fn source<'c>(call: &Call, path: &[Step<'c>]) -> Option<&'c String> {
+    path.iter().rev().find_map(|step| match &step.call.kind {
+        Kind::Fetch { partition, .. } if step.call.tree == call.tree && step.call.at <= call.at => Some(&partition.0),
+        _ => None,
+    })
+}
+
+fn committed_topic(call: &Call) -> Option<&String> {
+    if let Kind::Commit { partition, .. } = &call.kind { Some(&partition.0) } else { None }
+}
+
+/// Whether a write has put the record where other records do not go, as into a dead-letter topic or a table of failures.
+fn is_diversion(write: &Step<'_>, harmed: &[Step<'_>], compared: &[Step<'_>]) -> bool {
+    let call = write.call;
+    let is_confirmed = match &call.kind {
+        Kind::Produce { acks, .. } => *acks != 0,
+        Kind::Request(request) => request.may_be_stored() && request.fate == Fate::Stored,
+        // A line in a log file is not synced.
+        Kind::Write { .. } => harmed.iter().any(|step| step.call.kind == Kind::Sync && step.call.peer == call.peer),
+        _ => false,
+    };
+    let is_unusual = match compared {
+        [] => harmed.iter().any(|step| {
+            step.role == Role::Carries
+                && step.call.has_failed()
+                && step.call.ended <= call.at
+                && step.action != write.action
+        }),
+        _ => compared.iter().all(|usual| usual.likeness().1 != write.likeness().1),
+    };
+    write.role == Role::Carries && is_confirmed && is_kept(call, harmed) && is_unusual
+}
+
+/// Whether the process has made the record safe before this commit: it has diverted it, or sent it to a topic from which its app
+/// takes it up again.
+fn is_sound(commit: &Call, harmed: &[Step<'_>], compared: &[Step<'_>]) -> bool {
+    let is_read_again = |write: &Call| {
+        let Kind::Produce { partition: (topic, _), acks: -1 | 1, .. } = &write.kind else { return false };
+        let mut calls = harmed.iter().chain(compared).map(|step| step.call).filter(|call| call.app() == commit.app());
+        is_kept(write, harmed)
+            && calls.any(|call| matches!(&call.kind, Kind::Fetch { partition, .. } if partition.0 == *topic))
+    };
+    harmed.iter().any(|step| {
+        let call = step.call;
+        (call.tree == commit.tree && call.ended <= commit.at && source(call, harmed) == committed_topic(commit))
+            && (is_diversion(step, harmed, compared) || step.role == Role::Carries && is_read_again(call))
+    })
+}
+
+/// The step at which a consumer finds the log start behind the record.
+fn passing_reset<'c>(harmed: &[Step<'c>]) -> Option<&'c Call> {
+    let mut passing = harmed.iter().filter(|step| step.role == Role::Befalls).map(|step| step.call);
+    passing.find(|call| matches!(call.kind, Kind::Seek { reset: Some(Reset::ToStart), .. }))
+}
+
+/// The remedies of other evidence whose cause has not happened to this record.
+pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Remedy> {
+    let calls = || harmed.iter().map(|step| step.call);
+    let mut sends =
+        harmed.iter().filter(|step| step.role == Role::Carries && matches!(step.call.kind, Kind::Produce { .. }));
+    let unacknowledged = Vec::from_iter(sends.clone().map(|step| step.call).filter(|call| !call.is_done()));
+    let is_passed = |send: &&Call| {
+        let from = source(send, harmed);
+        calls().any(|call| {
+            is_commit(call)
+                && from.is_none_or(|from| committed_topic(call) == Some(from))
+                && !is_sound(call, harmed, compared)
+        })
+    };
+    let is_deleted = |from: &str| calls().any(|call| matches!(&call.kind, Kind::Delete { topic, .. } if topic == from));
+    let is_output_deleted = sends
+        .next_back()
+        .is_some_and(|last| matches!(&last.call.kind, Kind::Produce { partition, .. } if is_deleted(&partition.0)));
+    let is_diverted = harmed.iter().any(|step| is_diversion(step, harmed, compared));
+    let is_input_gone = passing_reset(harmed).is_some() || calls().any(|call| matches!(call.kind, Kind::Delete { .. }));
+    let all = [
+        (!unacknowledged.is_empty() && !unacknowledged.iter().any(is_passed), Remedy::AwaitSends),
+        (is_diverted, Remedy::CheckSends),
+        (is_output_deleted, Remedy::AcksAllForLeader),
+        (is_input_gone, Remedy::EarliestReset),
+    ];
+    all.into_iter().filter(|(holds, _)| *holds).map(|(_, remedy)| remedy).collect()
 }
 
 /// `end` is the time at which the run was judged.
@@ -54,10 +145,17 @@ pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f6
 }
 
 fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
-    let commit = harmed.iter().map(|step| step.call).find(|call| is_commit(call))?;
+    let calls = || harmed.iter().map(|step| step.call);
+    if let Some(Call { kind: Kind::Seek { partition, .. }, .. }) = passing_reset(harmed)
+        && calls().any(|call| matches!(&call.kind, Kind::Delete { topic, below: Some(_) } if *topic == partition.0))
+    {
+        return Some(PathRemedy::DeleteAfterCommit);
+    }
     if let Some(loss) = harmed.iter().find(|step| step.call.kind == Kind::LostWrites) {
+        let commit = calls().find(|call| is_commit(call))?;
         return (loss.call.tree == commit.tree).then_some(PathRemedy::Listed(Remedy::SyncBeforeCommit));
     }
+    let commit = calls().find(|call| is_commit(call) && !is_sound(call, harmed, compared))?;
     // An earlier process may have left something because of which this one has passed over the record.
     harmed
         .iter()
@@ -68,7 +166,11 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
     let lacking =
         usual.iter().find(|step| is_effect(step) && own.iter().all(|own| own.likeness() != step.likeness()))?.call;
     let is_output = matches!(lacking.kind, Kind::Produce { .. });
-    let last_try = own.iter().rfind(|step| step.call.peer == lacking.peer && step.call.at < commit.at);
+    let last_try = own.iter().rfind(|step| {
+        let cleans_up =
+            step.call.request().is_some_and(|own| matches!(own.purpose, Purpose::Rollback | Purpose::RollbackTo(_)));
+        step.call.peer == lacking.peer && step.call.at < commit.at && !cleans_up
+    });
     if !is_output && last_try.is_some_and(|step| step.call.has_failed()) {
         return Some(PathRemedy::RetryBeforeCommit);
     }
@@ -78,7 +180,9 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
             && step.call.outcome != Outcome::Open
             && step.call.peer == lacking.peer
     });
-    let commits_first = usual.iter().any(|step| is_commit(step.call) && step.call.at < lacking.ended);
+    let commits_first = usual.iter().any(|step| {
+        is_commit(step.call) && committed_topic(step.call) == committed_topic(commit) && step.call.at < lacking.ended
+    });
     let is_at_work = own.iter().any(|step| {
         step.call.outcome == Outcome::Open && is_effect(step) || step.call.at > commit.at && step.role == Role::Carries
     });
@@ -99,7 +203,8 @@ fn of_repeat(harmed: &[Step<'_>]) -> Option<Remedy> {
     let fetches = Vec::from_iter(harmed.iter().filter(|step| matches!(step.call.kind, Kind::Fetch { .. })));
     let again = fetches.iter().skip(1).find(|step| step.likeness() == fetches[0].likeness())?.call;
     let writes = Vec::from_iter(harmed.iter().filter(|step| {
-        step.call.app() == again.app() && is_effect(step) && !matches!(step.call.kind, Kind::Produce { .. })
+        let is_write = step.role <= Role::Follows && step.call.may_be_stored();
+        step.call.app() == again.app() && is_write && !matches!(step.call.kind, Kind::Produce { .. })
     }));
     let is_repeat = |step: &&Step<'_>| {
         step.call.at > again.at && writes.iter().any(|first| first.call.at < again.at && first.action == step.action)

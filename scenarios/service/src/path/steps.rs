@@ -5,8 +5,9 @@ use tribunal_reports::secrets::mask;
 use tribunal_reports::words::count;
 use tribunal_reports::{PathStep, Step as FindingStep};
 
-use super::calls::{Call, Kind, Outcome, mentions};
+use super::calls::{Call, Fate, Kind, Outcome, Purpose, Reset};
 use super::follow::{Path, Role};
+use super::identity::Forms;
 
 /// A record that is fetched later than so many seconds after its send has that in its step.
 const OLD_AFTER: i64 = 5;
@@ -24,6 +25,8 @@ pub(super) struct Step<'c> {
     pub(super) is_returned: bool,
     /// What tells it from an earlier call with the same action.
     pub(super) changed_header: Option<String>,
+    /// The values of its reply that do not have the record.
+    values: Vec<&'c [u8]>,
     /// The number of equal steps that are left out after it.
     repeats: u64,
 }
@@ -34,15 +37,45 @@ impl Step<'_> {
         (self.call.app(), self.action.replace(char::is_numeric, ""), self.call.is_done(), self.is_returned)
     }
 
-    pub(super) fn shown(&self) -> PathStep {
-        let (call, mut step, mut text) = (self.call, PathStep::default(), self.action.clone());
-        if let Kind::Fetch { offsets, waited_s, .. } = &call.kind {
-            text.extend(
-                (offsets.end - offsets.start > 1).then(|| format!(" among {} records", offsets.end - offsets.start)),
-            );
-            text.extend((*waited_s >= OLD_AFTER).then(|| format!(", up to {waited_s} s old")));
+    /// Its result without what differs between healthy records, such as the size of a batch.
+    pub(super) fn gist(&self) -> String {
+        let (Outcome::Done(result) | Outcome::Failed(result)) = &self.call.outcome else { return self.result() };
+        let words = result.split([' ', '(', ')']).map(|word| match word {
+            "rows" => "row",
+            _ if word.contains(char::is_numeric) && word != "0" && !self.call.received.starts_with(b"HTTP/") => "",
+            _ => word,
+        });
+        words.collect()
+    }
+
+    /// Whether another record's step of the same likeness has done the same, with the same result.
+    pub(super) fn is_same(&self, other: &Step<'_>) -> bool {
+        let manner = |step: &Step<'_>| (step.manner(), step.result(), step.call.is_slow());
+        manner(self) == manner(other) && self.values == other.values
+    }
+
+    /// The step beside one of the harmed record.
+    pub(super) fn shown_beside(&self, harmed: &Step<'_>) -> PathStep {
+        let mut step = self.shown();
+        if self.result() == harmed.result() && self.values != harmed.values {
+            step.text += if self.result().is_empty() { ": another value" } else { ", with other values" };
         }
-        text.extend(self.changed_header.iter().map(|name| format!(" with another {name}")));
+        step
+    }
+
+    fn manner(&self) -> &'static str {
+        match self.call.request() {
+            _ if self.role == Role::MayRemove => " without naming it",
+            Some(request) if self.role != Role::Interferes && request.transaction.is_none() => {
+                let is_change = ["DELETE FROM", "INSERT", "UPDATE"].iter().any(|verb| request.name.starts_with(verb));
+                if is_change { " outside a transaction" } else { "" }
+            }
+            _ => "",
+        }
+    }
+
+    fn result(&self) -> String {
+        let call = self.call;
         let result = match &call.outcome {
             Outcome::Done(result) if self.is_returned && !result.is_empty() => format!("{result}, with this record"),
             Outcome::Done(_) if self.is_returned => "the reply has this record".to_owned(),
@@ -51,11 +84,27 @@ impl Step<'_> {
             Outcome::Open => "it reads no reply".to_owned(),
             Outcome::Refused(error) => error.name().to_owned(),
         };
-        text.extend((!result.is_empty()).then(|| format!(": {result}")));
-        text.extend(
-            (call.ended - call.at >= 1.0 && call.kind != Kind::Pause)
-                .then(|| format!(" (after {:.1} s)", call.ended - call.at)),
-        );
+        let change = call.request().filter(|own| own.purpose == Purpose::Change && own.rows != Some(0));
+        let fate = match change.map(|own| (own.fate, own.transaction)) {
+            Some((Fate::RolledBack, _)) => "later rolled back",
+            Some((Fate::Uncommitted, _)) => "never committed",
+            Some((Fate::Unknown, Some(_))) if call.is_done() => "perhaps committed",
+            _ => return result,
+        };
+        if result.is_empty() { fate.to_owned() } else { format!("{result}, {fate}") }
+    }
+
+    pub(super) fn shown(&self) -> PathStep {
+        let (call, mut step, mut text) = (self.call, PathStep::default(), self.action.clone() + self.manner());
+        if let Kind::Fetch { offsets, waited_s, .. } = &call.kind {
+            text.extend(
+                (offsets.end - offsets.start > 1).then(|| format!(" among {} records", offsets.end - offsets.start)),
+            );
+            text.extend((*waited_s >= OLD_AFTER).then(|| format!(", up to {waited_s} s old")));
+        }
+        text.extend(self.changed_header.iter().map(|name| format!(" with another {name}")));
+        text.extend(Some(self.result()).filter(|result| !result.is_empty()).map(|result| format!(": {result}")));
+        text.extend(call.is_slow().then(|| format!(" (after {:.1} s)", call.ended - call.at)));
         text.extend((self.repeats > 0).then(|| format!(" (and {})", count(self.repeats, "more time"))));
         (step.time_s, step.process, step.text) =
             (FindingStep::cut_time(call.at), call.process.to_string(), mask(&text).into_owned());
@@ -76,6 +125,10 @@ fn action(call: &Call, role: Role) -> String {
         Kind::Commit { in_transaction, .. } => format!("commits an offset past it{}", within(*in_transaction)),
         Kind::Connect if role == Role::Carries => format!("sends it to {peer}"),
         Kind::Connect => format!("calls {peer}"),
+        Kind::Delete { topic, below: None } => format!("deletes it with the topic {topic}"),
+        Kind::Delete { topic, below: Some((index, _)) } => {
+            format!("deletes it from {topic}/{index} with DeleteRecords")
+        }
         Kind::End(text) => text.clone(),
         Kind::Pause => format!("is paused for {:.2} s", call.ended - call.at),
         Kind::EndTransaction { commits } => {
@@ -86,6 +139,9 @@ fn action(call: &Call, role: Role) -> String {
         Kind::Log { text, .. } => format!("logs: {text}"),
         Kind::LostWrites => format!("loses power, and the unsynced writes to {peer}"),
         Kind::OfBroker(api) => format!("sends {api}"),
+        Kind::OutOfRange { partition: (topic, index), offset } => {
+            format!("fetches {topic}/{index} from offset {offset}")
+        }
         Kind::Produce { partition: (topic, index), acks: -1, in_transaction } => {
             format!("sends {it} to {topic}/{index}{}", within(*in_transaction))
         }
@@ -96,16 +152,20 @@ fn action(call: &Call, role: Role) -> String {
         Kind::Remove => format!("removes {peer}"),
         Kind::Rename(to) => format!("renames {peer} to {to}"),
         Kind::Request(request) => {
-            let is_change = ["DELETE FROM", "INSERT", "UPDATE"].iter().any(|verb| request.name.starts_with(verb));
-            let how = match role {
-                Role::Interferes => " in another task",
-                _ if is_change && request.transaction.is_none() => " outside a transaction",
-                _ => "",
-            };
+            let how = if role == Role::Interferes { " in another task" } else { "" };
             format!("sends {} to {peer}{how}", if request.name.is_empty() { it } else { &request.name })
         }
-        Kind::StartAtEnd { partition: (topic, index), offset } => {
-            format!("starts behind it, at the end of {topic}/{index} (offset {offset})")
+        Kind::Seek { partition: (topic, index), offset, reset, .. } => {
+            let side = if role == Role::Rewinds { "before" } else { "behind" };
+            match reset {
+                Some(Reset::ToEnd) => {
+                    format!("resets its position {side} it, to the end of {topic}/{index} (offset {offset})")
+                }
+                Some(Reset::ToStart) => {
+                    format!("resets its position {side} it, to the log start of {topic}/{index} (offset {offset})")
+                }
+                None => format!("moves its position {side} it, to offset {offset} of {topic}/{index}"),
+            }
         }
         Kind::Sync => format!("syncs {peer}"),
         Kind::Terminated => "gets SIGTERM".to_owned(),
@@ -123,20 +183,32 @@ fn changed_header(first: &Call, again: &Call) -> Option<String> {
     Some(changed.split_once(':')?.0.to_owned())
 }
 
+/// The values in the reply of a database, or the body of an HTTP response.
+fn values<'c>(call: &'c Call, forms: &Forms) -> Vec<&'c [u8]> {
+    let reply = match memchr::memmem::find(&call.received, b"\r\n\r\n") {
+        _ if call.request().is_none() || !call.is_done() => &[][..],
+        Some(end) if call.received.starts_with(b"HTTP/") => &call.received[end..],
+        _ => &call.received,
+    };
+    let all = reply.split(|byte| *byte == 0).filter(|value| !value.is_empty() && !forms.are_in(value));
+    all.collect()
+}
+
 /// A loop is shown twice, and a failure around the record once.
-pub(super) fn steps<'c>(path: &Path, calls: &'c [Call], identity: &[u8]) -> Vec<Step<'c>> {
+pub(super) fn steps<'c>(path: &Path, calls: &'c [Call], forms: &Forms) -> Vec<Step<'c>> {
     let (mut all, mut equal) = (Vec::<Step<'c>>::new(), SortedMap::<_, Vec<usize>>::new());
     for (call, &role) in path.iter().map(|(at, role)| (&calls[*at], role)) {
-        let (action, is_returned) =
-            (action(call, role), call.request().is_some() && mentions(&call.received, identity));
+        let (action, is_returned) = (action(call, role), call.request().is_some() && forms.are_in(&call.received));
         let first = all.iter().find(|step| step.action == action && [step.role, role] == [Role::Carries; 2]);
         let changed_header = first.and_then(|first| changed_header(first.call, call));
-        let earlier = equal.entry((call.app(), action.clone(), call.is_done(), is_returned)).or_default();
-        match earlier.get(usize::from(role != Role::Befalls)) {
+        let step = Step { call, role, action, is_returned, changed_header, values: values(call, forms), repeats: 0 };
+        let fate = call.request().map(|request| request.fate);
+        let earlier = equal.entry((call.app(), step.action.clone(), step.gist(), fate, is_returned)).or_default();
+        match earlier.get(usize::from(!matches!(role, Role::Befalls | Role::MayRemove))) {
             Some(last) => all[*last].repeats += 1,
             None => {
                 earlier.push(all.len());
-                all.push(Step { call, role, action, is_returned, changed_header, repeats: 0 });
+                all.push(step);
             }
         }
     }
@@ -148,16 +220,16 @@ pub(super) fn steps<'c>(path: &Path, calls: &'c [Call], identity: &[u8]) -> Vec<
     all
 }
 
-/// Pairs each step of the compared record with the first like it of the harmed one. The others follow the harmed record's steps of their
+/// Pairs each step of the compared record with the first like it of the harmed one, if possible with a like result. The others follow the harmed record's steps of their
 /// app, or precede its next paired one. The order of calls that run at the same time is no difference.
 pub(super) fn side_by_side<'s, 'c>(harmed: &'s [Step<'c>], compared: &'s [Step<'c>]) -> Vec<[Option<&'s Step<'c>>; 2]> {
     let mut rows = Vec::from_iter(harmed.iter().map(|step| [Some(step), None]));
     let mut unpaired = Vec::new();
     for (nth, step) in compared.iter().enumerate() {
-        match rows
+        let like = rows
             .iter_mut()
-            .find(|[own, other]| other.is_none() && own.is_some_and(|own| own.likeness() == step.likeness()))
-        {
+            .filter(|[own, other]| other.is_none() && own.is_some_and(|own| own.likeness() == step.likeness()));
+        match like.min_by_key(|[own, _]| own.map(Step::gist) != Some(step.gist())) {
             Some(row) => row[1] = Some(step),
             None => unpaired.push((nth, step)),
         }

@@ -6,10 +6,7 @@ use tribunal_contract::SortedMap;
 use tribunal_hosts::HostEvents;
 use tribunal_process::Activity;
 
-use super::calls::{Call, Kind, Outcome, Request, decode};
-
-/// The statements that store something once their transaction commits.
-const CHANGES: [&str; 6] = ["COPY", "DELETE", "INSERT", "MERGE", "REPLACE", "UPDATE"];
+use super::calls::{Call, Fate, Kind, Outcome, Purpose, decode};
 
 #[derive(Default)]
 pub(crate) struct Writes {
@@ -29,24 +26,12 @@ pub(crate) struct FailedCall {
 /// With `may_be_applied`, a request without a reply counts as stored.
 pub(crate) fn of(activities: Vec<Activity>, may_be_applied: bool) -> Writes {
     let (calls, mut writes) = (decode(activities, &HostEvents::default(), f64::MAX), Writes::default());
-    let has_effect = |call: &Call| match call.outcome {
-        Outcome::Done(_) => true,
-        Outcome::Failed(_) => may_be_applied && call.received.is_empty(),
-        Outcome::Open => may_be_applied,
-        Outcome::Refused(_) => false,
-    };
-    let mut committed = SortedMap::new();
-    for (call, request) in calls.iter().filter_map(|call| Some((call, call.request()?))) {
-        if request.ends_transaction() {
-            let commits = ["COMMIT", "EXEC"].contains(&&*request.name) && request.rows != Some(0);
-            committed.insert((call.connection, request.transaction), commits && has_effect(call));
-        }
-    }
     for (place, call) in calls.iter().enumerate().filter(|(_, call)| call.peer != "Kafka") {
-        if let Some(request) = call.request().filter(|request| is_write(request)) {
+        if let Some(request) = call.request().filter(|own| own.purpose == Purpose::Change && !own.name.is_empty()) {
+            let is_refused = call.has_failed() && !call.received.is_empty();
             let is_kept =
-                request.transaction.is_none() || committed.get(&(call.connection, request.transaction)) == Some(&true);
-            let rows = if is_kept && has_effect(call) { request.rows.unwrap_or(1) as u32 } else { 0 };
+                request.fate == Fate::Stored || request.fate == Fate::Unknown && may_be_applied && !is_refused;
+            let rows = if is_kept { request.rows.unwrap_or(1) as u32 } else { 0 };
             *writes.counts.entry(request.name.clone()).or_default() += rows;
         }
         if let (Outcome::Failed(error), Some(_)) = (&call.outcome, call.connection) {
@@ -59,11 +44,6 @@ pub(crate) fn of(activities: Vec<Activity>, may_be_applied: bool) -> Writes {
         }
     }
     writes
-}
-
-fn is_write(request: &Request) -> bool {
-    let verb = request.name.split(' ').next().unwrap_or_default();
-    CHANGES.contains(&verb) || request.is_lasting && !verb.is_empty() && !request.ends_transaction()
 }
 
 fn commit_past((before, after): (&[Call], &[Call])) -> Option<(String, i64)> {

@@ -5,8 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::calls::{Call, Kind, Request, mentions};
+use super::calls::{Call, Fate, Kind};
 use super::follow::Role;
+use super::identity::mentions;
 use super::steps::Step;
 use super::{Harm, RecordsToFollow};
 
@@ -38,15 +39,10 @@ fn write_of(call: &Call) -> Option<(String, &str)> {
 }
 
 /// Whether a write has succeeded, and so has the commit of its transaction if it has one.
-fn is_kept(write: &Call, path: &[Step<'_>]) -> bool {
+pub(super) fn is_kept(write: &Call, path: &[Step<'_>]) -> bool {
     let later = || path.iter().map(|step| step.call).filter(|call| call.tree == write.tree && call.at >= write.at);
     let is_committed = match &write.kind {
-        Kind::Request(Request { transaction: own @ Some(_), .. }) => later().any(|call| {
-            let commits = |one: &Request| {
-                one.transaction == *own && ["COMMIT", "EXEC"].iter().any(|verb| one.name.starts_with(verb))
-            };
-            call.connection == write.connection && call.request().is_some_and(commits) && !call.has_failed()
-        }),
+        Kind::Request(request) => matches!(request.fate, Fate::Stored | Fate::Unknown),
         Kind::Produce { in_transaction: true, .. } => {
             later().any(|call| call.kind == Kind::EndTransaction { commits: true } && !call.has_failed())
         }
@@ -72,8 +68,8 @@ impl Write<'_> {
         if self.has_target() {
             return mentions(outputs.as_bytes(), self.subject.as_bytes());
         }
-        let key = self.call.sent.split(|byte| *byte == b'\n').nth(4).map(<[u8]>::trim_ascii);
-        self.call.sent.starts_with(b"*") && outputs.split(' ').any(|word| Some(word.as_bytes()) == key)
+        let key = self.call.request().and_then(|request| request.key.as_deref());
+        outputs.split(' ').any(|word| Some(word.as_bytes()) == key)
     }
 }
 

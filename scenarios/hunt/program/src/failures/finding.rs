@@ -23,7 +23,7 @@ use super::steps::consequences;
 use crate::fault::{Class, Fault, Position, requests_of};
 use crate::mistake::Mistake;
 use crate::options::Problem;
-use crate::requests::Effect;
+use crate::requests::{Effect, described_as_met};
 use crate::runner::Runner;
 use crate::trial::Trial;
 
@@ -146,7 +146,12 @@ impl<'f> Findings<'f> {
         let (scenario, secrets) = options.template.without_secrets(&scenario);
         let name = match faults {
             [Fault { request: Some(at), position: Position::Fixed, .. }, ..] => {
-                format!("{} {}", at.selector.api, at.effect.family())
+                match at.effect {
+                    Effect::Below(..) => at.effect.family().to_owned(),
+                    // The client may have waited, and then knows the outcome.
+                    Effect::SlowResponse(_) => format!("{} {}", at.selector.api, at.effect.kind()),
+                    _ => format!("{} {}", at.selector.api, at.effect.family()),
+                }
             }
             _ => faults.last().map_or("more input", |last| last.kind).to_owned(),
         };
@@ -269,7 +274,7 @@ impl<'f> Findings<'f> {
             signature: mistake.to_string(),
             property: (!run.violations.is_empty()).then(|| kind.to_owned()),
             detail,
-            faults: faults.iter().map(Fault::described).collect(),
+            faults: faults.iter().map(|one| described_as_met(one, trial)).collect(),
             reproduced: saved
                 .has_failed
                 .map_or(reproduced, |has_failed| (reproduced.0 + u32::from(has_failed), reproduced.1 + 1)),

@@ -9,6 +9,9 @@ use tribunal_service::run::observed::{Observed, REGISTRY, Request};
 
 use super::effect::Effect;
 
+/// A fault below requests has a time and no request, so only a trial shows which request it meets.
+pub(crate) const AT_USUAL_TIME: &str = "the usual time of ";
+
 /// The selectors of a request fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Selector {
@@ -157,6 +160,11 @@ impl Selector {
             .fold(self.api.clone(), |text, name| format!("{text} {}", name.escape_debug()))
     }
 
+    /// One of its requests, such as `Produce 1 (topic orders)`.
+    pub(crate) fn numbered(&self, nth: u32) -> String {
+        format!("{} {nth}{}", self.api, self.details())
+    }
+
     fn details(&self) -> String {
         let is_transaction = ["InitProducerId", "AddPartitionsToTxn", "EndTxn"].contains(&self.api.as_str());
         let group = if is_transaction { "transactional id" } else { "group" };
@@ -176,6 +184,9 @@ impl fmt::Display for Selector {
 
 /// Each fault's request, and the fault, in words.
 pub(crate) fn described(schedule: &[Injection]) -> Vec<(String, String)> {
-    let request = |one: &Injection| format!("{} {}{}", one.selector.api, one.nth, one.selector.details());
+    let request = |one: &Injection| match one.effect {
+        Effect::Below(..) => format!("{AT_USUAL_TIME}{}", one.selector.numbered(one.nth)),
+        _ => one.selector.numbered(one.nth),
+    };
     schedule.iter().map(|one| (request(one), one.effect.to_string())).collect()
 }
