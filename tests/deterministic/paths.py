@@ -92,6 +92,62 @@ fault = [{{ episode = 0, place = {{ of = "app:{app}", to = "store", text = "HSET
         assert "before episode 1, so it never injected the 2 faults" in finding
 
 
+# It passes records from `in` through `stage` to `out`. Each mode does something else to the third record.
+RELAY = """import os, sys, time
+from confluent_kafka import OFFSET_BEGINNING, OFFSET_END, Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+mode, brokers = sys.argv[1], {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
+consumer = Consumer({**brokers, "group.id": "g", "auto.offset.reset": "earliest", "enable.auto.commit": False, "fetch.wait.max.ms": 2000})
+producer, admin, is_first = Producer(brokers), AdminClient(brokers), True
+def send(topic):
+    errors = []
+    producer.produce(topic, record.value(), on_delivery=lambda error, _: errors.append(error))
+    producer.flush()
+    return not errors[0]
+def delete(topic, below): admin.delete_records([TopicPartition(topic, 0, below)]).popitem()[1].result()
+consumer.subscribe(["in", "stage"])
+while True:
+    if (record := consumer.poll(5)) is None or record.error(): continue
+    topic, offset = record.topic(), record.offset()
+    if mode == "deletes" and topic == "stage": delete("stage", offset + 1)
+    if not send("stage" if topic == "in" else "out") and mode == "diverts": send("dead")
+    consumer.commit(record, asynchronous=False)
+    if (topic, offset, is_first) == ("in", 1, True) and mode in ("skips", "resets", "rewinds"):
+        is_first = time.sleep(1.2)
+        consumer.seek(TopicPartition("in", 0, {"skips": 3, "resets": OFFSET_END, "rewinds": OFFSET_BEGINNING}[mode]))
+"""
+AT_OUT = 'at = "0s", request = { api = "Produce", topic = "out", nth = 3, '
+# For each mode: its fault, steps of the path, and the remedy.
+POSITIONS = {
+    "deletes": (AT_OUT + 'event = "kill" }', ["deletes it from stage/0", "OFFSET_OUT_OF_RANGE", "past it, to the log start"], "delete only below"),
+    "diverts": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to dead/0: acknowledged"], None),
+    "ignores": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to out/0: INVALID_RECORD"], "wait for each send"),
+    "resets": (None, ["resets its position past it, to the end of in/0"], ""),
+    "rewinds": (None, ["resets its position before it, to the log start of in/0"], ""),
+    "skips": (None, ["moves its position past it, to offset 3 of in/0"], ""),
+}
+
+
+def positions(args: argparse.Namespace) -> None:
+    """A path shows deletions and new positions, and a commit is blamed only if it has lost the record."""
+    (args.work / "relay.py").write_text(RELAY)
+    for name in args.names or POSITIONS:
+        fault, steps, remedy = POSITIONS[name]
+        scenario = f"""name = "s"
+cluster = {{ brokers = 1 }}
+topic = [{{ name = "in" }}, {{ name = "stage" }}, {{ name = "out" }}, {{ name = "dead" }}]
+app = [{{ name = "relay", command = ["python3", "relay.py", "{name}"] }}]
+workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "2/s", for = "3s" }}]
+delivery = [{{ from = "in", to = "out", match = "json:id", guarantee = "exactly-once" }}]
+fault = [{f"{{ {fault} }}" if fault else ""}]
+"""
+        said = run(args, scenario, codes=[VIOLATED])
+        print(said[said.index("FAIL") :].split("\n  replay:")[0], flush=True)
+        shown = "\n".join(row["harmed"]["text"] for row in lines(args, "paths.jsonl")[0]["rows"] if row["harmed"])
+        assert all(step in shown for step in steps), name
+        assert "remedy:" not in said if remedy is None else remedy in said and said.count("remedy:") <= 1, name
+
+
 def claim(text: str) -> str:
     """What a reader learns from the step of a write."""
     result = text.split(": ", 1)[1] if ": " in text else ""
@@ -104,7 +160,7 @@ def untruths(path: dict[str, Any], program: list[list[Any]], held: list[str], cl
     """Compares the path of a record with its program, and with the tables that have the record in the end."""
     texts = [row["harmed"]["text"] for row in path["rows"] if row["harmed"]]
     for table, intent in ((one["table"], one["intent"]) for group in program for one in group if isinstance(one, dict)):
-        own = [text for text in texts if re.match(f"sends (INSERT INTO|COPY|SADD|RPUSHX) {table} to db", text)]
+        own = [text for text in texts if re.match(f"sends (INSERT INTO|COPY|SADD|RPUSHX) {table} to db(?! without naming)", text)]
         if len(own) != 1:
             yield f"{len(own)} steps write to {table}"
             continue
@@ -161,4 +217,4 @@ delivery = [{{ from = "in", match = "json:id", to_command = {json.dumps(["echo",
 
 
 if __name__ == "__main__":
-    run_part([mistakes, databases], __doc__)
+    run_part([mistakes, positions, databases], __doc__)

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use tribunal_contract::{SortedMap, StableSort};
 use tribunal_hosts::HostEvents;
-use tribunal_process::{Act, Activity, FileCall, Transfer, Tree};
+use tribunal_process::{Act, Activity, FileCall, Transfer};
 use tribunal_protocol::ErrorCode;
 
 use super::identity::Forms;
@@ -19,7 +19,11 @@ const SHORTEST_PAUSE: f64 = 0.01;
 /// A topic and one of its partitions.
 pub(super) type Partition = (String, i32);
 
-#[derive(Clone, Debug)]
+/// One start of an app or a command, with the processes that it has started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Tree(usize);
+
+#[derive(Clone, Debug, Default)]
 pub(super) struct Call {
     /// Seconds since the workload's zero.
     pub(super) at: f64,
@@ -43,13 +47,14 @@ pub(super) struct Call {
     pub(super) is_usual: bool,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) enum Kind {
     Commit {
         partition: Partition,
         offset: i64,
         in_transaction: bool,
     },
+    #[default]
     Connect,
     /// The records below an offset are deleted. Without one, the whole topic is.
     Delete {
@@ -66,6 +71,11 @@ pub(super) enum Kind {
         waited_s: i64,
     },
     LeaveGroup,
+    /// A Fetch response has a higher log start offset than the last.
+    LogStart {
+        partition: Partition,
+        offset: i64,
+    },
     /// Another request to a broker, which counts only if it fails.
     OfBroker(String),
     Produce {
@@ -84,8 +94,8 @@ pub(super) enum Kind {
         offset: i64,
         /// The end of the log that the process has looked up for it.
         reset: Option<Reset>,
-        /// Whether it lies before the last fetch of the same connection.
-        is_back: bool,
+        /// The offset of the last fetch on the same connection.
+        last: Option<i64>,
     },
     Request(Request),
     Read,
@@ -132,6 +142,8 @@ pub(super) struct Request {
     pub(super) fate: Fate,
     /// The number of the request that has committed it, undone it, or kept it from running.
     pub(super) decided_by: Option<u32>,
+    /// Whether it names any of the followed records. That is looked up only for a refusal and a DELETE.
+    pub(super) names_record: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -162,13 +174,14 @@ pub(super) enum Fate {
     Unknown,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) enum Outcome {
     /// With the result in words, which may be empty.
     Done(String),
     Failed(String),
     Refused(ErrorCode),
     /// The process has read no reply.
+    #[default]
     Open,
 }
 
@@ -183,6 +196,11 @@ impl Call {
 
     pub(super) fn has_failed(&self) -> bool {
         matches!(self.outcome, Outcome::Failed(_) | Outcome::Refused(_))
+    }
+
+    /// Whether a server has answered it with an error, so that its connection still works.
+    pub(super) fn is_refused(&self) -> bool {
+        self.has_failed() && !self.received.is_empty()
     }
 
     pub(super) fn request(&self) -> Option<&Request> {
@@ -218,23 +236,8 @@ impl Call {
 
     /// Something that happens to the same process at another time.
     pub(super) fn event(&self, at: f64, kind: Kind) -> Call {
-        let (origin, connection, peer, sent, received, offsets, is_usual) = Default::default();
         let (process, outcome) = (self.process.clone(), Outcome::Done(String::new()));
-        Call {
-            at,
-            ended: at,
-            process,
-            tree: self.tree,
-            origin,
-            connection,
-            peer,
-            kind,
-            sent,
-            received,
-            offsets,
-            outcome,
-            is_usual,
-        }
+        Call { at, ended: at, process, tree: self.tree, kind, outcome, ..Call::default() }
     }
 }
 
@@ -280,26 +283,12 @@ pub(super) fn file_name(path: &str) -> String {
 pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64) -> Vec<Call> {
     let (mut calls, mut lookups) = (Vec::new(), Lookups::default());
     let (mut brokers, mut servers) = (SortedMap::<_, BrokerConnection>::new(), SortedMap::<_, ServerConnection>::new());
-    let mut pauses = SortedMap::new();
+    let (mut pauses, mut trees) = (SortedMap::new(), SortedMap::new());
     for one in activities.into_iter().filter(|one| events.seconds(one.at) < until) {
-        let (at, (connection, peer, sent, received, offsets, is_usual)) = (events.seconds(one.at), Default::default());
+        let (at, next) = (events.seconds(one.at), Tree(trees.len()));
         let (process, origin) = (one.command.trim_start_matches("app ").into(), (one.call, one.thread));
-        let (kind, outcome) = (Kind::Connect, Outcome::Done(String::new()));
-        let call = Call {
-            at,
-            ended: at,
-            process,
-            tree: one.tree,
-            origin,
-            connection,
-            peer,
-            kind,
-            sent,
-            received,
-            offsets,
-            outcome,
-            is_usual,
-        };
+        let (tree, outcome) = (*trees.entry(one.tree).or_insert(next), Outcome::Done(String::new()));
+        let call = Call { at, ended: at, process, tree, origin, outcome, ..Call::default() };
         match one.what {
             Act::Connection(link, transfer) => {
                 let peer = if link.is_to_broker { "Kafka" } else { &link.host }.to_owned();

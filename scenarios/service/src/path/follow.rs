@@ -4,10 +4,9 @@
 //! offset, its deletion, a position that passes it, the sync of its file, and what happens to a process that has it.
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_process::Tree;
 
 use super::FollowedRecord;
-use super::calls::{Call, Kind, Outcome, Partition, Purpose, Request};
+use super::calls::{Call, Kind, Outcome, Partition, Purpose, Request, Tree};
 use super::identity::{Forms, mentions};
 
 /// The most calls of other tasks that a path shows.
@@ -92,6 +91,11 @@ impl<'c> Links<'c> {
                 })?;
                 self.deleted.insert(*partition)
             }
+            Kind::LogStart { partition, offset } => {
+                let is_needed = self.readers.get(&(call.app(), partition)) != Some(&true);
+                let is_news = is_needed && self.places.get(partition)? < offset && self.deleted.insert(partition);
+                return is_news.then_some(Role::Befalls);
+            }
             Kind::OutOfRange { .. } | Kind::Seek { .. } => return self.role_of_position(call),
             Kind::EndTransaction { .. } if call.is_done() => self.kafka_transactions.remove(&tree),
             Kind::EndTransaction { .. } => self.kafka_transactions.contains(&tree),
@@ -131,11 +135,12 @@ impl<'c> Links<'c> {
         };
         let (own, is_committed) = (*self.places.get(partition)?, self.readers.get(&(call.app(), partition)).copied());
         match call.kind {
-            Kind::Seek { reset, is_back, .. } if *offset <= own => {
-                (is_committed.is_some() && (is_back || reset.is_some())).then_some(Role::Rewinds)
+            Kind::Seek { reset, last, .. } if *offset <= own => {
+                (is_committed? || last > Some(*offset) || reset.is_some()).then_some(Role::Rewinds)
             }
-            Kind::Seek { .. } => (is_committed != Some(true) && !self.fetched.contains_key(&(call.tree, partition)))
-                .then_some(Role::Befalls),
+            // After a change of the leader, a consumer goes on where it was.
+            Kind::Seek { reset: None, last: None, .. } if self.fetched.contains_key(&(call.tree, partition)) => None,
+            Kind::Seek { .. } => (is_committed != Some(true)).then_some(Role::Befalls),
             _ => (*offset <= own).then_some(Role::Befalls),
         }
     }
@@ -179,24 +184,20 @@ pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord, forms: &Forms) 
     path
 }
 
-/// Adds the statements that may have removed a stored record without naming it. `matters` says whether a table or key can explain
-/// the harm, and `names_another` whether a statement is about another record.
-pub(super) fn add_removals(
-    path: &mut Path,
-    calls: &[Call],
-    matters: impl Fn(&[u8]) -> bool,
-    names_another: impl Fn(&Call) -> bool,
-) {
+/// Adds the statements that may have removed a stored record without naming it. Those that remove only a part of a table or key
+/// are routine, so they count only where that `matters`.
+pub(super) fn add_removals(path: &mut Path, calls: &[Call], matters: impl Fn(&[u8]) -> bool) {
     let own = path.iter().filter(|(_, role)| **role == Role::Carries).map(|(at, _)| (*at, &calls[*at]));
     let stored = own.filter_map(|(at, call)| Some((at, call, call.request().filter(|own| own.may_be_stored())?)));
     for (first, write, request) in Vec::from_iter(stored) {
         let target = request.key.as_deref().or(request.subject().map(str::as_bytes));
-        let Some(target) = target.filter(|target| matters(target)) else { continue };
+        let Some(target) = target else { continue };
         let removes = |call: &Call, other: &Request| match other.verb() {
             "FLUSHALL" | "FLUSHDB" => true,
             "DEL" | "UNLINK" => call.sent.split(|byte| *byte == 0).any(|key| key == target),
             "DROP" | "TRUNCATE" => mentions(&call.sent, target),
-            "DELETE" => other.subject() == request.subject() && !names_another(call),
+            _ if !matters(target) => false,
+            "DELETE" => other.subject() == request.subject() && !other.names_record,
             "EXPIRE" | "LTRIM" | "PEXPIRE" | "RENAME" | "XTRIM" | "ZREMRANGEBYRANK" | "ZREMRANGEBYSCORE" => {
                 other.key == request.key
             }
@@ -224,6 +225,8 @@ pub(super) fn add_failures(
         periods.entry(call.tree).and_modify(|(_, last)| *last = last.max(end)).or_insert((call.at, end));
     }
     let (end, mut have_logged) = (calls.last().map_or(0.0, |last| last.at), SortedSet::new());
+    let commits = path.keys().map(|at| &calls[*at]).filter(|call| matches!(call.kind, Kind::Commit { .. }));
+    let committed_at = SortedMap::from_iter(commits.map(|call| (call.tree, call.at)));
     let involved = SortedSet::from_iter(path.keys().map(|at| calls[*at].app()));
     for (at, call) in calls.iter().enumerate().filter(|(_, call)| !call.is_usual) {
         let since = since[call.app()];
@@ -231,6 +234,7 @@ pub(super) fn add_failures(
         let of_absent = (!involved.contains(call.app()) && is_unfinished(call)).then_some((since, f64::MAX));
         let Some((first, last)) = periods.get(&call.tree).copied().or(of_absent) else { continue };
         let is_within = (first..=last).contains(&call.ended);
+        let is_in_hand = is_within && call.at >= first && committed_at.get(&call.tree).is_none_or(|at| call.at <= *at);
         let counts = match call.kind {
             Kind::End(_) | Kind::Pause | Kind::LeaveGroup | Kind::Terminated => is_within,
             Kind::Log { .. } => (is_within || last == f64::MAX && call.at > since) && have_logged.insert(call.app()),
@@ -239,7 +243,8 @@ pub(super) fn add_failures(
             }
             // An answer such as 404 to the request for another record is no failure of the process.
             Kind::Request(_) if call.has_failed() && call.received.starts_with(b"HTTP/") => false,
-            Kind::Request(_) if call.is_done() => is_within && call.at >= first && call.is_slow(),
+            Kind::Request(_) if call.is_done() => is_in_hand && call.is_slow(),
+            Kind::Request(Request { names_record, .. }) if call.is_refused() => is_in_hand && !names_record,
             Kind::Commit { .. } | Kind::OutOfRange { .. } => false,
             _ => is_within && call.has_failed(),
         };
@@ -276,7 +281,13 @@ pub(super) fn add_reads(path: &mut Path, calls: &[Call], record: &FollowedRecord
     let key = Forms::of(&record.key);
     let writes = Vec::from_iter(path.keys().copied().filter(|at| calls[*at].request().is_some()));
     for (write, read) in writes.into_iter().filter_map(|at| Some((at, previous(calls, at)?))) {
-        if is_read(&calls[read]) && !is_read(&calls[write]) && is_same_row(&calls[write], &calls[read], &key) {
+        let is_own_fetch = |one: &Call| one.tree == calls[read].tree && matches!(one.kind, Kind::Fetch { .. });
+        let is_for_earlier = path.keys().find(|at| is_own_fetch(&calls[**at])).is_some_and(|fetch| read < *fetch);
+        if !is_for_earlier
+            && is_read(&calls[read])
+            && !is_read(&calls[write])
+            && is_same_row(&calls[write], &calls[read], &key)
+        {
             path.entry(read).or_insert(Role::Follows);
         }
     }

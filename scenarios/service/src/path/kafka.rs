@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use tribunal_contract::SortedMap;
-use tribunal_process::{Transfer, Tree};
+use tribunal_process::Transfer;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::FetchResponse;
 use tribunal_protocol::{
@@ -11,7 +11,7 @@ use tribunal_protocol::{
 };
 use tribunal_records::{Batch, Batches, Record};
 
-use super::calls::{Call, Kind, Outcome, Partition, Reset, break_of};
+use super::calls::{Call, Kind, Outcome, Partition, Reset, Tree, break_of};
 use crate::transcript::visible;
 
 /// What the responses on all connections have said.
@@ -37,6 +37,7 @@ pub(super) struct BrokerConnection {
     fetch_offsets: SortedMap<Partition, i64>,
     /// The offsets behind the last fetched batches.
     next_offsets: SortedMap<Partition, i64>,
+    log_starts: SortedMap<Partition, i64>,
     /// What the last ListOffsets for each partition has asked for.
     asked: SortedMap<Partition, Reset>,
     reads_committed: bool,
@@ -44,9 +45,18 @@ pub(super) struct BrokerConnection {
 
 impl Default for BrokerConnection {
     fn default() -> BrokerConnection {
-        let ([requests, responses], (waiting, fetch_offsets, next_offsets, asked)) =
+        let ([requests, responses], (waiting, fetch_offsets, next_offsets, log_starts, asked)) =
             ([MAX_FRAME; 2].map(Frames::new), Default::default());
-        BrokerConnection { requests, responses, waiting, fetch_offsets, next_offsets, asked, reads_committed: false }
+        BrokerConnection {
+            requests,
+            responses,
+            waiting,
+            fetch_offsets,
+            next_offsets,
+            log_starts,
+            asked,
+            reads_committed: false,
+        }
     }
 }
 
@@ -192,7 +202,7 @@ impl BrokerConnection {
         last.zip(next).is_none_or(|(last, next)| !(last..=next).contains(&offset)).then_some(())?;
         self.next_offsets.remove(&partition);
         let end = lookups.ends.get(&(new.tree, partition.clone())).filter(|(end, _)| *end == offset);
-        let kind = Kind::Seek { partition, offset, reset: end.map(|(_, reset)| *reset), is_back: last > Some(offset) };
+        let kind = Kind::Seek { partition, offset, reset: end.map(|(_, reset)| *reset), last };
         Some(Call { kind, outcome: Outcome::Done(String::new()), ..new.clone() })
     }
 
@@ -266,6 +276,11 @@ impl BrokerConnection {
                     (Kind::OutOfRange { partition, offset: from }, Outcome::Refused(ErrorCode::OffsetOutOfRange));
                 calls.push(Call { kind, outcome, ..new.clone() });
                 continue;
+            }
+            if data.log_start_offset > self.log_starts.get(&partition).copied().unwrap_or(0) {
+                self.log_starts.insert(partition.clone(), data.log_start_offset);
+                let kind = Kind::LogStart { partition: partition.clone(), offset: data.log_start_offset };
+                calls.push(Call { kind, outcome: Outcome::Done(String::new()), ..new.clone() });
             }
             let (batches, next) = visible(data, from, self.reads_committed);
             self.next_offsets.insert(partition.clone(), next);

@@ -120,7 +120,7 @@ fn add_host_events(calls: &mut Vec<Call>, events: &HostEvents, usual: &SortedSet
 /// Marks the errors and the waits that a request also has before the first fault, such as a client's probe for a newer feature.
 fn mark_usual_errors(calls: &mut [Call], first_fault: Option<f64>) {
     let error_of = |call: &Call| match (&call.kind, &call.outcome) {
-        (Kind::Request(request), Outcome::Failed(error)) if !call.received.is_empty() => {
+        (Kind::Request(request), Outcome::Failed(error)) if call.is_refused() => {
             Some((request.name.clone(), Some(error.clone())))
         }
         (Kind::Request(request), Outcome::Done(_)) if call.is_slow() => Some((request.name.clone(), None)),
@@ -145,6 +145,7 @@ impl RecordsToFollow {
         let mut calls = calls::decode(activities, events, self.judged_at);
         add_host_events(&mut calls, events, usual, self.judged_at);
         mark_usual_errors(&mut calls, first_fault);
+        self.mark_named_records(&mut calls);
         let (other, compared) = self.most_usual(&calls).unzip();
         let compared = compared.unwrap_or_default();
         let candidates = if self.harm == Harm::Unknown { usize::MAX } else { CANDIDATES };
@@ -162,7 +163,11 @@ impl RecordsToFollow {
         let with_code = steps.enumerate().filter(|(_, step)| {
             let is_of_library = matches!(
                 step.call.kind,
-                Kind::Fetch { .. } | Kind::OfBroker(_) | Kind::OutOfRange { .. } | Kind::Seek { .. }
+                Kind::Fetch { .. }
+                    | Kind::LogStart { .. }
+                    | Kind::OfBroker(_)
+                    | Kind::OutOfRange { .. }
+                    | Kind::Seek { .. }
             );
             step.call.origin.0 > 0 && !is_of_library && seen.insert((step.call.app(), &step.action))
         });
@@ -215,6 +220,19 @@ impl RecordsToFollow {
             row
         }));
         path
+    }
+
+    /// A statement that names another record says nothing about the harmed one.
+    fn mark_named_records(&self, calls: &mut [Call]) {
+        let all = Vec::from_iter(self.others.iter().chain(&self.harmed).map(|one| Forms::of(&one.identity)));
+        for call in calls {
+            let is_refused = call.is_refused();
+            if let Kind::Request(request) = &mut call.kind
+                && (is_refused || request.verb() == "DELETE")
+            {
+                request.names_record = all.iter().any(|one| one.are_in(&call.sent));
+            }
+        }
     }
 
     fn most_usual<'c>(&self, calls: &'c [Call]) -> Option<(&FollowedRecord, Vec<Step<'c>>)> {
@@ -272,9 +290,8 @@ impl RecordsToFollow {
             compared.is_empty() || unfinished.get(&call.tree).copied().unwrap_or(first_lacking == Some(call.app()))
         });
         if matches!(self.harm, Harm::Lost | Harm::Missing) {
-            let all = Vec::from_iter(self.others.iter().chain(&self.harmed).map(|one| Forms::of(&one.identity)));
             let matters = |target: &[u8]| first_lacking.is_none() || mentions(self.output.as_bytes(), target);
-            follow::add_removals(&mut path, calls, matters, |call| all.iter().any(|one| one.are_in(&call.sent)));
+            follow::add_removals(&mut path, calls, matters);
         }
         steps::steps(&path, calls, &forms)
     }

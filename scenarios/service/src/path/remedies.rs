@@ -77,7 +77,7 @@ fn is_diversion(write: &Step<'_>, harmed: &[Step<'_>], compared: &[Step<'_>]) ->
     write.role == Role::Carries && is_confirmed && is_kept(call, harmed) && is_unusual
 }
 
-/// Whether the process has made the record safe before this commit: it has diverted it, or sent it to a topic from which its app
+/// Whether a commit has not caused the loss: its process has diverted the record, or has first sent it to a topic from which its app
 /// takes it up again.
 fn is_sound(commit: &Call, harmed: &[Step<'_>], compared: &[Step<'_>]) -> bool {
     let is_read_again = |write: &Call| {
@@ -88,8 +88,9 @@ fn is_sound(commit: &Call, harmed: &[Step<'_>], compared: &[Step<'_>]) -> bool {
     };
     harmed.iter().any(|step| {
         let call = step.call;
-        (call.tree == commit.tree && call.ended <= commit.at && source(call, harmed) == committed_topic(commit))
-            && (is_diversion(step, harmed, compared) || step.role == Role::Carries && is_read_again(call))
+        (call.tree == commit.tree && source(call, harmed) == committed_topic(commit))
+            && (is_diversion(step, harmed, compared)
+                || step.role == Role::Carries && call.ended <= commit.at && is_read_again(call))
     })
 }
 
@@ -118,7 +119,8 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
         .next_back()
         .is_some_and(|last| matches!(&last.call.kind, Kind::Produce { partition, .. } if is_deleted(&partition.0)));
     let is_diverted = harmed.iter().any(|step| is_diversion(step, harmed, compared));
-    let is_input_gone = passing_reset(harmed).is_some() || calls().any(|call| matches!(call.kind, Kind::Delete { .. }));
+    let is_input_gone = passing_reset(harmed).is_some()
+        || calls().any(|call| matches!(call.kind, Kind::Delete { .. } | Kind::LogStart { .. }));
     let all = [
         (!unacknowledged.is_empty() && !unacknowledged.iter().any(is_passed), Remedy::AwaitSends),
         (is_diverted, Remedy::CheckSends),
@@ -163,12 +165,18 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
         .then_some(())?;
     let own = Vec::from_iter(harmed.iter().filter(|step| step.call.tree == commit.tree));
     let usual = Vec::from_iter(compared.iter().filter(|step| step.call.app() == commit.app()));
-    let lacking =
-        usual.iter().find(|step| is_effect(step) && own.iter().all(|own| own.likeness() != step.likeness()))?.call;
+    let lacking = usual
+        .iter()
+        .find(|step| {
+            is_effect(step) && own.iter().all(|own| (own.likeness(), own.gist()) != (step.likeness(), step.gist()))
+        })?
+        .call;
     let is_output = matches!(lacking.kind, Kind::Produce { .. });
     let last_try = own.iter().rfind(|step| {
-        let cleans_up =
-            step.call.request().is_some_and(|own| matches!(own.purpose, Purpose::Rollback | Purpose::RollbackTo(_)));
+        let cleans_up = step.call.request().is_some_and(|own| {
+            matches!(own.purpose, Purpose::Rollback | Purpose::RollbackTo(_))
+                || own.purpose == Purpose::Commit && own.fate == Fate::RolledBack
+        });
         step.call.peer == lacking.peer && step.call.at < commit.at && !cleans_up
     });
     if !is_output && last_try.is_some_and(|step| step.call.has_failed()) {

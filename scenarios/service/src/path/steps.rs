@@ -65,7 +65,13 @@ impl Step<'_> {
 
     fn manner(&self) -> &'static str {
         match self.call.request() {
-            _ if self.role == Role::MayRemove => " without naming it",
+            Some(request)
+                if request.purpose == Purpose::Change
+                    && !request.name.is_empty()
+                    && matches!(self.role, Role::Befalls | Role::MayRemove) =>
+            {
+                " without naming it"
+            }
             Some(request) if self.role != Role::Interferes && request.transaction.is_none() => {
                 let is_change = ["DELETE FROM", "INSERT", "UPDATE"].iter().any(|verb| request.name.starts_with(verb));
                 if is_change { " outside a transaction" } else { "" }
@@ -137,6 +143,9 @@ fn action(call: &Call, role: Role) -> String {
         Kind::Fetch { partition: (topic, index), .. } => format!("fetches it from {topic}/{index}"),
         Kind::LeaveGroup => "leaves its group".to_owned(),
         Kind::Log { text, .. } => format!("logs: {text}"),
+        Kind::LogStart { partition: (topic, index), offset } => {
+            format!("is told that it is deleted: the log start of {topic}/{index} is offset {offset}")
+        }
         Kind::LostWrites => format!("loses power, and the unsynced writes to {peer}"),
         Kind::OfBroker(api) => format!("sends {api}"),
         Kind::OutOfRange { partition: (topic, index), offset } => {
@@ -156,7 +165,7 @@ fn action(call: &Call, role: Role) -> String {
             format!("sends {} to {peer}{how}", if request.name.is_empty() { it } else { &request.name })
         }
         Kind::Seek { partition: (topic, index), offset, reset, .. } => {
-            let side = if role == Role::Rewinds { "before" } else { "behind" };
+            let side = if role == Role::Rewinds { "before" } else { "past" };
             match reset {
                 Some(Reset::ToEnd) => {
                     format!("resets its position {side} it, to the end of {topic}/{index} (offset {offset})")
@@ -203,7 +212,8 @@ pub(super) fn steps<'c>(path: &Path, calls: &'c [Call], forms: &Forms) -> Vec<St
         let changed_header = first.and_then(|first| changed_header(first.call, call));
         let step = Step { call, role, action, is_returned, changed_header, values: values(call, forms), repeats: 0 };
         let fate = call.request().map(|request| request.fate);
-        let earlier = equal.entry((call.app(), step.action.clone(), step.gist(), fate, is_returned)).or_default();
+        let earlier =
+            equal.entry((call.app(), step.action.clone(), step.gist(), (role, fate, is_returned))).or_default();
         match earlier.get(usize::from(!matches!(role, Role::Befalls | Role::MayRemove))) {
             Some(last) => all[*last].repeats += 1,
             None => {

@@ -28,9 +28,8 @@ pub(crate) fn of(activities: Vec<Activity>, may_be_applied: bool) -> Writes {
     let (calls, mut writes) = (decode(activities, &HostEvents::default(), f64::MAX), Writes::default());
     for (place, call) in calls.iter().enumerate().filter(|(_, call)| call.peer != "Kafka") {
         if let Some(request) = call.request().filter(|own| own.purpose == Purpose::Change && !own.name.is_empty()) {
-            let is_refused = call.has_failed() && !call.received.is_empty();
             let is_kept =
-                request.fate == Fate::Stored || request.fate == Fate::Unknown && may_be_applied && !is_refused;
+                request.fate == Fate::Stored || request.fate == Fate::Unknown && may_be_applied && !call.is_refused();
             let rows = if is_kept { request.rows.unwrap_or(1) as u32 } else { 0 };
             *writes.counts.entry(request.name.clone()).or_default() += rows;
         }
