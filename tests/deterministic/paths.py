@@ -97,14 +97,15 @@ RELAY = """import os, sys, time
 from confluent_kafka import OFFSET_BEGINNING, OFFSET_END, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 mode, brokers = sys.argv[1], {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
-consumer = Consumer({**brokers, "group.id": "g", "auto.offset.reset": "earliest", "enable.auto.commit": False, "fetch.wait.max.ms": 2000})
+reset = "latest" if mode == "late" and not time.sleep(1) else "earliest"
+consumer = Consumer({**brokers, "group.id": "g", "auto.offset.reset": reset, "enable.auto.commit": False, "fetch.wait.max.ms": 2000})
 producer, admin, is_first = Producer(brokers), AdminClient(brokers), True
 def send(topic):
     errors = []
     producer.produce(topic, record.value(), on_delivery=lambda error, _: errors.append(error))
     producer.flush()
     return not errors[0]
-def delete(topic, below): admin.delete_records([TopicPartition(topic, 0, below)]).popitem()[1].result()
+def delete(topic, below): [done.result() for done in admin.delete_records([TopicPartition(topic, 0, below)]).values()]
 consumer.subscribe(["in", "stage"])
 while True:
     if (record := consumer.poll(5)) is None or record.error(): continue
@@ -122,9 +123,10 @@ POSITIONS = {
     "deletes": (AT_OUT + 'event = "kill" }', ["deletes it from stage/0", "OFFSET_OUT_OF_RANGE", "past it, to the log start"], "delete only below"),
     "diverts": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to dead/0: acknowledged"], None),
     "ignores": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to out/0: INVALID_RECORD"], "wait for each send"),
-    "resets": (None, ["resets its position past it, to the end of in/0"], ""),
-    "rewinds": (None, ["resets its position before it, to the log start of in/0"], ""),
-    "skips": (None, ["moves its position past it, to offset 3 of in/0"], ""),
+    "late": (None, ["resets its position past it, to the end of in/0"], "auto.offset.reset=earliest"),
+    "resets": (None, ["looks up the end of in/0"], None),
+    "rewinds": (None, ["resets its position before it, to the log start of in/0"], None),
+    "skips": (None, ["moves its position past it, to offset 3 of in/0"], None),
 }
 
 
@@ -136,7 +138,7 @@ def positions(args: argparse.Namespace) -> None:
         scenario = f"""name = "s"
 cluster = {{ brokers = 1 }}
 topic = [{{ name = "in" }}, {{ name = "stage" }}, {{ name = "out" }}, {{ name = "dead" }}]
-app = [{{ name = "relay", command = ["python3", "relay.py", "{name}"] }}]
+app = [{{ name = "relay", command = ["python3", "relay.py", "{name}"], ready = ["true"] }}]
 workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "2/s", for = "3s" }}]
 delivery = [{{ from = "in", to = "out", match = "json:id", guarantee = "exactly-once" }}]
 fault = [{f"{{ {fault} }}" if fault else ""}]

@@ -7,7 +7,7 @@ use tribunal_service::diagnosis::Absence;
 
 use crate::fault::{Fault, Generator};
 use crate::options::Options;
-use crate::requests::{Selector, subject_as_met};
+use crate::requests::{ARRIVES_WITHIN, Selector, subject_as_met};
 use crate::trial::Trial;
 
 /// The most places that a name has. Only a trial that could not be shrunk has more.
@@ -146,10 +146,12 @@ fn of_request(selector: &Selector) -> String {
 /// The first send or request of a member that meets a fault of the brokers.
 fn first_to_meet(fault: &Fault, trial: &Trial) -> Option<Selector> {
     let began = trial.hits().iter().find(|hit| hit.fault.described() == fault.described())?.at;
-    let later = trial.observed.requests.iter().filter(|one| one.at + one.took >= began);
-    let request = later.filter(|one| one.api == "Produce" || OF_MEMBERS.contains(&&*one.api)).min_by_key(|one| {
-        one.at > began + fault.cost_ms as f64 / 1e3 || one.response.as_deref() == Some("ok") && one.api != "Produce"
-    })?;
+    let ended = began + fault.cost_ms as f64 / 1e3;
+    let later =
+        trial.observed.requests.iter().filter(|one| one.at + one.took >= began && one.at <= ended + ARRIVES_WITHIN);
+    let request = later
+        .filter(|one| one.api == "Produce" || OF_MEMBERS.contains(&&*one.api))
+        .min_by_key(|one| one.at > ended || one.response.as_deref() == Some("ok") && one.api != "Produce")?;
     let (api, topic, group) = (request.api.clone(), request.topics.first().cloned(), request.groups.first().cloned());
     Some(if api == "Produce" {
         Selector { api, topic, ..Selector::default() }

@@ -61,6 +61,11 @@ pub(super) enum Kind {
         topic: String,
         below: Option<(i32, i64)>,
     },
+    /// ListOffsets has returned the log end, for a seek or to measure the lag.
+    EndLookup {
+        partition: Partition,
+        offset: i64,
+    },
     EndTransaction {
         commits: bool,
     },

@@ -91,6 +91,9 @@ impl<'c> Links<'c> {
                 })?;
                 self.deleted.insert(*partition)
             }
+            Kind::EndLookup { partition, offset } => {
+                return (self.fetched.get(&(tree, partition))? < offset).then_some(Role::Befalls);
+            }
             Kind::LogStart { partition, offset } => {
                 let is_needed = self.readers.get(&(call.app(), partition)) != Some(&true);
                 let is_news = is_needed && self.places.get(partition)? < offset && self.deleted.insert(partition);
@@ -173,6 +176,13 @@ pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord, forms: &Forms) 
     if let Some(fetched) = fetched.filter(|_| record.identity == record.key) {
         path.retain(|at, _| *at == fetched || calls[*at].at >= calls[fetched].ended);
     }
+    // A seek to the end, where the next fetch would have begun anyway, shows only in its lookup. It drops what was fetched ahead.
+    let is_explained = path.iter().any(|(at, role)| match calls[*at].kind {
+        Kind::Fetch { .. } => false,
+        Kind::Seek { .. } => true,
+        _ => *role == Role::Carries,
+    });
+    path.retain(|at, _| !is_explained || !matches!(calls[*at].kind, Kind::EndLookup { .. }));
     let deciding =
         path.keys().map(|at| &calls[*at]).filter_map(|call| Some((call.connection, call.request()?.decided_by?)));
     let deciding = SortedSet::from_iter(deciding);

@@ -248,7 +248,11 @@ impl BrokerConnection {
                     response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
                 {
                     let own = (topic.name.to_string(), one.partition_index);
-                    lookups.ends.extend(self.asked.remove(&own).map(|reset| ((new.0.tree, own), (one.offset, reset))));
+                    let Some(reset) = self.asked.remove(&own) else { continue };
+                    lookups.ends.insert((new.0.tree, own.clone()), (one.offset, reset));
+                    let (kind, outcome) =
+                        (Kind::EndLookup { partition: own, offset: one.offset }, Outcome::Done(String::new()));
+                    calls.extend((reset == Reset::ToEnd).then(|| Call { kind, outcome, ..new.0.clone() }));
                 }
             }
             ResponseBody::Metadata(all) => lookups

@@ -163,7 +163,8 @@ impl RecordsToFollow {
         let with_code = steps.enumerate().filter(|(_, step)| {
             let is_of_library = matches!(
                 step.call.kind,
-                Kind::Fetch { .. }
+                Kind::EndLookup { .. }
+                    | Kind::Fetch { .. }
                     | Kind::LogStart { .. }
                     | Kind::OfBroker(_)
                     | Kind::OutOfRange { .. }

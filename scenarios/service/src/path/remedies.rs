@@ -109,8 +109,7 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
     let is_passed = |send: &&Call| {
         let from = source(send, harmed);
         calls().any(|call| {
-            is_commit(call)
-                && from.is_none_or(|from| committed_topic(call) == Some(from))
+            committed_topic(call).is_some_and(|topic| from.is_none_or(|from| from == topic))
                 && !is_sound(call, harmed, compared)
         })
     };

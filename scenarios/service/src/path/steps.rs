@@ -137,6 +137,9 @@ fn action(call: &Call, role: Role) -> String {
         }
         Kind::End(text) => text.clone(),
         Kind::Pause => format!("is paused for {:.2} s", call.ended - call.at),
+        Kind::EndLookup { partition: (topic, index), offset } => {
+            format!("looks up the end of {topic}/{index} (offset {offset}), as a seek to the end does")
+        }
         Kind::EndTransaction { commits } => {
             format!("{} the Kafka transaction", if *commits { "commits" } else { "aborts" })
         }

@@ -10,7 +10,7 @@ use crate::fault::Fault;
 use crate::trial::Trial;
 
 /// The seconds after a fault's end in which a request that it has held up arrives. Clients back off for less.
-const ARRIVES_WITHIN: f64 = 10.0;
+pub(crate) const ARRIVES_WITHIN: f64 = 10.0;
 /// A client sends these whatever its program does, and most of the time one of the last three is under way.
 const ROUTINE: [&str; 6] =
     ["ApiVersions", "FindCoordinator", "Metadata", "ConsumerGroupHeartbeat", "Fetch", "Heartbeat"];

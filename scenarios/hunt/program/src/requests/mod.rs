@@ -17,7 +17,7 @@ mod suited;
 mod targets;
 
 pub(crate) use self::effect::{Effect, KAFKA_FAILOVER, Scope};
-pub(crate) use self::met::{described_as_met, subject_as_met};
+pub(crate) use self::met::{ARRIVES_WITHIN, described_as_met, subject_as_met};
 pub(crate) use self::schedule::{RESEMBLES, SIDE_TOPIC, Schedule, is_fair};
 pub(crate) use self::suited::suited;
 pub(crate) use self::targets::{AT_USUAL_TIME, Class as RequestClass, Injection, Selector, StableNames, described};

@@ -31,6 +31,10 @@ impl Protocol for Other {
     }
 
     fn received(&mut self, bytes: &[u8], session: &mut Session<'_>) -> Option<usize> {
+        let lacks_status = b"HTTP/".starts_with(bytes) || bytes.starts_with(b"HTTP/") && !bytes.contains(&b'\n');
+        if lacks_status && session.waiting().is_some() {
+            return None;
+        }
         let status = bytes.strip_prefix(b"HTTP/").and_then(|rest| rest.get(4..));
         // The body of the request follows such a response.
         if status.is_some_and(|status| status.starts_with(b"100")) {

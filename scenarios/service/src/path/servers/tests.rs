@@ -103,5 +103,5 @@ fn an_http_request_has_its_final_status() {
         ('>', b"{}".to_vec()),
         ('<', b"HTTP/1.1 503 Busy\r\n\r\n".to_vec()),
     ];
-    assert_eq!(decoded(&exchange, 1_000), [("POST /orders".into(), Outcome::Failed("503 Busy".into()), Fate::Unknown)]);
+    check(&exchange, &[("POST /orders", Outcome::Failed("503 Busy".into()), Fate::Unknown)]);
 }
