@@ -173,7 +173,8 @@ def untruths(path: dict[str, Any], program: list[list[Any]], held: list[str], cl
             yield f"the write to {table} is called {said}"
         if said == "undone" and "outside a transaction" in own[0]:
             yield f"the write to {table} is undone outside a transaction"
-        is_explained = any(re.search("rolled back|(ROLLBACK|DISCARD|EXEC) to|: [a-zA-Z ]{20}", text) for text in texts[texts.index(own[0]) + 1 :])
+        # A later step is a rollback, or has an error.
+        is_explained = any(re.search(r"^[^:]*: (?!\d|no row|queued)", text) for text in texts[texts.index(own[0]) + 1 :])
         if "rolled back" in own[0] and not is_explained:
             yield f"no step has rolled back the write to {table}"
     if (read := sorted(found[2] for text in texts if (found := re.match(r"sends (SELECT FROM|SMEMBERS) (\w) .*this record", text)))) != held:
