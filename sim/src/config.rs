@@ -126,7 +126,8 @@ pub struct NetConfig {
     pub connect_timeout: Range,
     /// The time after which a sender whose bytes are not acknowledged gives the connection up.
     pub tcp_timeout: Range,
-    /// The time from the heal of a partition until the held bytes are sent again. Latency comes on top.
+    /// The time from the heal of a partition until the held bytes are sent again. Latency comes on top. It has no effect if
+    /// `tcp_timeout` is two minutes or more: they then wait for a timer that doubles, as on Linux.
     pub retransmit: Range,
     /// The time from the return of a host that had lost power until the keep-alive of an idle peer notices that the
     /// connection is gone. A peer that sends notices at once.

@@ -94,11 +94,12 @@ impl Hosts {
     }
 
     /// The options of a socket of a broker or of Tribunal's own clients. A scenario with short timeouts also has an early
-    /// keep-alive. Without it, a request to a host that loses power would outlast the scenario's time bounds.
+    /// keep-alive and no back-off. Otherwise a request that meets a power loss or a cut would outlast the scenario's time bounds.
     pub(crate) fn with_keep_alive(&self, mut timeouts: TcpTimeouts) -> TcpTimeouts {
         if timeouts.keep_alive.is_none_or(|(idle, ..)| self.keep_alive < idle) {
             timeouts.keep_alive = Some((self.keep_alive, self.keep_alive, PROBES));
         }
+        timeouts.follows_network = true;
         timeouts
     }
 

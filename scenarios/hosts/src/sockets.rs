@@ -189,6 +189,10 @@ impl Hosts {
                 if state.is_shut {
                     self.streams.shut_down(end);
                 }
+                if state.timeouts.lingers && self.streams.is_acknowledged(end) {
+                    processes.disconnected(socket, Disconnect::ByPeer);
+                    return self.close(socket, Vec::new(), processes);
+                }
             }
         }
         if self.held.contains(&end) {

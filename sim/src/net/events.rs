@@ -2,6 +2,7 @@
 
 use tribunal_contract::{ConnId, Lane, NodeId};
 
+use super::link::{FIRST_SYN_TIMEOUT, next_retransmission, next_timeout};
 use super::{Arrival, Direction, End, Item, Net, flag};
 use crate::judge::Wire;
 use crate::kernel::Mode;
@@ -11,7 +12,7 @@ use crate::queue::{Kind, Queue, Target};
 pub(crate) enum NetEvent {
     /// The initiator, at the receiving end of direction `i`, gives up its attempt.
     ConnectTimeout { i: u32, conn: ConnId },
-    /// An idle sender of direction `i` notices that its peer's host has forgotten the connection.
+    /// A probe or a retransmission shows the sender of direction `i` that its peer's host has forgotten the connection.
     Keepalive { i: u32, conn: ConnId },
     /// The receiving end of direction `i` learns of a reset.
     Notice { i: u32, conn: ConnId },
@@ -47,6 +48,7 @@ impl<M: Wire> Net<M> {
             return Arrival::Nothing;
         }
         if direction.flags & (flag::CUT | flag::HELD) != 0 {
+            direction.note_loss(now);
             direction.stalled += 1;
             if direction.flags & flag::CUT != 0 {
                 self.start_waiting(queue, now, i);
@@ -71,6 +73,7 @@ impl<M: Wire> Net<M> {
         let direction = &mut self.directions[i as usize];
         if matches!(direction.items.front(), Some(Item::Syn)) && mode == Mode::Off {
             // The host is down and answers nothing. The item is sent again once the host is back.
+            direction.note_loss(now);
             direction.stalled += 1;
             return Arrival::Nothing;
         }
@@ -164,6 +167,7 @@ impl<M: Wire> Net<M> {
         if direction.unacked || direction.shut {
             return;
         }
+        direction.note_loss(now);
         direction.unacked = true;
         direction.unacked_count += 1;
         let (conn, count) = (direction.conn, direction.unacked_count);
@@ -182,10 +186,20 @@ impl<M: Wire> Net<M> {
 
     /// Sends the stalled tokens of direction `i` again, if nothing blocks the direction.
     pub(super) fn retransmit(&mut self, queue: &mut Queue, now: u64, i: u32) {
-        let after = self.config.retransmit.draw(self.draws(i, Draw::Retransmit), now);
+        let drawn = || now + self.config.retransmit.draw(self.draws(i, Draw::Retransmit), now);
+        let sent = self.end_of_backoff(now, i).unwrap_or_else(drawn);
         let latency = self.links.latency(self.directions[i as usize].link);
-        let at = now + after + latency.draw(self.draws(i, Draw::Retransmitted), now);
+        let at = sent + latency.draw(self.draws(i, Draw::Retransmitted), now);
         self.release(queue, at, i);
+    }
+
+    /// When the sender of direction `i` next repeats what it has lost, if the network backs off as Linux does.
+    pub(super) fn end_of_backoff(&self, now: u64, i: u32) -> Option<u64> {
+        let Direction { from, to, to_end, lost_at, .. } = self.directions[i as usize];
+        self.config.backs_off().then(|| match to_end {
+            End::Opening => next_timeout(FIRST_SYN_TIMEOUT, lost_at, now),
+            End::Open | End::Gone => next_retransmission(self.links.first_timeout(from, to), lost_at, now),
+        })
     }
 
     /// Makes the stalled tokens of direction `i` come up again at `at`, if nothing blocks the direction.
@@ -196,7 +210,7 @@ impl<M: Wire> Net<M> {
         }
         let stalled = core::mem::take(&mut direction.stalled);
         let at = at.max(direction.last_arrival);
-        direction.last_arrival = at;
+        (direction.last_arrival, direction.released_at) = (at, at);
         direction.tokens += stalled;
         for _ in 0..stalled {
             queue.push(at, Target::new(Kind::Deliver, i));

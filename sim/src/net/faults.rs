@@ -60,7 +60,11 @@ impl<M: Wire> Net<M> {
                 incoming.unacked = false;
             } else if incoming.unacked {
                 incoming.unacked = false;
-                self.answer_with_reset(queue, now, i);
+                let conn = incoming.conn;
+                match self.end_of_backoff(now, i) {
+                    Some(at) => self.schedule(queue, at, NetEvent::Keepalive { i, conn }),
+                    None => self.answer_with_reset(queue, now, i),
+                }
             } else {
                 let conn = incoming.conn;
                 let at = now + self.config.keepalive.draw(self.draws(i, Draw::Keepalive), 0);

@@ -16,6 +16,30 @@ pub(super) fn retransmission_timeout(first: u64, losses: u32) -> u64 {
     (first << losses.min(10)).min(RETRANSMISSION.1)
 }
 
+/// The timeout of a SYN and of its answer, for which no round trip is known yet.
+pub(super) const FIRST_SYN_TIMEOUT: u64 = Span::from_secs(1).0;
+
+/// The first time after `now` at which a packet is sent again, if its timeout doubles from `first` on (RFC 6298, 5.5).
+pub(super) fn next_timeout(first: u64, since: u64, now: u64) -> u64 {
+    let (mut at, mut losses) = (since, 0);
+    while at <= now {
+        (at, losses) = (at.saturating_add(retransmission_timeout(first, losses)), losses + 1);
+    }
+    at
+}
+
+/// The same for data. Its first repetition is a tail loss probe, after which the timer begins again (RFC 8985, 7.3).
+pub(super) fn next_retransmission(first: u64, since: u64, now: u64) -> u64 {
+    next_timeout(first, since.saturating_add(first), now)
+}
+
+impl NetConfig {
+    /// Whether held bytes wait for Linux's timer. A network whose connections time out within seconds has no time for that.
+    pub(super) fn backs_off(&self) -> bool {
+        self.tcp_timeout.min.0 >= RETRANSMISSION.1
+    }
+}
+
 #[derive(Clone, Debug)]
 struct Link {
     ends: [NodeId; 2],
@@ -251,6 +275,12 @@ impl Links {
 
     pub(super) fn latency(&self, link: u32) -> Latency {
         self.links[link as usize].latency
+    }
+
+    /// The first retransmission timeout between two nodes. Linux adds its least one to the round trip.
+    pub(super) fn first_timeout(&self, a: NodeId, b: NodeId) -> u64 {
+        let ways = [self.place(a, b), self.place(b, a)].into_iter().flatten();
+        ways.fold(RETRANSMISSION.0, |sum, link| sum.saturating_add(self.latency(link).min.0)).min(RETRANSMISSION.1)
     }
 
     pub(super) fn set_latency(&mut self, from: NodeId, to: NodeId, latency: Option<Latency>) {

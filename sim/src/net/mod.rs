@@ -134,6 +134,9 @@ struct Direction<M> {
     unacked_count: u32,
     /// Whether a reset is on its way to the sender, because the other end vanished.
     reset_sent: bool,
+    /// When the oldest item without an acknowledgement was first lost, and when the stalled tokens last came up again.
+    lost_at: u64,
+    released_at: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -363,6 +366,15 @@ impl<M> Direction<M> {
             unacked: false,
             unacked_count: 0,
             reset_sent: false,
+            lost_at: 0,
+            released_at: 0,
+        }
+    }
+
+    /// An item gets no acknowledgement. That starts the retransmission timer, unless it runs for an earlier one.
+    fn note_loss(&mut self, now: u64) {
+        if !self.unacked && self.stalled == 0 && now > self.released_at {
+            self.lost_at = now;
         }
     }
 }

@@ -11,9 +11,6 @@ use self::tcp::{Connection, End, Segment, Surroundings};
 use super::link::Links;
 use crate::{Fault, NetConfig, Seed};
 
-/// The bytes that one direction holds until its receiver reads them. Linux grows its buffers to about this size.
-const WINDOW: usize = 4 << 20;
-
 /// One end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamEnd(u64, usize);
@@ -41,7 +38,7 @@ pub enum StreamState {
     TimedOut,
 }
 
-/// The socket options that decide when TCP gives a connection up.
+/// The socket options that decide how much TCP holds, when it sends again, and when it gives a connection up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TcpTimeouts {
@@ -49,6 +46,16 @@ pub struct TcpTimeouts {
     pub keep_alive: Option<(Span, Span, u32)>,
     /// `TCP_USER_TIMEOUT`.
     pub user: Option<Span>,
+    /// `TCP_SYNCNT`.
+    pub syn_retries: Option<u32>,
+    /// The bytes that `SO_SNDBUF` lets be on their way.
+    pub send_buffer: Option<usize>,
+    /// The bytes that `SO_RCVBUF` lets wait for their reader.
+    pub receive_buffer: Option<usize>,
+    /// Whether a `close` waits because of `SO_LINGER`. Acknowledgements then put the end into the news.
+    pub lingers: bool,
+    /// Whether [`NetConfig::retransmit`] applies in place of Linux's timer, which both ends must ask for.
+    pub follows_network: bool,
 }
 
 /// A node at one of the addresses that it has had.
@@ -150,6 +157,9 @@ impl Streams {
         if !self.has_space(end.peer()) && !self.end(end).inbox.is_empty() {
             self.news.insert(end.peer());
         }
+        if self.end_mut(end.peer()).window_closed_at.take().is_some() && self.end(end.peer()).timeouts.lingers {
+            self.news.insert(end.peer());
+        }
         std::mem::take(&mut self.end_mut(end).inbox)
     }
 
@@ -172,6 +182,9 @@ impl Streams {
     fn release(&mut self, end: StreamEnd, last: Segment) {
         self.send(end, last);
         self.end_mut(end).has_owner = false;
+        if self.end(end).is_stalled {
+            self.changed.insert(end.0);
+        }
         if !self.has_peer(end) {
             let due = self.connections.remove(&end.0).and_then(|connection| connection.due);
             due.into_iter().for_each(|at| _ = self.due.remove(&(at, end.0)));
@@ -187,7 +200,12 @@ impl Streams {
 
     /// Whether the peer's window lets an end write.
     pub fn has_space(&self, end: StreamEnd) -> bool {
-        self.end(end).in_flight + self.end(end.peer()).inbox.len() < WINDOW
+        self.end(end).has_space(self.end(end.peer()))
+    }
+
+    /// Whether the peer has acknowledged all that an end has sent.
+    pub fn is_acknowledged(&self, end: StreamEnd) -> bool {
+        self.end(end).is_acknowledged()
     }
 
     /// The node of an end.
@@ -263,7 +281,7 @@ impl Streams {
     pub fn discard_held(&mut self, node: NodeId) {
         for (&id, connection) in &mut self.connections {
             for (side, end) in
-                connection.ends.iter_mut().enumerate().filter(|(_, end)| end.address.node == node && end.is_stalled)
+                connection.ends.iter_mut().enumerate().filter(|(_, end)| end.address.node == node && end.is_held())
             {
                 end.fail(StreamState::Reset);
                 end.push(Segment::Reset);

@@ -103,6 +103,11 @@ impl HostState {
         (self.written_until - now).saturating_add(latency / 100)
     }
 
+    /// Whether a fault makes its device slower, or stops it.
+    pub(super) fn is_slow(&self) -> bool {
+        self.sync_percent > 100 || self.stalled.is_some()
+    }
+
     /// The path of a file within the disk.
     fn name_of(&self, path: &Path) -> String {
         path.strip_prefix(&self.disk.folder).unwrap_or(path).display().to_string()
@@ -188,7 +193,7 @@ impl Processes {
             Fault::Crash { .. } => self.crash(host, false),
             Fault::PowerLoss { .. } => self.crash(host, true),
             Fault::CrashAfter { effects, power, .. } => state.crash = Some((effects, power)),
-            Fault::DiskCapacity { bytes, .. } => state.disk.free = bytes,
+            Fault::DiskCapacity { bytes, .. } => state.disk.space.set_free(bytes),
             Fault::DiskCorrupt { path, position, bits, .. } => {
                 let (file, mut byte) = (File::options().read(true).write(true).open(state.file_with(path)?)?, [0]);
                 file.read_exact_at(&mut byte, position)?;
@@ -267,6 +272,15 @@ impl Processes {
         let own = self.tree().host.filter(|host| self.hosts[host.0].kind == HostKind::Open);
         let others = self.hosts.iter_mut().enumerate().filter(move |(index, _)| own.is_some_and(|own| own.0 != *index));
         others.filter(|(_, host)| host.kind == HostKind::Open).map(|(_, host)| &mut host.disk)
+    }
+
+    /// Frees the blocks of a file that has neither a name nor a descriptor.
+    pub(super) fn free_if_unused(&mut self, file: FileId) {
+        for space in self.hosts.iter_mut().map(|host| &mut host.disk.space) {
+            if space.is_nameless(file) && !self.objects.has_open(file) {
+                space.free_all(file);
+            }
+        }
     }
 
     /// Counts a write, sync or send of the current thread towards the crash of its host.

@@ -46,6 +46,8 @@ pub(super) enum Kind {
         written: Option<FileId>,
         /// `None` unless it is on the disk of a host.
         on_disk: Option<FileId>,
+        /// Whether it is a regular file with `O_DSYNC` or `O_SYNC`, which no later call can change.
+        syncs_writes: bool,
     },
     /// `/dev/urandom`.
     Random,
@@ -108,6 +110,10 @@ pub(super) struct Endpoint {
     /// The error that its next call reports, or 0.
     pub(super) error: i32,
     pub(super) send_buffer: usize,
+    /// The bytes that `TCP_CORK` or `MSG_MORE` holds back, and the time at which they leave anyway.
+    pub(super) corked: Option<(Vec<u8>, u64)>,
+    /// Whether a `close` waits for the acknowledgement of its bytes.
+    pub(super) lingers: bool,
     /// The values of `setsockopt`, by level and name.
     pub(super) options: SortedMap<(i32, i32), Vec<u8>>,
 }
@@ -176,6 +182,8 @@ impl Endpoint {
             takes_a_last_write: false,
             is_watched: false,
             error: 0,
+            corked: None,
+            lingers: false,
             send_buffer: if matches!(family, Family::Pipe { .. }) { PIPE_BUFFER } else { SOCKET_BUFFER },
             options: SortedMap::new(),
         }
@@ -261,10 +269,16 @@ impl Objects {
         if let Kind::Endpoint(endpoint) = &mut self.get(id)?.kind { Some(endpoint) } else { None }
     }
 
+    pub(super) fn has_open(&self, file: FileId) -> bool {
+        self.all.values().any(|object| matches!(object.kind, Kind::File { on_disk, .. } if on_disk == Some(file)))
+    }
+
     /// The bytes that an endpoint can send without waiting.
     pub(super) fn space(&self, endpoint: &Endpoint) -> usize {
         let waiting = match &endpoint.peer {
-            Peer::Local(peer) if let Kind::Endpoint(peer) = &self[*peer].kind => peer.received.len(),
+            Peer::Local(peer) if let Kind::Endpoint(peer) = &self[*peer].kind => {
+                return endpoint.capacity_to(peer).saturating_sub(peer.received.len());
+            }
             Peer::Remote(sent) => sent.len(),
             _ => 0,
         };
@@ -297,7 +311,7 @@ impl Objects {
             (_, Peer::None) => POLLOUT | POLLHUP,
             (family, _) => {
                 let is_over = endpoint.has_ended && endpoint.is_shut || is_gone && family == Family::Unix;
-                when(has_bytes, POLLIN)
+                when(has_bytes && (family == Family::Unix || endpoint.received.len() >= endpoint.low_water_mark()), POLLIN)
                     | when(endpoint.has_ended, POLLIN | POLLRDHUP)
                     | when(has_space, POLLOUT)
                     | when(is_over, POLLHUP)
@@ -378,7 +392,9 @@ impl Processes {
                 interests.retain(|(object, _), _| *object != id);
             }
         }
-        if let Kind::Endpoint(endpoint) = kind {
+        if let Kind::File { on_disk: Some(file), .. } = kind {
+            self.free_if_unused(file);
+        } else if let Kind::Endpoint(endpoint) = kind {
             self.objects.bound.retain(|_, sockets| {
                 sockets.retain(|socket| *socket != id);
                 !sockets.is_empty()
@@ -397,11 +413,10 @@ impl Processes {
 
     /// Tells the peer of an endpoint that nothing more comes. If it `closes`, the peer cannot send either.
     pub(super) fn end_sending(&mut self, id: u64, closes: bool) {
+        self.uncork(id);
         let Some(endpoint) = self.objects.endpoint(id) else { return };
         endpoint.is_shut = true;
-        let lingers = endpoint.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
-        let discards = lingers.is_some_and(|value| matches!(value[..], [(1..), _, _, _, 0, 0, 0, 0]));
-        let aborts = discards || !endpoint.received.is_empty();
+        let aborts = endpoint.linger() == Some(0) || !endpoint.received.is_empty();
         match &mut endpoint.peer {
             &mut Peer::Local(other) => {
                 if let Some(peer) = self.objects.endpoint(other) {

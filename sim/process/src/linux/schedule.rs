@@ -57,7 +57,7 @@ pub(super) enum Timer {
     Host,
     /// A process's timer with this number.
     Signal(Id, u32),
-    /// A timer descriptor.
+    /// A timer descriptor, or the bytes that a socket holds back.
     Object(u64),
     /// A look at the servers outside the run.
     Outside,
@@ -198,6 +198,7 @@ impl Processes {
                 Timer::Wait(thread) => self.wake(thread),
                 Timer::Hold(_) | Timer::Host => {}
                 Timer::Signal(process, number) => self.fire_signal_timer(process, number, at),
+                Timer::Object(socket) if self.objects.endpoint(socket).is_some() => self.uncork(socket),
                 Timer::Object(object) => self.fire_timer_object(object, at),
                 Timer::Outside => self.look_outside(),
                 Timer::WriteBack => self.write_back(),

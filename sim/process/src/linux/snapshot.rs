@@ -170,7 +170,7 @@ impl Processes {
 
     fn save_descriptor(&mut self, fd: i32, object: u64) -> SavedDescriptor {
         match (self.offset_and_flags(fd), &self.objects[object].kind) {
-            (Some((position, _)), Kind::File { path: visible, written: None, on_disk: None }) => {
+            (Some((position, _)), Kind::File { path: visible, written: None, on_disk: None, .. }) => {
                 SavedDescriptor::File { visible: path(visible), position }
             }
             (_, Kind::Random) => SavedDescriptor::Random,
@@ -234,7 +234,7 @@ impl Processes {
                 self.make_call(libc::SYS_lseek, &[opened, *position])?;
                 self.files.note_read(real.as_os_str().as_bytes());
                 let path = visible.as_os_str().as_bytes().to_vec();
-                (opened, self.objects.add(Kind::File { path, written: None, on_disk: None }))
+                (opened, self.objects.add(Kind::File { path, written: None, on_disk: None, syncs_writes: false }))
             }
             SavedDescriptor::Random => {
                 (self.open_for_reading("/dev/urandom".as_ref())?, self.objects.add(Kind::Random))

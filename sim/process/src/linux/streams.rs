@@ -2,11 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use tribunal_contract::Span;
-use tribunal_sim::streams::TcpTimeouts;
-
 use super::Processes;
-use super::objects::{self, Address, Name, Peer};
+use super::objects::{Address, Name, Peer};
 use crate::{Disconnect, Host, Socket, SocketState, Tree};
 
 impl Processes {
@@ -86,7 +83,7 @@ impl Processes {
     /// Leaves only a few bytes of space in the send buffer of a socket, so that a write is cut short, or restores its size.
     pub fn set_send_buffer_full(&mut self, Socket(id): Socket, is_full: bool) {
         if let Some(endpoint) = self.objects.endpoint(id) {
-            endpoint.send_buffer = if is_full { 16 } else { objects::SOCKET_BUFFER };
+            endpoint.send_buffer = if is_full { 16 } else { endpoint.usual_send_buffer() };
             self.changed(id);
         }
     }
@@ -105,34 +102,17 @@ impl Processes {
         let from = self.trees[caller.tree.0].host.filter(|_| !Address::Inet(own).is_local());
         source.set_ip(*from.and_then(|from| self.routes.of_hosts.get(&from)).unwrap_or(&Ipv4Addr::LOCALHOST));
         let listener = self.listener(Some(host), own)?;
-        let accepted =
-            self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new()))?;
-        self.objects.endpoint(accepted)?.options = self.objects.endpoint(listener)?.options.clone();
-        Some(Socket(accepted))
+        self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new())).map(Socket)
     }
 
     /// The state of a socket, unless it is closed. From now on [`Event::Sent`](crate::Event::Sent) also announces changes of that.
     pub fn watch_socket(&mut self, Socket(id): Socket) -> Option<SocketState> {
         let endpoint = self.objects.endpoint(id)?;
         endpoint.is_watched = true;
-        let option = |level, name| {
-            let value = i32::from_ne_bytes(*endpoint.options.get(&(level, name))?.first_chunk()?);
-            (value > 0).then_some(value.unsigned_abs())
-        };
-        let seconds = |name, usual| Span::from_secs(option(libc::SOL_TCP, name).unwrap_or(usual).min(32_767).into());
-        let mut timeouts = TcpTimeouts::default();
-        timeouts.user = option(libc::SOL_TCP, libc::TCP_USER_TIMEOUT).map(|millis| Span::from_millis(millis.into()));
-        timeouts.keep_alive = option(libc::SOL_SOCKET, libc::SO_KEEPALIVE).map(|_| {
-            (
-                seconds(libc::TCP_KEEPIDLE, 7_200),
-                seconds(libc::TCP_KEEPINTVL, 75),
-                option(libc::SOL_TCP, libc::TCP_KEEPCNT).unwrap_or(9),
-            )
-        });
         Some(SocketState {
-            timeouts,
+            timeouts: endpoint.tcp_options(),
             is_shut: endpoint.is_shut,
-            can_receive: endpoint.received.len() < objects::SOCKET_BUFFER,
+            can_receive: endpoint.received.len() < endpoint.receive_buffer(),
         })
     }
 

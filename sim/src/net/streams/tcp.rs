@@ -1,20 +1,26 @@
 //! One connection: retransmissions, resets and timeouts, with Linux's defaults.
 //!
 //! A write is one segment, and its fate is decided when it would arrive. Acknowledgements take no time, and only a cut stops them.
+//! No timer runs for a segment that a cut holds: the time of its next retransmission is computed when the cut heals.
 
 use std::collections::VecDeque;
 
 use tribunal_contract::{ConnId, NodeId, SortedMap, Span};
 
-use super::{Card, NodeAddress, StreamState, TcpTimeouts, WINDOW};
-use crate::net::link::{Links, OF_STREAMS, RETRANSMISSION, retransmission_timeout};
+use super::{Card, NodeAddress, StreamState, TcpTimeouts};
+use crate::net::link::{FIRST_SYN_TIMEOUT, Links, OF_STREAMS, next_retransmission, next_timeout, retransmission_timeout};
 use crate::{NetConfig, Seed};
 
-/// A SYN is sent again after a second, and then twice as long each time, until the attempt is given up.
-const FIRST_SYN_TIMEOUT: u64 = Span::from_secs(1).0;
-const CONNECTS_WITHIN: u64 = Span::from_secs(127).0;
+/// The bytes that one direction holds until its receiver reads them. Linux grows its buffers to about this size.
+const WINDOW: usize = 4 << 20;
+/// The window of a receiver without `SO_RCVBUF` that has read nothing yet.
+const FIRST_WINDOW: usize = 64 << 10;
+/// `tcp_syn_retries`.
+const SYN_RETRIES: u32 = 6;
 /// The time of all retransmissions with `tcp_retries2` = 15.
 const RETRANSMITS_FOR: u64 = Span::from_millis(924_600).0;
+/// The same for a socket that is closed, which gets 8.
+const ORPHAN_RETRANSMITS_FOR: u64 = Span::from_millis(102_200).0;
 const LONGEST_BACKOFF: u64 = Span::from_secs(120).0;
 /// A program may connect again at once, so an attempt takes this long even on a link without latency.
 const SHORTEST_HANDSHAKE: u64 = 100_000;
@@ -45,15 +51,22 @@ pub(super) struct End {
     arrivals: VecDeque<u64>,
     /// Whether the first segment waits for its path to work again.
     pub(super) is_stalled: bool,
-    /// How often in a row that segment was lost.
+    /// Whether that segment waits for the retransmission timer after a cut.
+    is_resent: bool,
+    /// How often in a row it was lost.
     losses: u32,
     unacknowledged_since: Option<u64>,
-    /// When it last heard of its peer, and the keep-alive probes that it has sent since.
+    /// Whether a segment has arrived whose acknowledgement a cut has dropped.
+    misses_acknowledgement: bool,
+    /// Since when the peer's unread bytes fill its window.
+    pub(super) window_closed_at: Option<u64>,
+    /// When it last heard of its peer, the keep-alive probes that it has sent since, and the time of the last one.
     heard: u64,
     probes: u32,
+    probed: u64,
     /// Whether a SYN has arrived that nobody has taken yet.
     pub(super) has_attempt: bool,
-    /// When it next repeats something that a peer without the connection has not answered.
+    /// When it next repeats something that has arrived and has got no answer.
     repeats_at: Option<u64>,
 }
 
@@ -111,10 +124,14 @@ impl End {
             segments: VecDeque::new(),
             arrivals: VecDeque::new(),
             is_stalled: false,
+            is_resent: false,
             losses: 0,
             unacknowledged_since: None,
+            misses_acknowledgement: false,
+            window_closed_at: None,
             heard: 0,
             probes: 0,
+            probed: 0,
             has_attempt: false,
             repeats_at: None,
         }
@@ -132,6 +149,27 @@ impl End {
         !self.is_shut && !self.has_failed()
     }
 
+    pub(super) fn has_space(&self, peer: &End) -> bool {
+        let waiting = self.in_flight + peer.inbox.len();
+        match self.timeouts.send_buffer {
+            Some(buffer) => self.in_flight < buffer && waiting < buffer + peer.window(),
+            None => waiting < WINDOW,
+        }
+    }
+
+    fn window(&self) -> usize {
+        self.timeouts.receive_buffer.unwrap_or(FIRST_WINDOW)
+    }
+
+    /// Whether its first segment waits for the end of a cut, or for its retransmission.
+    pub(super) fn is_held(&self) -> bool {
+        self.is_stalled || self.is_resent
+    }
+
+    pub(super) fn is_acknowledged(&self) -> bool {
+        self.segments.is_empty() && self.unacknowledged_since.is_none() && self.window_closed_at.is_none()
+    }
+
     pub(super) fn push(&mut self, segment: Segment) {
         self.is_shut |= matches!(segment, Segment::Fin | Segment::Reset);
         self.in_flight += segment.len();
@@ -144,6 +182,7 @@ impl End {
         }
         (self.segments, self.arrivals, self.in_flight, self.is_stalled, self.losses, self.unacknowledged_since) =
             Default::default();
+        (self.is_resent, self.misses_acknowledgement, self.window_closed_at) = Default::default();
     }
 
     /// A host answers with a reset if no program has the connection.
@@ -154,15 +193,24 @@ impl End {
     }
 
     fn gives_up_at(&self) -> Option<u64> {
-        let usual = if self.state == StreamState::Opening { CONNECTS_WITHIN } else { RETRANSMITS_FOR };
-        Some(self.unacknowledged_since?.saturating_add(self.timeouts.user.map_or(usual, |limit| limit.0)))
+        let user = self.timeouts.user.map(|limit| limit.0);
+        // Only a user timeout ends the probes of a closed window while the peer answers them.
+        let since = self.window_closed_at.filter(|_| user.is_some()).or(self.unacknowledged_since)?;
+        let limit = if self.state == StreamState::Opening {
+            let retries = 0..=self.timeouts.syn_retries.unwrap_or(SYN_RETRIES);
+            let all: u64 = retries.map(|losses| retransmission_timeout(FIRST_SYN_TIMEOUT, losses)).sum();
+            all.min(user.unwrap_or(all))
+        } else {
+            user.unwrap_or(if self.has_owner { RETRANSMITS_FOR } else { ORPHAN_RETRANSMITS_FOR })
+        };
+        Some(since.saturating_add(limit))
     }
 
     fn probes_at(&self) -> Option<u64> {
         let is_idle =
             self.has_owner && !self.has_failed() && self.segments.is_empty() && self.unacknowledged_since.is_none();
         let (idle, interval, _) = self.timeouts.keep_alive.filter(|_| is_idle)?;
-        Some(self.heard + idle.0 + interval.0 * u64::from(self.probes))
+        Some(if self.probes == 0 { self.heard + idle.0 } else { self.probed + interval.0 })
     }
 }
 
@@ -181,7 +229,8 @@ impl Connection {
                 self.check_timeouts(side, around);
             }
             (0..2).for_each(|side| self.repeat_unanswered(side, around));
-            if self.ends.iter().all(|end| end.arrivals.len() == end.segments.len()) {
+            let is_acknowledged = |end: &End| end.is_stalled && end.unacknowledged_since.is_none();
+            if self.ends.iter().all(|end| end.arrivals.len() == end.segments.len() && !is_acknowledged(end)) {
                 break;
             }
         }
@@ -197,9 +246,14 @@ impl Connection {
         std::mem::take(&mut self.has_news)
     }
 
+    fn backs_off(&self, config: &NetConfig) -> bool {
+        config.backs_off() || !self.ends.iter().all(|end| end.timeouts.follows_network)
+    }
+
     fn transmit(&mut self, side: usize, around: &mut Surroundings<'_>) {
-        let (now, [from, to], end) =
-            (around.now, [side, 1 - side].map(|side| self.ends[side].address), &mut self.ends[side]);
+        let (now, [from, to], backs_off) =
+            (around.now, [side, 1 - side].map(|side| self.ends[side].address), self.backs_off(around.config));
+        let end = &mut self.ends[side];
         if end.segments.is_empty() && end.unacknowledged_since.is_none() {
             return;
         }
@@ -210,47 +264,73 @@ impl Connection {
                 .push_back(around.arrival(from, to, segment.len()).max(now + SHORTEST_HANDSHAKE * u64::from(is_syn)));
         }
         let (passes, returns) = (around.reaches(from, to), around.reaches(to, from));
-        if passes && std::mem::take(&mut end.is_stalled) {
-            end.arrivals[0] = around.arrival(from, to, 0) + around.config.retransmit.draw(self.draws.0, now);
+        let timeout = around.links.first_timeout(from.node, to.node);
+        // From the first timeout on, which follows the tail loss probe, only one segment may be without an acknowledgement.
+        let is_limited = |end: &End| {
+            end.misses_acknowledgement && end.unacknowledged_since.is_some_and(|since| since + 2 * timeout <= now)
+        };
+        if end.is_stalled && (passes && !is_limited(end) || end.unacknowledged_since.is_none()) {
+            let wait = match end.unacknowledged_since {
+                _ if !backs_off => around.config.retransmit.draw(self.draws.0, now),
+                Some(since) => next_retransmission(timeout, since, now) - now,
+                None => 0,
+            };
+            (end.arrivals[0], end.is_stalled, end.is_resent) = (around.arrival(from, to, 0) + wait, false, backs_off);
         }
         while !self.ends[side].is_stalled && self.ends[side].arrivals.front().is_some_and(|at| *at <= now) {
             let (is_lost, end) = (self.is_lost(side, around), &mut self.ends[side]);
-            end.unacknowledged_since.get_or_insert(now);
+            let since = *end.unacknowledged_since.get_or_insert(now);
             let is_handshake = matches!(end.segments[0], Segment::Syn | Segment::SynAck);
-            if (!passes || is_lost) && end.segments[0] == Segment::Reset {
+            let is_reset = end.segments[0] == Segment::Reset;
+            end.is_resent = false;
+            if (!passes || is_lost) && is_reset {
                 // Nothing acknowledges a reset, so it is sent only once.
                 end.fail(StreamState::Reset);
-            } else if !passes && !is_handshake {
+            } else if (!passes || is_limited(end)) && !is_handshake && !is_reset {
                 end.is_stalled = true;
             } else if !passes || is_lost {
-                let first = if is_handshake { FIRST_SYN_TIMEOUT } else { RETRANSMISSION.0 };
-                end.arrivals[0] = now + retransmission_timeout(first, end.losses);
+                end.arrivals[0] = match is_handshake {
+                    true => now + retransmission_timeout(FIRST_SYN_TIMEOUT, end.losses),
+                    false => next_retransmission(timeout, since, now),
+                };
                 end.losses += 1;
             } else if let Some((segment, _)) = end.segments.pop_front().zip(end.arrivals.pop_front()) {
+                let was_full = end.timeouts.send_buffer.is_some_and(|buffer| end.in_flight >= buffer);
                 (end.losses, end.in_flight) = (0, end.in_flight - segment.len());
+                self.has_news[side] |= was_full;
                 let is_syn = segment == Segment::Syn;
                 self.deliver(1 - side, segment, now);
                 if returns && !is_syn && self.ends[1 - side].acknowledges() {
-                    let end = &mut self.ends[side];
-                    (end.heard, end.probes, end.unacknowledged_since) = (now, 0, None);
+                    self.acknowledge(side, now);
+                } else {
+                    self.ends[side].misses_acknowledgement = backs_off && !is_handshake && !is_reset;
                 }
             }
         }
         let (is_acknowledged, end) = (self.ends[1 - side].acknowledges(), &mut self.ends[side]);
-        if passes && returns && is_acknowledged && end.losses == 0 && end.state != StreamState::Opening {
+        let waits_for_timer = end.losses > 0 || end.is_resent || end.misses_acknowledgement;
+        if passes && returns && is_acknowledged && !waits_for_timer && end.state != StreamState::Opening {
             end.unacknowledged_since = None;
         }
     }
 
+    /// An end learns that all has arrived that did.
+    fn acknowledge(&mut self, side: usize, now: u64) {
+        let end = &mut self.ends[side];
+        (end.heard, end.probes, end.unacknowledged_since, end.misses_acknowledgement) = (now, 0, None, false);
+        self.has_news[side] |= end.timeouts.lingers;
+    }
+
     /// Linux repeats a SYN or bytes that are not acknowledged, and probes a closed window (RFC 9293, 3.8.1 and 3.8.6.1). Once they have
-    /// arrived, that matters only if the peer has lost the connection since.
+    /// arrived, that matters only if the acknowledgement was dropped, or if the peer has lost the connection since.
     fn repeat_unanswered(&mut self, side: usize, around: &mut Surroundings<'_>) {
         let (now, [end, peer]) = (around.now, self.ends.get_disjoint_mut([side, 1 - side]).expect("two sides"));
         let is_due = end.repeats_at.take().is_some_and(|at| at <= now);
-        if !peer.has_failed() || end.has_failed() || !end.has_owner || !end.segments.is_empty() {
+        let is_forgotten = peer.has_failed() && !end.has_failed() && end.has_owner && end.segments.is_empty();
+        if !is_forgotten && !end.misses_acknowledgement {
             return;
         }
-        if peer.inbox.len() >= WINDOW {
+        if is_forgotten && !end.has_space(peer) {
             end.unacknowledged_since.get_or_insert(end.heard.max(now.saturating_sub(LONGEST_BACKOFF)));
         }
         let Some(since) = end.unacknowledged_since else { return };
@@ -259,15 +339,15 @@ impl Connection {
             match is_opening {
                 true if peer.has_owner => {}
                 true => end.push(Segment::Syn),
-                false => peer.answer_with_reset(),
+                false if peer.has_failed() => peer.answer_with_reset(),
+                false if around.reaches(peer.address, end.address) => return self.acknowledge(side, now),
+                false => {}
             }
         }
-        let first = if is_opening { FIRST_SYN_TIMEOUT } else { RETRANSMISSION.0 };
-        let mut times = (0..).scan(since, |at, losses| {
-            *at += retransmission_timeout(first, losses);
-            Some(*at)
+        end.repeats_at = Some(match is_opening {
+            true => next_timeout(FIRST_SYN_TIMEOUT, since, now),
+            false => next_retransmission(around.links.first_timeout(end.address.node, peer.address.node), since, now),
         });
-        end.repeats_at = times.find(|at| *at > now);
     }
 
     fn is_lost(&mut self, side: usize, around: &Surroundings<'_>) -> bool {
@@ -279,6 +359,10 @@ impl Connection {
     }
 
     fn deliver(&mut self, side: usize, segment: Segment, now: u64) {
+        // Every segment carries an acknowledgement.
+        if self.ends[side].misses_acknowledgement {
+            self.acknowledge(side, now);
+        }
         let end = &mut self.ends[side];
         (end.heard, end.probes, self.has_news[side]) = (now, 0, true);
         match segment {
@@ -290,8 +374,10 @@ impl Connection {
             Segment::SynAck => (end.state, end.unacknowledged_since) = (StreamState::Open, None),
             Segment::Data(bytes) => {
                 end.inbox.extend_from_slice(&bytes);
-                self.ends[1 - side].delivered += bytes.len() as u64;
-                self.has_news[1 - side] |= self.ends[1 - side].watches_peer;
+                let (is_full, sender) = (end.inbox.len() > end.window(), &mut self.ends[1 - side]);
+                sender.delivered += bytes.len() as u64;
+                sender.window_closed_at = sender.window_closed_at.or(is_full.then_some(now));
+                self.has_news[1 - side] |= sender.watches_peer;
             }
         }
     }
@@ -308,7 +394,7 @@ impl Connection {
             } else if around.reaches(from, to) && around.reaches(to, from) {
                 (end.heard, end.probes, failure) = (now, 0, is_forgotten.then_some(StreamState::Reset));
             } else {
-                end.probes += 1;
+                (end.probes, end.probed) = (end.probes + 1, now);
             }
         }
         if let Some(state) = failure {

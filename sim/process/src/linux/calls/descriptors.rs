@@ -90,6 +90,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn close(&mut self, fd: i32) -> Reply {
+        self.linger(fd)?;
         let (is_free, reply) = (self.simulated(fd).is_none(), self.pass());
         self.call().is_free = is_free;
         if let Some(closed) = self.process().descriptors.remove(&fd) {
@@ -247,7 +248,8 @@ impl Processes {
         if self.objects[id].is_nonblocking || flags & libc::MSG_DONTWAIT != 0 {
             return Err(Fails(EAGAIN));
         }
-        self.call().is_restartable = true;
+        // A socket's timeout makes a signal end the call even with `SA_RESTART` (signal(7)).
+        self.call().is_restartable = matches!(timeout, Timeout::Nanos(None));
         self.hold(id);
         self.wait_for(timeout).and(Err(Fails(EAGAIN)))
     }
@@ -292,14 +294,14 @@ impl Processes {
         Ok(8)
     }
 
-    /// Passes on a read or write of a real file, and notes its name and its data for the log. Returns the length, and the file
+    /// Lets `call` read or write a real file, and notes its name and its data for the log. Returns the length, and the file
     /// if it is open for writing.
-    fn transfer(&mut self, fd: i32, buffers: &[Buffer]) -> Result<(u64, Option<FileId>), Halt> {
+    fn transfer(&mut self, fd: i32, buffers: &[Buffer], call: impl FnOnce(&mut Processes) -> Reply) -> Result<(u64, Option<FileId>), Halt> {
         let (path, written) = match self.object_of(fd).map(|id| &self.objects[id].kind) {
             Some(Kind::File { path, written, .. }) => (path.clone(), *written),
             _ => (Vec::new(), None),
         };
-        let length = self.pass_for_files(&[fd as u64], libc::ESPIPE)?;
+        let length = if self.simulated(fd).is_some() { self.free(Err(Fails(libc::ESPIPE))) } else { call(self) }?;
         self.call().subject = path;
         self.note_transferred(buffers, length);
         // The beginning of the data tells most leaks apart, and costs little.
@@ -314,11 +316,11 @@ impl Processes {
             return self.free(stored);
         }
         self.attempt_read(fd)?;
-        self.transfer(fd, buffers).map(|(length, _)| length)
+        self.transfer(fd, buffers, Processes::pass).map(|(length, _)| length)
     }
 
-    pub(super) fn pass_write(&mut self, fd: i32, buffers: &[Buffer]) -> Reply {
-        let ((length, written), now) = (self.transfer(fd, buffers)?, self.wall_clock());
+    pub(super) fn pass_write(&mut self, fd: i32, buffers: &[Buffer], call: impl FnOnce(&mut Processes) -> Reply) -> Reply {
+        let ((length, written), now) = (self.transfer(fd, buffers, call)?, self.wall_clock());
         if let Some(file) = written {
             self.files.inodes.set_modified(file, now);
         }

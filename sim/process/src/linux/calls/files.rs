@@ -307,8 +307,9 @@ impl Processes {
             self.touch_parent(folder, &real);
         }
         let is_random = matches!(&given[..], b"/dev/random" | b"/dev/urandom");
-        let object =
-            self.objects.add(if is_random { Kind::Random } else { Kind::File { path: given, written, on_disk } });
+        let syncs_writes = flags & libc::O_DSYNC != 0 && self.is_stored(fd as i32);
+        let file = Kind::File { path: given, written, on_disk, syncs_writes };
+        let object = self.objects.add(if is_random { Kind::Random } else { file });
         self.bind_descriptor(fd, object, flags)
     }
 

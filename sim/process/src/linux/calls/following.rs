@@ -94,7 +94,13 @@ impl Processes {
         };
         let (tree, when) = (self.thread().tree, (call, (self.wall_clock() / 1_000_000) as i64));
         let Some(link) = object.and_then(|id| self.follower.links.get(&id)).cloned() else {
-            return self.file_call_of(number, arguments, result).map(|what| self.note_call(tree, when, what));
+            let what = self.file_call_of(number, arguments, result)?;
+            let synced = match &what {
+                Act::File(path, FileCall::Written { .. }) if self.syncs_write(arguments[0] as i32) => Some(path.clone()),
+                _ => None,
+            };
+            self.note_call(tree, when, what);
+            return synced.map(|path| self.note_call(tree, when, Act::File(path, FileCall::Synced)));
         };
         let transfer = self.transfer_of(number, arguments, result)?;
         // The bytes of a failed send say which request it was.
@@ -171,9 +177,9 @@ impl Processes {
             (libc::SYS_read, Ok(length @ 1..)) if self.follower.written.contains(&path) => {
                 FileCall::Read(self.data_of(number, arguments, length)?)
             }
-            (libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_write | libc::SYS_writev, Ok(length)) => {
+            (libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2 | libc::SYS_write | libc::SYS_writev, Ok(length)) => {
                 self.follower.written.insert(path.clone());
-                let in_place = matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev);
+                let in_place = !matches!(number, libc::SYS_write | libc::SYS_writev) && arguments[3] != u64::MAX;
                 FileCall::Written { bytes: self.data_of(number, arguments, length)?, in_place }
             }
             _ => return None,

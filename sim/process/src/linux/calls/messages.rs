@@ -8,15 +8,19 @@ use libc::{EBADF, ENOTCONN, MSG_PEEK, msghdr};
 use tribunal_contract::Time;
 
 use super::Halt::{self, Fails};
+use super::options::SEGMENT;
 use super::{Buffer, Reply, Signal, int, total, word};
 use crate::linux::Processes;
-use crate::linux::objects::{Address, Family, Kind, Peer, SOCKET_BUFFER};
+use crate::linux::objects::{Address, Endpoint, Family, Kind, Peer, SOCKET_BUFFER};
+use crate::linux::schedule::Timer;
 use crate::{Event, Socket};
 
 /// The `sockaddr_nl` of Linux itself, which every netlink socket has too.
 pub(super) const NETLINK_ADDRESS: [u8; 12] = [libc::AF_NETLINK as u8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 /// The datagrams that a socket keeps. Further ones are lost.
 const DATAGRAMS: usize = 256;
+/// The nanoseconds for which a socket holds back a partial segment (tcp(7)).
+const CORK: u64 = 200_000_000;
 
 impl Processes {
     pub(in crate::linux) fn send(&mut self, fd: i32, buffers: &[Buffer], flags: i32, to: Buffer) -> Reply {
@@ -62,13 +66,13 @@ impl Processes {
             match &mut self.endpoint_of(fd)?.1.peer {
                 &mut Peer::Local(peer) => {
                     self.hand_over_descriptors(peer);
-                    self.receive(Socket(peer), &bytes);
+                    self.send_or_cork(id, bytes, flags);
                 }
                 &mut Peer::Output(output) => {
                     self.call().has_printed = true;
                     self.announce(Event::Printed(tree, output, Time(self.now), bytes));
                 }
-                Peer::Remote(_) => self.send_to_caller(id, &bytes)?,
+                Peer::Remote(_) => self.count_effect().map(|()| self.send_or_cork(id, bytes, flags))?,
                 Peer::Outside(outside) => outside.send(&bytes).map_err(|_| Fails(libc::ECONNRESET))?,
                 _ => return Err(Fails(EBADF)),
             }
@@ -76,14 +80,41 @@ impl Processes {
         Ok(written as u64)
     }
 
-    fn send_to_caller(&mut self, id: u64, bytes: &[u8]) -> Result<(), Halt> {
-        self.count_effect()?;
-        if let Some(Peer::Remote(sent)) = self.objects.endpoint(id).map(|endpoint| &mut endpoint.peer) {
-            sent.extend(bytes);
+    /// Sends bytes, except for a last partial segment that `TCP_CORK` or `MSG_MORE` holds back.
+    fn send_or_cork(&mut self, id: u64, mut bytes: Vec<u8>, flags: i32) {
+        let Some(endpoint) = self.objects.endpoint(id) else { return };
+        let mut until = self.now + CORK;
+        if let Some((earlier, at)) = endpoint.corked.take() {
+            self.scheduler.timers.remove(&(at, Timer::Object(id)));
+            bytes.splice(..0, earlier);
+            until = if bytes.len() < SEGMENT { at } else { until };
         }
-        self.note_sent(bytes);
-        self.announce(Event::Sent(Socket(id)));
-        Ok(())
+        let corks = flags & libc::MSG_MORE != 0 || endpoint.number(libc::SOL_TCP, libc::TCP_CORK).is_some();
+        if corks && endpoint.family == Family::Inet && !bytes.len().is_multiple_of(SEGMENT) {
+            endpoint.corked = Some((bytes.split_off(bytes.len() - bytes.len() % SEGMENT), until));
+            self.scheduler.timers.insert((until, Timer::Object(id)));
+        }
+        self.send_to_peer(id, &bytes);
+    }
+
+    /// Sends what a socket holds back.
+    pub(in crate::linux) fn uncork(&mut self, id: u64) {
+        if let Some((bytes, at)) = self.objects.endpoint(id).and_then(|endpoint| endpoint.corked.take()) {
+            self.scheduler.timers.remove(&(at, Timer::Object(id)));
+            self.send_to_peer(id, &bytes);
+        }
+    }
+
+    fn send_to_peer(&mut self, id: u64, bytes: &[u8]) {
+        match self.objects.endpoint(id).filter(|_| !bytes.is_empty()).map(|endpoint| &mut endpoint.peer) {
+            Some(&mut Peer::Local(peer)) => self.receive(Socket(peer), bytes),
+            Some(Peer::Remote(sent)) => {
+                sent.extend(bytes);
+                self.note_sent(bytes);
+                self.announce(Event::Sent(Socket(id)));
+            }
+            _ => {}
+        }
     }
 
     /// `offset` is the address of the position, or 0 for that of the descriptor.
@@ -198,11 +229,11 @@ impl Processes {
             return Ok(if flags & libc::MSG_TRUNC != 0 { bytes.len() as u64 } else { stored });
         }
         let wanted = total(buffers);
-        let least = if flags & libc::MSG_WAITALL != 0 && !endpoint.keeps_messages {
-            wanted.min(SOCKET_BUFFER)
-        } else {
-            wanted.min(1)
-        };
+        let least = wanted.min(match () {
+            () if endpoint.keeps_messages => 1,
+            () if flags & libc::MSG_WAITALL != 0 => endpoint.receive_buffer(),
+            () => endpoint.low_water_mark(),
+        });
         match &endpoint.peer {
             _ if family == (Family::Pipe { is_writer: true }) => return Err(Fails(EBADF)),
             // A FIFO that has had no writer yet.
@@ -211,9 +242,16 @@ impl Processes {
             _ if endpoint.received.is_empty() && endpoint.error != 0 => {
                 return Err(Fails(std::mem::take(&mut endpoint.error)));
             }
-            _ if endpoint.received.len() < least && !endpoint.has_ended => return self.wait_on(id, flags, timeout),
+            _ if endpoint.received.len() < least && !endpoint.has_ended => {
+                // A call that may wait no longer takes what there is.
+                let (has_bytes, reply) = (!endpoint.received.is_empty(), self.wait_on(id, flags, timeout));
+                if !has_bytes || reply != Err(Fails(libc::EAGAIN)) {
+                    return reply;
+                }
+            }
             _ => {}
         }
+        let endpoint = self.endpoint_of(fd)?.1;
         // One call receives at most one group of descriptors.
         let waiting = endpoint.received.len();
         let whole = endpoint.passed.get(1).map_or(waiting, |(place, _)| *place);
@@ -221,11 +259,12 @@ impl Processes {
         let bytes = endpoint.received.make_contiguous()[..length].to_vec();
         let passed = if peeks { Vec::new() } else { endpoint.consume(length) };
         // Only a writer that may have found no space is told, because each change wakes an edge-triggered epoll.
-        if let Peer::Local(peer) = endpoint.peer
-            && (waiting + libc::PIPE_BUF > endpoint.send_buffer || endpoint.keeps_messages)
-        {
-            self.changed(peer);
-        } else if endpoint.is_watched && waiting >= SOCKET_BUFFER && endpoint.received.len() < SOCKET_BUFFER {
+        if let Peer::Local(peer) = endpoint.peer {
+            let is_told = |writer: &Endpoint| writer.keeps_messages || self.objects.space(writer) < length + libc::PIPE_BUF;
+            if matches!(&self.objects[peer].kind, Kind::Endpoint(writer) if is_told(writer)) {
+                self.changed(peer);
+            }
+        } else if endpoint.is_watched && (endpoint.received.len() + 1..=waiting).contains(&endpoint.receive_buffer()) {
             self.events.push(Event::Sent(Socket(id)));
         }
         (self.call().passed, self.call().is_truncated) = (passed, length > wanted);

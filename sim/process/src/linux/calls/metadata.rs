@@ -231,11 +231,13 @@ impl Processes {
         status
     }
 
-    /// Every file system has 256 GiB, half of them free.
+    /// Every file system has 256 GiB, half of them free, unless a fault has filled it.
     pub(in crate::linux) fn statfs(&mut self, places: &[usize], to: u64) -> Reply {
         self.pass_with_paths(places)?;
-        let blocks = (256 << 30) / word(&self.load(to + offset_of!(statfs64, f_bsize) as u64, 8)?, 0).max(1);
-        self.store(to + offset_of!(statfs64, f_blocks) as u64, &[blocks, blocks / 2, blocks / 2, 1 << 24, 1 << 23])
+        let size = word(&self.load(to + offset_of!(statfs64, f_bsize) as u64, 8)?, 0).max(1);
+        let blocks = (256 << 30) / size;
+        let free = self.free_space(places.is_empty())?.map_or(blocks / 2, |bytes| (bytes / size).min(blocks));
+        self.store(to + offset_of!(statfs64, f_blocks) as u64, &[blocks, free, free, 1 << 24, 1 << 23])
     }
 
     /// The run's own entries of `/tmp` follow the user's, one for each call.

@@ -13,6 +13,7 @@ mod inotify;
 mod machine;
 mod messages;
 mod metadata;
+mod options;
 mod passing;
 mod poll;
 mod processes;
@@ -20,6 +21,7 @@ mod shared_memory;
 mod signals;
 mod sockets;
 mod storage;
+mod syncs;
 mod time;
 mod treatments;
 mod users;
@@ -37,7 +39,7 @@ pub(super) use self::inotify::Inotify;
 pub(super) use self::metadata::FileId;
 pub(super) use self::shared_memory::Segment;
 pub(super) use self::signals::{Signal, SignalActions};
-pub(super) use self::storage::SYNC;
+pub(super) use self::syncs::SYNC;
 pub(super) use self::time::{IntervalTimer, Timeout};
 use self::treatments::Treatment;
 pub(super) use self::treatments::lookup;
@@ -102,6 +104,10 @@ pub(super) struct Call {
     deadline: Option<Option<u64>>,
     /// What it has done before it had to wait: the bytes written, or the id of the new process.
     progress: u64,
+    /// Whether it has written past the page cache.
+    is_direct: bool,
+    /// The write that it has made, if it waits for the device afterwards.
+    written: Option<syncs::SynchronousWrite>,
     /// The signals that are blocked while it waits, if it sets them.
     pub(super) mask: Option<u64>,
     /// The signals that it waits for.
@@ -135,6 +141,8 @@ impl Call {
             is_empty_poll: false,
             deadline: None,
             progress: 0,
+            is_direct: false,
+            written: None,
             mask: None,
             awaited: 0,
             is_restartable: false,

@@ -52,7 +52,7 @@ impl Processes {
         let (offset, flags) = self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
         let known = self.object_of(fd).inspect(|object| self.objects[*object].references += 1);
         let object =
-            known.unwrap_or_else(|| self.objects.add(Kind::File { path: Vec::new(), written: None, on_disk: None }));
+            known.unwrap_or_else(|| self.objects.add(Kind::File { path: Vec::new(), written: None, on_disk: None, syncs_writes: false }));
         self.call().passed.push(object);
         if self.simulated(fd).is_none() {
             let file =

@@ -1,18 +1,18 @@
-//! Sockets: their addresses, connections and options. There is IPv4 and there are Unix sockets, as on a machine without IPv6.
+//! Sockets: their addresses and connections. There is IPv4 and there are Unix sockets, as on a machine without IPv6.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use libc::{AF_INET, AF_UNIX, EINVAL, ENOTCONN, SOL_SOCKET};
+use libc::{AF_INET, AF_UNIX, EINVAL, ENOTCONN};
 
 use super::Halt::{self, Fails};
-use super::{Buffer, Reply, Timeout, int};
+use super::options::CREDENTIALS;
+use super::{Buffer, Reply, int};
 use crate::linux::Processes;
-use crate::linux::objects::{Address, Endpoint, Family, Kind, Peer, SOCKET_BUFFER};
+use crate::linux::objects::{Address, Endpoint, Family, Kind, Peer};
 use crate::{Event, Socket};
 
 const FIRST_PORT: u32 = 32_768;
 const PORTS: u32 = 28_000;
-const CREDENTIALS: (i32, i32) = (SOL_SOCKET, libc::SO_PEERCRED);
 
 impl Address {
     /// Whether it is a path, or an address of `localhost`.
@@ -43,44 +43,13 @@ impl Endpoint {
         }
     }
 
-    fn has_set(&self, name: i32) -> bool {
-        self.options.get(&(SOL_SOCKET, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
-    }
-
     /// Whether it may be bound to an address whose port another socket has.
     fn can_share(&self, address: &Address, other: &Endpoint) -> bool {
         let (Address::Inet(own), Some(Address::Inet(taken))) = (address, &other.local) else { return false };
-        let both = |name| self.has_set(name) && other.has_set(name);
+        let both = |name| [self, other].iter().all(|one| one.number(libc::SOL_SOCKET, name).is_some());
         own != taken && !own.ip().is_unspecified() && !taken.ip().is_unspecified()
             || both(libc::SO_REUSEPORT)
             || both(libc::SO_REUSEADDR) && self.datagrams.is_some()
-    }
-
-    /// A `struct tcp_info` with the state and the sizes of segments.
-    fn tcp_info(&self) -> [u8; 104] {
-        const ESTABLISHED: u8 = 1;
-        const SYN_SENT: u8 = 2;
-        const CLOSE: u8 = 7;
-        const CLOSE_WAIT: u8 = 8;
-        const LISTEN: u8 = 10;
-        let mut info = [0; 104];
-        info[0] = match self.peer {
-            _ if self.backlog.is_some() => LISTEN,
-            Peer::Connecting => SYN_SENT,
-            Peer::Gone | Peer::None if !self.takes_a_last_write => CLOSE,
-            _ if self.has_ended => CLOSE_WAIT,
-            _ => ESTABLISHED,
-        };
-        super::set(&mut info, 16, [1_448_u32.to_ne_bytes(); 2].as_flattened());
-        info
-    }
-
-    /// The limit that `SO_RCVTIMEO` or `SO_SNDTIMEO` sets.
-    pub(super) fn timeout(&self, name: i32) -> Timeout {
-        let value = self.options.get(&(SOL_SOCKET, name)).filter(|value| value.len() == 16);
-        let micros =
-            value.map(|value| super::word(value, 0).saturating_mul(1_000_000).saturating_add(super::word(value, 8)));
-        Timeout::Nanos(micros.filter(|micros| *micros > 0).map(|micros| micros.saturating_mul(1_000)))
     }
 }
 
@@ -332,14 +301,13 @@ impl Processes {
         (own, remote): (Address, Option<Address>),
         peer: Peer,
     ) -> Option<u64> {
-        let Endpoint { tree, family, keeps_messages, .. } =
-            *self.objects.endpoint(listener).filter(|one| one.backlog.is_some())?;
-        let accepted = self.objects.add_endpoint(Endpoint {
-            local: Some(own),
-            remote,
-            keeps_messages,
-            ..Endpoint::new(tree, family, peer)
-        });
+        let &mut Endpoint { tree, family, keeps_messages, send_buffer, ref options, .. } =
+            self.objects.endpoint(listener).filter(|one| one.backlog.is_some())?;
+        let mut accepted = Endpoint { local: Some(own), remote, keeps_messages, ..Endpoint::new(tree, family, peer) };
+        if family == Family::Inet {
+            (accepted.options, accepted.send_buffer) = (options.clone(), send_buffer);
+        }
+        let accepted = self.objects.add_endpoint(accepted);
         self.objects.endpoint(listener)?.backlog.as_mut()?.push_back(accepted);
         self.changed(listener);
         Some(accepted)
@@ -374,50 +342,5 @@ impl Processes {
         };
         let address = address.clone().unwrap_or(endpoint.unnamed());
         self.store_address(to, Some(&address))
-    }
-
-    /// Options are kept and reported, and only timeouts, keep-alive and `SO_LINGER` have an effect.
-    pub(in crate::linux) fn setsockopt(&mut self, fd: i32, option: (i32, i32), (value, length): Buffer) -> Reply {
-        let value = self.load(value, u64::from(length as u32).min(256))?;
-        let (id, endpoint) = self.endpoint_of(fd)?;
-        endpoint.options.insert(option, value);
-        if endpoint.is_watched {
-            self.events.push(Event::Sent(Socket(id)));
-        }
-        Ok(0)
-    }
-
-    pub(in crate::linux) fn getsockopt(&mut self, fd: i32, option: (i32, i32), to: (u64, u64)) -> Reply {
-        let endpoint = self.endpoint_of(fd)?.1;
-        let number = match option {
-            _ if matches!(endpoint.family, Family::Pipe { .. }) => return Err(Fails(libc::ENOTSOCK)),
-            _ if let Some(value) = endpoint.options.get(&option).cloned() => return self.store_with_length(to, &value),
-            (SOL_SOCKET, libc::SO_LINGER) => return self.store_with_length(to, &[0; 8]),
-            (SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => return self.store_with_length(to, &[0; 16]),
-            CREDENTIALS => return Err(Fails(libc::ENOPROTOOPT)),
-            (libc::SOL_TCP, libc::TCP_INFO) => {
-                let info = endpoint.tcp_info();
-                let space = int(&self.load(to.1, 4)?, 0).max(0) as usize;
-                return self.store_with_length(to, &info[..space.min(info.len())]);
-            }
-            (SOL_SOCKET, libc::SO_TYPE) if endpoint.keeps_messages => libc::SOCK_SEQPACKET,
-            (SOL_SOCKET, libc::SO_PROTOCOL) if endpoint.family == Family::Inet => {
-                if endpoint.datagrams.is_some() {
-                    libc::IPPROTO_UDP
-                } else {
-                    libc::IPPROTO_TCP
-                }
-            }
-            (libc::IPPROTO_IP, libc::IP_OPTIONS) => return self.store_with_length(to, &[]),
-            (SOL_SOCKET, libc::SO_ERROR) => std::mem::take(&mut endpoint.error),
-            (SOL_SOCKET, libc::SO_TYPE) if endpoint.datagrams.is_some() => libc::SOCK_DGRAM,
-            (SOL_SOCKET, libc::SO_TYPE) => libc::SOCK_STREAM,
-            (SOL_SOCKET, libc::SO_DOMAIN) if endpoint.family == Family::Inet => AF_INET,
-            (SOL_SOCKET, libc::SO_DOMAIN) => AF_UNIX,
-            (SOL_SOCKET, libc::SO_ACCEPTCONN) => endpoint.backlog.is_some().into(),
-            (SOL_SOCKET, libc::SO_RCVBUF | libc::SO_SNDBUF) => SOCKET_BUFFER as i32,
-            _ => 0,
-        };
-        self.store_with_length(to, &number.to_ne_bytes())
     }
 }

@@ -1,22 +1,20 @@
 //! What the calls on files do to the disk of a host, and how its faults make them fail or wait.
 
 use std::fs::{self, File};
+use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
 
 use tribunal_sim::DiskOp;
 
 use super::Halt::{self, Fails};
-use super::{Arguments, Buffer, FileId, Reply, Timeout, total, word};
+use super::{Arguments, Buffer, FileId, Reply, total, word};
 use crate::linux::Processes;
-use crate::linux::disk::Disk;
 use crate::linux::hosts::{HostKind, HostState};
 use crate::linux::objects::Kind;
 use crate::linux::paths::path;
-
-/// The nanoseconds that a sync takes outside the disk of a sealed host.
-pub(in crate::linux) const SYNC: u64 = 500_000;
+use crate::linux::system_tmp::TMP;
 
 /// The disk keeps an entry for each unsynced page.
 const LARGEST_ALLOCATION: u64 = 64 << 30;
@@ -24,7 +22,7 @@ const LARGEST_ALLOCATION: u64 = 64 << 30;
 const LONGEST_WRITE: u64 = 0x7fff_f000;
 
 impl Processes {
-    fn own_host(&mut self) -> &mut HostState {
+    pub(super) fn own_host(&mut self) -> &mut HostState {
         self.host().expect("only a program on a host has a disk")
     }
 
@@ -95,12 +93,17 @@ impl Processes {
         (number, arguments): (i64, Arguments),
     ) -> Result<(u64, Option<FileId>), Halt> {
         let Some(path) = path else { return Ok((self.inject(number, arguments)?, None)) };
-        let existing = fs::metadata(&path).ok();
+        let (existing, is_folder) = (fs::metadata(&path).ok(), number == libc::SYS_mkdirat);
         if flags & libc::O_TRUNC != 0 || existing.is_none() && flags & libc::O_CREAT != 0 {
             self.sharing_disks().for_each(|disk| disk.release_name(&path));
         }
         match &existing {
-            None if flags & libc::O_CREAT != 0 => _ = self.begin_change(DiskOp::Create)?,
+            None if flags & libc::O_CREAT != 0 => {
+                let is_full = self.begin_change(DiskOp::Create)?.disk.space.free() == Some(0);
+                if is_folder && is_full && path.parent().is_some_and(Path::is_dir) {
+                    return Err(Fails(libc::ENOSPC));
+                }
+            }
             Some(file) if file.is_file() && flags & libc::O_EXCL == 0 => {
                 let host = self.own_host();
                 host.attempt(DiskOp::Open)?;
@@ -108,17 +111,28 @@ impl Processes {
                     host.disk.follow(&path, file);
                 }
                 if flags & libc::O_TRUNC != 0 {
-                    host.disk.before_resize(FileId::of(file), 0)?;
+                    host.disk.before_resize(FileId::of(file), file.len(), 0)?;
                     self.schedule_write_back();
                 }
             }
             _ => {}
         }
         let result = self.inject(number, arguments)?;
-        if existing.is_none() {
-            self.own_host().disk.created(&path)?;
+        let is_nameless = flags & libc::O_TMPFILE == libc::O_TMPFILE;
+        let file = FileId::of(&match existing {
+            _ if is_nameless => fs::metadata(self.seen_from_here(result, &[]))?,
+            Some(file) => return Ok((result, Some(FileId::of(&file)))),
+            None => self.own_host().disk.created(&path).and_then(|()| fs::metadata(&path))?,
+        });
+        // Linux may have given it the inode of a file that is gone.
+        self.hosts.iter_mut().for_each(|host| host.disk.space.forget(file));
+        if is_nameless {
+            self.own_host().disk.release(file);
+            self.own_host().disk.space.set_nameless(file, 0);
+        } else if is_folder {
+            self.own_host().disk.space.count_folder(true);
         }
-        Ok((result, Some(FileId::of(&existing.map_or_else(|| fs::metadata(&path), Ok)?))))
+        Ok((result, Some(file)))
     }
 
     /// Passes on a call that removes one name, or renames or links the first of two. `paths` has those that are on the disk.
@@ -150,15 +164,21 @@ impl Processes {
             }
             _ => {}
         }
-        let existed = fs::symlink_metadata(last).is_ok();
+        let existing = fs::symlink_metadata(last).ok();
         let kept = self.begin_change(if paths.len() == 1 { DiskOp::Remove } else { DiskOp::Rename })?.disk.keep(last);
-        let result = self.pass_with_paths(places)?;
-        let disk = &mut self.own_host().disk;
-        if existed {
+        let result = self.pass_with_paths(places).inspect_err(|_| _ = kept.as_ref().map(fs::remove_file))?;
+        if let Some(existing) = &existing {
+            let (file, disk) = (FileId::of(existing), &mut self.own_host().disk);
+            if existing.is_dir() {
+                disk.space.count_folder(false);
+            } else if existing.is_file() && existing.nlink() <= 1 + disk.kept_names(file) {
+                disk.space.set_nameless(file, existing.len());
+            }
             disk.removed(last, kept);
+            self.free_if_unused(file);
         }
         if let [from, to] = paths {
-            disk.moved(from, to, existed);
+            self.own_host().disk.moved(from, to, existing.is_some());
         }
         Ok(result)
     }
@@ -169,9 +189,19 @@ impl Processes {
 
     /// Writes to a file at a position, or else at that of its descriptor.
     pub(in crate::linux) fn write_file(&mut self, fd: i32, buffers: &[Buffer], position: Option<u64>) -> Reply {
-        let Some(file) = self.file_to_change(fd) else { return self.pass_write(fd, buffers) };
-        let written =
-            self.write_to_disk((fd, file), position, total(buffers) as u64, |all| all.pass_write(fd, buffers))?;
+        // To `pwritev2`, -1 is the position of the descriptor.
+        let position = position.filter(|given| *given != u64::MAX);
+        self.write_and_sync(fd, position.is_none(), |all| all.write_buffers(fd, buffers, position))
+    }
+
+    fn write_buffers(&mut self, fd: i32, buffers: &[Buffer], position: Option<u64>) -> Result<Range<u64>, Halt> {
+        let Some(file) = self.file_to_change(fd) else { return Ok(0..self.pass_write(fd, buffers, Processes::pass)?) };
+        let written = self.write_to_disk((fd, file), position, total(buffers) as u64, |all, part| {
+            all.pass_write(fd, buffers, |all| match part {
+                Some(part) => all.write_part(fd, buffers, part, position.is_none()),
+                None => all.pass(),
+            })
+        })?;
         let (HostState { disk, misdirection, .. }, length) = (self.own_host(), written.end - written.start);
         if let Some((from, to, position)) = misdirection.take_if(|(from, ..)| disk.path_of(file) == Some(from)) {
             let bytes = self.gather(buffers, 0, length as usize)?;
@@ -182,57 +212,99 @@ impl Processes {
                 to.write_all_at(&bytes[..bytes.len().min(space as usize)], position)?;
             }
         }
-        Ok(length)
+        Ok(written)
     }
 
-    /// Lets `write` change at most `length` bytes. Returns the range that it has written.
+    /// Writes the first bytes of some buffers to a range. The program's list of buffers may be in memory that cannot be changed.
+    fn write_part(&mut self, fd: i32, buffers: &[Buffer], part: Range<u64>, moves_position: bool) -> Reply {
+        let mut at = part.start;
+        for &(address, length) in buffers {
+            if let wanted @ 1.. = length.min(part.end - at) {
+                at += self.inject(libc::SYS_pwrite64, [fd as u64, address, wanted, at, 0, 0])?;
+            }
+        }
+        if moves_position {
+            self.inject(libc::SYS_lseek, [fd as u64, at, libc::SEEK_SET as u64, 0, 0, 0])?;
+        }
+        Ok(at - part.start)
+    }
+
+    /// Lets `write` change at most `length` bytes, or the part that it gets if no more fits. Returns the range that it has written.
     fn write_to_disk(
         &mut self,
         (fd, file): (i32, FileId),
         position: Option<u64>,
         length: u64,
-        write: impl FnOnce(&mut Processes) -> Reply,
+        write: impl FnOnce(&mut Processes, Option<Range<u64>>) -> Reply,
     ) -> Result<Range<u64>, Halt> {
-        let ((offset, flags), call) = (self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?, self.call().registers);
-        let of_call = if call.number() == libc::SYS_pwritev2 { call.arguments()[5] as i32 } else { 0 };
-        let syncs = flags & libc::O_DSYNC != 0 || of_call & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0;
+        let (offset, flags) = self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
+        // Linux answers these calls without the disk.
+        if length == 0 || flags & libc::O_ACCMODE == libc::O_RDONLY || position.is_some_and(|at| (at as i64) < 0) {
+            return Ok(0..write(self, None)?);
+        }
+        let (is_direct, appends) =
+            (flags & libc::O_DIRECT != 0, flags & libc::O_APPEND != 0 || self.write_flags() & libc::RWF_APPEND != 0);
         // The page cache takes the first write to a clean file. Later ones wait for its write-back.
-        let is_cached = !self.own_host().disk.is_dirty(file) && !syncs;
+        let is_cached = !self.own_host().disk.is_dirty(file) && !is_direct && !self.syncs_write(fd);
         let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
-        let disk = &mut begin(self, DiskOp::Append)?.disk;
-        disk.set_direct(file, flags & libc::O_DIRECT != 0);
-        let appends = flags & libc::O_APPEND != 0 || of_call & libc::RWF_APPEND != 0;
-        let end = if appends { disk.length_of(file) } else { None };
-        let start = end.or(position.filter(|given| *given != u64::MAX)).unwrap_or(offset);
-        if !disk.before_write(file, start..start.saturating_add(length.min(LONGEST_WRITE)))? {
+        begin(self, DiskOp::Append)?.disk.set_direct(file, is_direct);
+        let (present, disk) = (self.length_of(fd)?, &mut self.own_host().disk);
+        let start = if appends { present } else { position.unwrap_or(offset) };
+        let end = start.saturating_add(length.min(LONGEST_WRITE));
+        let fitting = disk.space.end_of_fitting(file, present, start..end);
+        // A direct write is whole or fails.
+        if fitting == start || is_direct && fitting < end {
             return Err(Fails(libc::ENOSPC));
         }
-        let written = start..start + write(self)?;
-        if syncs && !written.is_empty() {
-            self.complete_sync(file, written.clone())?;
-        }
+        disk.before_write(file, start..fitting)?;
+        let written = start..start + write(self, (fitting < end).then_some(start..fitting))?;
+        self.own_host().disk.space.allocate(file, (present, present.max(written.end)), written.clone());
+        self.call().is_direct = is_direct;
         Ok(written)
+    }
+
+    /// The length of an open file, which may have no name.
+    fn length_of(&mut self, fd: i32) -> io::Result<u64> {
+        Ok(fs::metadata(self.seen_from_here(fd as u64, &[]))?.len())
     }
 
     /// `sendfile` and `copy_file_range`. Each descriptor has the address of its position, or 0 for its own.
     pub(in crate::linux) fn copy_between_files(&mut self, to: (u64, u64), from: (u64, u64), count: u64) -> Reply {
-        let (is_read, copy) = (self.file_on_disk(from.0 as i32).is_some(), |all: &mut Processes| {
-            all.pass_for_files(&[to.0, from.0], libc::EINVAL)
-        });
         if [to.0, from.0].iter().any(|fd| self.simulated(*fd as i32).is_some()) {
-            return if is_read { self.free(Err(Fails(libc::EINVAL))) } else { copy(self) };
+            return self.free(Err(Fails(libc::EINVAL)));
         }
+        self.write_and_sync(to.0 as i32, false, |all| all.copy(to, from, count))
+    }
+
+    fn copy(&mut self, to: (u64, u64), from: (u64, u64), count: u64) -> Result<Range<u64>, Halt> {
         self.attempt_read(from.0 as i32)?;
-        let Some(file) = self.file_to_change(to.0 as i32) else { return copy(self) };
+        let Some(file) = self.file_to_change(to.0 as i32) else { return Ok(0..self.pass()?) };
         let [target, source] = [to, from].map(|(fd, address)| match address {
             0 => Ok(self.offset_and_flags(fd as i32).ok_or(Fails(libc::EBADF))?.0),
             _ => self.load(address, 8).map(|bytes| word(&bytes, 0)),
         });
-        let left = fs::metadata(self.seen_from_here(from.0, &[]))?.len().saturating_sub(source?);
-        let (written, now) =
-            (self.write_to_disk((to.0 as i32, file), Some(target?), count.min(left), copy)?, self.wall_clock());
+        let left = self.length_of(from.0 as i32)?.saturating_sub(source?);
+        let written = self.write_to_disk((to.0 as i32, file), Some(target?), count.min(left), |all, part| {
+            let (number, mut arguments) = (all.call().registers.number(), all.call().registers.arguments());
+            arguments[if number == libc::SYS_sendfile { 3 } else { 4 }] = part.map_or(count, |part| part.end - part.start);
+            all.inject(number, arguments)
+        })?;
+        let now = self.wall_clock();
         self.files.inodes.set_modified(file, now);
-        Ok(written.end - written.start)
+        Ok(written)
+    }
+
+    /// The bytes that a fault has left of the disk, if the current call's first argument is a descriptor or a path there.
+    pub(super) fn free_space(&mut self, is_descriptor: bool) -> Result<Option<u64>, Halt> {
+        let Some(free) = self.host().and_then(|host| host.disk.space.free()) else { return Ok(None) };
+        let [first, ..] = self.call().registers.arguments();
+        if is_descriptor {
+            return Ok((self.file_on_disk(first as i32).is_some() || self.is_tmp(first)).then_some(free));
+        }
+        let real = self.load_real_path(first, 0)?.1;
+        // New files in `/tmp` are on the disk.
+        let is_on_disk = path(&real) == Path::new(TMP) || self.path_on_disk(libc::AT_FDCWD as u64, &real).is_some();
+        Ok(is_on_disk.then_some(free))
     }
 
     pub(in crate::linux) fn offset_and_flags(&mut self, fd: i32) -> Option<(u64, i32)> {
@@ -240,8 +312,9 @@ impl Processes {
     }
 
     pub(in crate::linux) fn ftruncate(&mut self, fd: i32, length: u64) -> Reply {
-        if let Some(file) = self.file_to_change(fd) {
-            self.begin_change(DiskOp::Truncate)?.disk.before_resize(file, length)?;
+        if let Some(file) = self.file_to_change(fd).filter(|_| length as i64 >= 0 && self.is_writable(fd)) {
+            let (present, disk) = (self.length_of(fd)?, &mut self.begin_change(DiskOp::Truncate)?.disk);
+            disk.before_resize(file, present, length)?;
         }
         self.pass()?;
         if let (now, Some(&Kind::File { written: Some(file), .. })) =
@@ -261,28 +334,45 @@ impl Processes {
             self.sharing_disks().for_each(|disk| disk.release(FileId::of(&file)));
             let disk = &mut self.begin_change(DiskOp::Truncate)?.disk;
             disk.follow(&path, &file);
-            disk.before_resize(FileId::of(&file), length)?;
+            disk.before_resize(FileId::of(&file), file.len(), length)?;
         }
         self.set_times(folder, (0, address))
     }
 
     pub(super) fn fallocate(&mut self, fd: i32, mode: u64, (start, length): (u64, u64)) -> Reply {
-        let Some(file) = self.file_to_change(fd).filter(|_| mode as i32 != libc::FALLOC_FL_KEEP_SIZE) else {
-            return self.pass();
-        };
-        let (disk, end) = (&mut self.begin_change(DiskOp::Append)?.disk, start.saturating_add(length));
-        let present = disk.length_of(file).unwrap_or(end).min(end);
-        let changed = match (mode as i32 & !libc::FALLOC_FL_KEEP_SIZE, mode as i32 & libc::FALLOC_FL_KEEP_SIZE) {
-            (0, _) => present..end,
-            (libc::FALLOC_FL_ZERO_RANGE, 0) => start..end,
-            (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE, _) => start.min(present)..present,
+        let is_valid = self.is_writable(fd) && start as i64 >= 0 && length as i64 > 0;
+        let Some(file) = self.file_to_change(fd).filter(|_| is_valid) else { return self.pass() };
+        self.begin_change(DiskOp::Append)?;
+        let (before, disk, end) = (self.length_of(fd)?, &mut self.own_host().disk, start + length);
+        let (kind, keeps_size) = (mode as i32 & !libc::FALLOC_FL_KEEP_SIZE, mode as i32 & libc::FALLOC_FL_KEEP_SIZE != 0);
+        let (present, punches) = (before.min(end), kind == libc::FALLOC_FL_PUNCH_HOLE);
+        let changed = match (kind, keeps_size) {
+            (0, false) => present..end,
+            (0, true) => present..present,
+            (libc::FALLOC_FL_ZERO_RANGE, false) => start..end,
+            (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE, true) => start.min(present)..present,
             // The other modes move data, and many file systems lack them.
             _ => return Err(Fails(libc::EOPNOTSUPP)),
         };
-        if changed.end - changed.start > LARGEST_ALLOCATION || !disk.before_write(file, changed)? {
+        if changed.end - changed.start > LARGEST_ALLOCATION
+            || !punches && disk.space.end_of_fitting(file, before, start..end) < end
+        {
             return Err(Fails(libc::ENOSPC));
         }
-        self.pass()
+        if !changed.is_empty() {
+            disk.before_write(file, changed)?;
+        }
+        self.pass()?;
+        let space = &mut self.own_host().disk.space;
+        match punches {
+            true => space.punch(file, before, start..end),
+            false => space.allocate(file, (before, if keeps_size { before } else { before.max(end) }), start..end),
+        }
+        Ok(0)
+    }
+
+    fn is_writable(&mut self, fd: i32) -> bool {
+        self.object_of(fd).is_some_and(|id| matches!(self.objects[id].kind, Kind::File { written: Some(_), .. }))
     }
 
     pub(in crate::linux) fn mmap(&mut self, [_, _, access, flags, fd, _]: Arguments) -> Reply {
@@ -296,77 +386,5 @@ impl Processes {
             self.own_host().disk.before_mapping(file)?;
         }
         Ok(address)
-    }
-
-    pub(in crate::linux) fn msync(&mut self, address: u64, length: u64, flags: i32) -> Reply {
-        // `MS_ASYNC` does nothing on Linux.
-        let has_disk = flags & libc::MS_SYNC != 0 && self.host().is_some_and(|host| host.kind != HostKind::WithoutDisk);
-        let mapped = has_disk.then(|| self.mapped_file(address)).flatten();
-        self.sync_part(mapped.map(|(file, start)| (file, start..start.saturating_add(length))))
-    }
-
-    /// The file of the disk that is mapped at an address, and the position in it. Only Linux knows where `mremap` has put it.
-    fn mapped_file(&mut self, address: u64) -> Option<(FileId, u64)> {
-        let maps = fs::read_to_string(format!("/proc/{}/maps", self.thread().tracee.0)).ok()?;
-        let (name, position) = maps.lines().find_map(|line| {
-            let [range, access, offset, _, _, name] = Vec::from_iter(line.splitn(6, ' '))[..] else { return None };
-            let (start, end) = range.split_once('-')?;
-            let [start, end, offset] = [start, end, offset].map(|digits| u64::from_str_radix(digits, 16).unwrap_or(0));
-            ((start..end).contains(&address) && access.ends_with('s'))
-                .then(|| (name.trim_start(), offset + address - start))
-        })?;
-        let path = self.path_on_disk(libc::AT_FDCWD as u64, name.as_bytes())?;
-        Some((FileId::of(&fs::metadata(path).ok()?), position))
-    }
-
-    pub(in crate::linux) fn fsync(&mut self, fd: i32) -> Reply {
-        if self.simulated(fd).is_some() {
-            return Err(Fails(libc::EINVAL));
-        } else if self.object_of(fd).is_none() {
-            self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
-        }
-        let file = self.file_on_disk(fd);
-        self.sync(file)
-    }
-
-    /// `sync` and `syncfs`.
-    pub(in crate::linux) fn sync_everything(&mut self) -> Reply {
-        self.sync(None)?;
-        self.sharing_disks().try_for_each(Disk::sync_all)?;
-        self.host().map(|host| host.disk.sync_all()).transpose()?;
-        Ok(0)
-    }
-
-    /// The sync of a file or folder on the disk, or with `None` of one elsewhere.
-    pub(in crate::linux) fn sync(&mut self, file: Option<FileId>) -> Reply {
-        self.sync_part(file.map(|file| (file, 0..u64::MAX)))
-    }
-
-    fn sync_part(&mut self, part: Option<(FileId, Range<u64>)>) -> Reply {
-        self.call().is_uninterruptible = true;
-        let Some((file, range)) = part else { return self.wait_for(Timeout::Nanos(Some(SYNC))) };
-        let (now, thread, mut takes) = (self.now, self.current, None);
-        if !self.call().has_waited {
-            self.count_effect()?;
-            let host = self.own_host();
-            takes = Some(host.sync_time(host.disk.unsynced(file), now));
-            // What another thread appends meanwhile is not covered.
-            self.call().progress = host.disk.length_of(file).unwrap_or(0);
-        }
-        self.wait_for(Timeout::Nanos(takes))?;
-        let (covered, host) = (self.call().progress, self.own_host());
-        if let Some(stalled) = &mut host.stalled {
-            stalled.push(thread);
-            return self.wait_until(None);
-        }
-        self.complete_sync(file, range.start..covered.min(range.end))
-    }
-
-    fn complete_sync(&mut self, file: FileId, range: Range<u64>) -> Reply {
-        let host = self.own_host();
-        let result = host.attempt(DiskOp::Sync);
-        host.disk.synced(file, range, result.is_err())?;
-        self.sharing_disks().for_each(|disk| disk.release(file));
-        result.map(|()| 0)
     }
 }

@@ -232,8 +232,11 @@ table! {
     SYS_readlinkat => Emulated(|p, [folder, path, to, length, ..]| p.readlink(folder, path, (to, length)));
     SYS_fsync SYS_fdatasync => Emulated(|p, [fd, ..]| p.fsync(fd as i32));
     SYS_msync => Emulated(|p, [address, length, flags, ..]| p.msync(address, length, flags as i32));
-    SYS_syncfs SYS_sync => Emulated(|p, _| p.sync_everything());
-    SYS_sync_file_range => Emulated(|p, _| p.sync(None));
+    SYS_sync => Emulated(|p, _| p.sync_everything(None));
+    SYS_syncfs => Emulated(|p, [fd, ..]| p.sync_everything(Some(fd as i32)));
+    SYS_sync_file_range => Emulated(|p, [fd, start, length, flags, ..]| {
+        p.sync_file_range(fd as i32, (start, length), flags as u32)
+    });
     SYS_ftruncate => Emulated(|p, [fd, length, ..]| p.ftruncate(fd as i32, length));
     SYS_fallocate => Emulated(|p, [fd, mode, start, length, ..]| p.fallocate(fd as i32, mode, (start, length)));
     SYS_mmap => Emulated(|p, arguments| p.mmap(arguments));

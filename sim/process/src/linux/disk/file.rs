@@ -31,8 +31,6 @@ pub(super) struct Written {
     pub(super) is_mapped: bool,
     /// Whether its last write had `O_DIRECT`. No cache then hides from a later sync what a failed one has not saved.
     pub(super) is_direct: bool,
-    /// The bytes that appends have taken from the free space.
-    pub(super) occupied: u64,
 }
 
 #[derive(Clone, Default)]
@@ -94,14 +92,20 @@ impl Written {
         }
     }
 
+    /// The write-back of a range has failed.
+    pub(super) fn fail(&mut self, range: Range<u64>) {
+        // Nothing shows a later write through a mapping, so its pages stay dirty.
+        let pages = self.pages.range_mut(page_start(range.start)..range.end);
+        pages.for_each(|(_, page)| page.has_failed = !self.is_mapped && !self.is_direct);
+    }
+
     /// Completes the sync of a range. `present` is the length of the real file.
     pub(super) fn synced(&mut self, range: Range<u64>, present: u64, has_failed: bool) -> io::Result<()> {
         self.length = self.length.max(range.end).min(present);
         let start = page_start(range.start);
         let end = if range.end < present { range.end.next_multiple_of(PAGE).max(start) } else { u64::MAX };
         if has_failed {
-            // Nothing shows a later write through a mapping, so its pages stay dirty.
-            self.pages.range_mut(start..end).for_each(|(_, page)| page.has_failed = !self.is_mapped && !self.is_direct);
+            self.fail(start..end);
         } else {
             self.pages.extract_if(start..end, |_, page| !page.has_failed || self.is_mapped).for_each(drop);
             if self.is_mapped {

@@ -10,6 +10,7 @@
 //! - Several disks can share a folder. When one changes or syncs a file, what the others have written to it counts as synced.
 
 mod file;
+mod space;
 
 use std::fs::{self, File};
 use std::hash::{Hash, Hasher};
@@ -22,6 +23,7 @@ use tribunal_contract::{SortedMap, StableSort};
 use tribunal_sim::StableHasher;
 
 use self::file::Written;
+use self::space::Space;
 use super::Draws;
 use super::calls::FileId;
 use super::checkpoint::Relocation;
@@ -44,8 +46,7 @@ pub(super) struct Disk {
     journal_rounds: u32,
     /// The number of those that are older than the last round of write-back.
     older_changes: usize,
-    /// The bytes that appends may still add. `None` without a limit.
-    pub(super) free: Option<u64>,
+    pub(super) space: Space,
 }
 
 #[derive(Clone)]
@@ -117,12 +118,13 @@ impl Disk {
             journal: Vec::new(),
             journal_rounds: 0,
             older_changes: 0,
-            free: None,
+            space: Space::default(),
         }
     }
 
     pub(super) fn relocate(&mut self, to: &Relocation) {
         to.change_keys(&mut self.files);
+        self.space.relocate(to);
         let paths = self.files.values_mut().flat_map(|written| &mut written.names);
         paths.chain([&mut self.folder, &mut self.removed]).for_each(|path| to.change_path(path));
         for change in &mut self.journal {
@@ -188,9 +190,12 @@ impl Disk {
         Some(fs::metadata(self.path_of(file)?).ok()?.len())
     }
 
-    /// The bytes that a sync of a file has to write, apart from those in mappings.
-    pub(super) fn unsynced(&self, file: FileId) -> u64 {
-        self.files.get(&file).map_or(0, |written| written.unsynced)
+    /// The bytes that a sync of a file has to write, or with `None` that of all files, apart from those in mappings.
+    pub(super) fn unsynced(&self, file: Option<FileId>) -> u64 {
+        match file {
+            Some(file) => self.files.get(&file).map_or(0, |written| written.unsynced),
+            None => self.files.values().map(|written| written.unsynced).sum(),
+        }
     }
 
     /// A file that exists is about to be opened for writing.
@@ -219,26 +224,17 @@ impl Disk {
         Ok(())
     }
 
-    /// Prepares a write to this range. Returns false if the disk has no space for it.
-    pub(super) fn before_write(&mut self, file: FileId, range: Range<u64>) -> io::Result<bool> {
-        let growth = range.end.saturating_sub(self.length_of(file).unwrap_or(0).max(range.start));
-        if let Some(free) = &mut self.free {
-            let Some(left) = free.checked_sub(growth) else { return Ok(false) };
-            *free = left;
-        }
-        let Some(written) = self.files.get_mut(&file) else { return Ok(true) };
-        written.occupied += growth;
-        written.before_write(range).map(|()| true)
+    pub(super) fn before_write(&mut self, file: FileId, range: Range<u64>) -> io::Result<()> {
+        self.files.get_mut(&file).map_or(Ok(()), |written| written.before_write(range))
     }
 
     pub(super) fn set_direct(&mut self, file: FileId, is_direct: bool) {
         self.files.entry(file).and_modify(|written| written.is_direct = is_direct);
     }
 
-    pub(super) fn before_resize(&mut self, file: FileId, to: u64) -> io::Result<()> {
-        let Some((from, written)) = self.length_of(file).zip(self.files.get_mut(&file)) else { return Ok(()) };
-        let freed = written.occupied.saturating_sub(to);
-        (written.occupied, self.free) = (written.occupied - freed, self.free.map(|free| free.saturating_add(freed)));
+    pub(super) fn before_resize(&mut self, file: FileId, from: u64, to: u64) -> io::Result<()> {
+        self.space.resize(file, from, to);
+        let Some(written) = self.files.get_mut(&file) else { return Ok(()) };
         self.journal.push(Change::Resized { file, from, to });
         written.keep_from(to)
     }
@@ -257,12 +253,15 @@ impl Disk {
         fs::hard_link(path, &kept).ok().map(|()| kept)
     }
 
+    /// The number of a file's names that only serve to bring it back.
+    pub(super) fn kept_names(&self, file: FileId) -> u64 {
+        let names = self.files.get(&file).into_iter().flat_map(|written| &written.names);
+        names.filter(|name| name.starts_with(&self.removed)).count() as u64
+    }
+
     /// A name is gone. `kept` is the result of [`Disk::keep`], which is `None` for a folder.
     pub(super) fn removed(&mut self, path: &Path, kept: Option<PathBuf>) {
         if let Some(kept) = &kept {
-            let written = fs::metadata(kept).ok().and_then(|metadata| self.files.get_mut(&FileId::of(&metadata)));
-            let freed = written.map_or(0, |written| std::mem::take(&mut written.occupied));
-            self.free = self.free.map(|free| free.saturating_add(freed));
             self.rename_paths(&[(path, kept)]);
         }
         self.journal.push(Change::Removed { path: path.to_owned(), kept });
@@ -306,6 +305,11 @@ impl Disk {
         known.map_or(Ok(()), |(present, written)| written.synced(range, present, has_failed))
     }
 
+    /// The write-back of a part of a file has failed outside a sync.
+    pub(super) fn fail(&mut self, file: FileId, range: Range<u64>) {
+        self.files.entry(file).and_modify(|written| written.fail(range));
+    }
+
     fn commit_journal(&mut self) {
         self.commit_changes(self.journal.len());
     }
@@ -327,13 +331,14 @@ impl Disk {
     pub(super) fn adopt_names(&mut self) {
         self.commit_journal();
         self.keep_names(|file, path| fs::metadata(path).is_ok_and(|at| FileId::of(&at) == file));
+        self.space.retain(|file| self.files.contains_key(&file));
     }
 
-    pub(super) fn sync_all(&mut self) -> io::Result<()> {
+    pub(super) fn sync_all(&mut self, has_failed: bool) -> io::Result<()> {
         self.commit_journal();
         Vec::from_iter(self.files.keys().copied())
             .into_iter()
-            .try_for_each(|file| self.synced(file, 0..u64::MAX, false))
+            .try_for_each(|file| self.synced(file, 0..u64::MAX, has_failed))
     }
 
     /// Takes back what was not synced. With a chance of `torn_percent`, a part of it survives.
@@ -351,6 +356,7 @@ impl Disk {
         let splits_rename = matches!(self.journal.get(count), Some(Change::Moved { has_replaced: true, .. }));
         self.commit_changes(count + usize::from(splits_rename));
         let mut losses = Losses::default();
+        let lengths = Vec::from_iter(self.files.keys().filter_map(|file| Some((*file, self.length_of(*file)?))));
         let names = self.journal.iter().filter_map(|change| match change {
             Change::Removed { path, kept: Some(_) } => Some(path),
             Change::Created(path) | Change::Exchanged(_, path) | Change::Moved { to: path, .. } => {
@@ -372,6 +378,12 @@ impl Disk {
         }
         while let Some(change) = self.journal.pop() {
             self.undo(change);
+        }
+        for (file, before) in lengths {
+            match self.length_of(file) {
+                Some(after) if after == before => {}
+                after => self.space.resize(file, before, after.unwrap_or(0)),
+            }
         }
         losses
     }

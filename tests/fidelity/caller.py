@@ -1,0 +1,235 @@
+"""Makes the system calls that each seed draws, and writes their results into a file: caller.py KIND RESULTS SEED…
+
+`calls.py` runs it on Linux and in the simulator. On Linux, FAULT is a command that begins the fault. In the simulator, each seed
+has a round of its own, in whose middle the scenario has the fault.
+"""
+
+import ctypes
+import errno
+import fcntl
+import mmap
+import os
+import select
+import socket
+import struct
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from random import Random
+
+BLOCK = 4096
+# The seconds of a round, and those after which its fault begins.
+ROUND, FAULT_AT = 10, 2
+# A call that takes so many seconds has waited for the device.
+WAITED = 0.4
+LIBC = ctypes.CDLL(None, use_errno=True)
+Begin = Callable[[], object]
+
+
+def result(call: Callable[..., object], *arguments: object) -> object:
+    try:
+        return call(*arguments)
+    except OSError as error:
+        return errno.errorcode[error.errno or 0]
+
+
+def c_call(name: str, *arguments: int) -> int:
+    if getattr(LIBC, name)(*map(ctypes.c_long, arguments)) < 0:
+        raise OSError(ctypes.get_errno(), name)
+    return 0
+
+
+def free_blocks(seed: int) -> int:
+    return Random(seed).choice([0, 1, 2, 3, 5, 8])
+
+
+def writes(fd: int, source: int, data: memoryview, at: int) -> dict[str, Callable[[], int]]:
+    """Every form of a write. Those without a position use that of the descriptor."""
+    middle = len(data) // 1024 * 512
+    parts = [data[:middle], data[middle:]]
+    return {
+        "write": partial(os.write, fd, data),
+        "writev": partial(os.writev, fd, parts),
+        "pwrite": partial(os.pwrite, fd, data, at),
+        "pwritev": partial(os.pwritev, fd, parts, at),
+        "RWF_APPEND": partial(os.pwritev, fd, parts, -1, os.RWF_APPEND),
+        "RWF_DSYNC": partial(os.pwritev, fd, parts, -1, os.RWF_DSYNC),
+        "RWF_SYNC": partial(os.pwritev, fd, parts, at, os.RWF_SYNC),
+        "sendfile": partial(os.sendfile, fd, source, 0, len(data)),
+        "copy_file_range": partial(os.copy_file_range, source, fd, len(data), 0, at),
+    }
+
+
+def state(fd: int) -> str:
+    return f"position {os.lseek(fd, 0, os.SEEK_CUR)}, length {os.fstat(fd).st_size}"
+
+
+def space(seed: int, begin: Begin, has_folders: bool = False) -> Iterator[str]:
+    """Writes, holes, links and removals, before and on a full disk. Folders and zeroed ranges need ext4."""
+    draws, files = Random(seed), list[int]()
+    Path("source").write_bytes(b"s" * 5 * BLOCK)
+    source = os.open("source", os.O_RDONLY)
+    for step in range(60):
+        if step == 15:
+            begin()
+        name, other, unit = draws.choice("abc"), draws.choice("abc"), draws.choice([1, 512, BLOCK])
+        at, length = draws.randrange(6 * BLOCK) // unit * unit, draws.randrange(4 * BLOCK) // unit * unit
+        if not files or draws.random() < 0.15:
+            flags = draws.choice([0, 0, os.O_APPEND, os.O_TRUNC, os.O_DSYNC, os.O_TMPFILE])
+            name, flags = (".", flags) if flags == os.O_TMPFILE else (name, flags | os.O_CREAT)
+            files.append(os.open(name, os.O_RDWR | flags))
+            yield f"open {name} {flags:o} as file {len(files) - 1}"
+            continue
+        index = draws.randrange(len(files))
+        fd = files[index]
+        modes = {"fallocate": 0, "fallocate KEEP_SIZE": 1, "fallocate PUNCH_HOLE": 3} | ({"fallocate ZERO_RANGE": 16} if has_folders else {})
+        calls: dict[str, Callable[[], object]] = {
+            **writes(fd, source, memoryview(bytes([step + 1]) * length), at),
+            **{call: partial(c_call, "fallocate", fd, mode, at, length) for call, mode in modes.items()},
+            "ftruncate": partial(os.ftruncate, fd, at),
+            "close": partial(os.close, fd),
+            f"truncate {name}": partial(os.truncate, name, at),
+            f"unlink {name}": partial(os.unlink, name),
+            f"link {name} {other}": partial(os.link, name, other),
+            f"rename {name} {other}": partial(os.rename, name, other),
+            **({"mkdir": partial(os.mkdir, "d"), "rmdir": partial(os.rmdir, "d")} if has_folders else {}),
+        }
+        call = draws.choice(list(calls))
+        got = result(calls[call])
+        if call == "close":
+            files.pop(index)
+            fd = source
+        elif call in modes and got == "ENOSPC":
+            # File systems differ in how much of a failed allocation they keep.
+            os.ftruncate(fd, 0)
+        free = [os.statvfs(place).f_bavail for place in (".", fd)] if step >= 15 else ""
+        contents = sum(os.pread(fd, 1 << 20, 0))
+        yield f"{call} with file {index}, {length} bytes at {at}: {got}, {state(fd)}, sum {contents}, free {free}"
+    for fd in [source, *files]:
+        os.close(fd)
+
+
+FLAGS = {"none": 0, "O_DSYNC": os.O_DSYNC, "O_SYNC": os.O_SYNC, "O_DIRECT": os.O_DIRECT, "O_DIRECT O_DSYNC": os.O_DIRECT | os.O_DSYNC}
+SYNCS = ["fsync", "fdatasync", "syncfs", "MS_SYNC", "MS_ASYNC", "sync_file_range 2", "sync_file_range 6", "sync_file_range 7"]
+
+
+def sync_case(seed: int) -> tuple[str, str, str, str]:
+    """The fault, the flags of the file, the way by which the caller gets its descriptor, and the call."""
+    draws = Random(seed)
+    fault, route = draws.choice(["fail", "slow", "stall"]), draws.choice(["open", "dup", "fork", "exec", "SCM_RIGHTS", "F_SETFL"])
+    if draws.random() < 0.35:
+        return fault, "none", route.replace("exec", "fork"), draws.choice(SYNCS)
+    flags, call = draws.choice(list(FLAGS)), draws.choice(list(writes(0, 0, memoryview(b""), 0)))
+    return (fault, flags.removeprefix("O_DIRECT ").replace("O_DIRECT", "O_SYNC"), route, "write") if route == "exec" else (fault, flags, route, call)
+
+
+def syncs(seed: int, begin: Begin) -> Iterator[str]:
+    """One call on a disk whose device is slow, stalled or broken."""
+    fault, flags, route, call = sync_case(seed)
+    for name in ("source", "file"):
+        Path(name).write_bytes(b"s" * 4 * BLOCK)
+    source, fd = os.open("source", os.O_RDONLY), os.open("file", os.O_RDWR | (0 if route == "F_SETFL" else FLAGS[flags]))
+    c_call("syncfs", fd)
+    if route == "dup":
+        fd = os.dup(fd)
+    elif route == "F_SETFL":
+        fcntl.fcntl(fd, fcntl.F_SETFL, FLAGS[flags])
+    elif route == "SCM_RIGHTS":
+        sender, receiver = socket.socketpair()
+        socket.send_fds(sender, [b"x"], [fd])
+        fd = socket.recv_fds(receiver, 1, 1)[1][0]
+    address = ctypes.addressof(ctypes.c_char.from_buffer(mapping := mmap.mmap(fd, BLOCK))) if call.startswith("MS_") else 0
+    calls: dict[str, Callable[[], object]] = {
+        # `O_DIRECT` needs a buffer that begins at a page.
+        **writes(fd, source, memoryview(mmap.mmap(-1, BLOCK)), BLOCK),
+        **{name: partial(c_call, name, fd) for name in SYNCS[:3]},
+        **{f"sync_file_range {how}": partial(c_call, "sync_file_range", fd, 0, 0, how) for how in (2, 6, 7)},
+        "MS_ASYNC": partial(c_call, "msync", address, BLOCK, 1),
+        "MS_SYNC": partial(c_call, "msync", address, BLOCK, 4),
+    }
+    begin()
+    if address:
+        mapping[0] = 1
+    elif call in SYNCS:
+        os.write(fd, b"x")
+    began = time.monotonic()
+    if route == "exec":
+        got: object = subprocess.run(["sh", "-c", "printf x"], stdout=fd, stderr=subprocess.DEVNULL, check=False).returncode
+    elif route == "fork":
+        reader, writer = os.pipe()
+        if not os.fork():
+            os._exit(os.write(writer, str(result(calls[call])).encode()))
+        os.wait()
+        got = os.read(reader, 99).decode()
+    else:
+        got = result(calls[call])
+    yield f"{fault}, flags {flags}, {route}, {call}: {got}, {'waits' if time.monotonic() - began > WAITED else 'at once'}, {state(fd)}"
+
+
+NUMBERS = [-1, 0, 1, 2, 100, 127, 128, 5000, 32_767, 32_768, 100_000]
+NAMES = """SO_ACCEPTCONN SO_BROADCAST SO_DOMAIN SO_DONTROUTE SO_ERROR SO_KEEPALIVE SO_LINGER SO_OOBINLINE SO_PROTOCOL SO_RCVBUF SO_RCVLOWAT
+    SO_RCVTIMEO SO_REUSEADDR SO_SNDBUF SO_SNDLOWAT SO_SNDTIMEO SO_TYPE TCP_CORK TCP_KEEPCNT TCP_KEEPIDLE TCP_KEEPINTVL TCP_NODELAY TCP_SYNCNT
+    TCP_USER_TIMEOUT IP_TTL SO_UNKNOWN TCP_UNKNOWN IP_UNKNOWN""".split()
+
+
+def options(seed: int, _: Begin) -> Iterator[str]:
+    """Sets and reads options, also through a listener, and then reads with a low-water mark."""
+    draws = Random(seed)
+    kind = draws.choice(["tcp", "tcp", "udp", "unix"])
+    own = socket.socket(socket.AF_UNIX if kind == "unix" else socket.AF_INET, socket.SOCK_DGRAM if kind == "udp" else socket.SOCK_STREAM)
+    # The sizes of a new socket are settings of the computer.
+    for size in (socket.SO_RCVBUF, socket.SO_SNDBUF):
+        own.setsockopt(socket.SOL_SOCKET, size, 100_000)
+    for step in range(40):
+        if step == 30 and kind == "tcp":
+            own.bind(("127.0.0.1", 0))
+            own.listen()
+            client = socket.create_connection(own.getsockname())
+            own = own.accept()[0]
+        name, number = draws.choice(NAMES), draws.choice(NUMBERS)
+        option = {"SO": socket.SOL_SOCKET, "TCP": socket.SOL_TCP, "IP": socket.SOL_IP}[name.split("_")[0]], getattr(socket, name, 999)
+        value = struct.pack("i", number)
+        if name.endswith("TIMEO"):
+            value = struct.pack("qq", number, draws.choice([0, 500_000, 1_000_000]))
+        elif name == "SO_LINGER":
+            value = struct.pack("ii", number or 1, draws.choice([0, 5]))
+        elif name.endswith("BUF"):
+            value = struct.pack("i", abs(number))
+        elif name == "SO_RCVLOWAT":
+            value = struct.pack("i", abs(number) % 1000)
+        if draws.random() < 0.6:
+            value = value[:2] if draws.random() < 0.1 and not name.startswith("IP") else value
+            yield f"{kind} set {name} {value!r}: {result(own.setsockopt, *option, value)}"
+        yield f"{kind} get {name}: {result(own.getsockopt, *option, 64)!r}"
+    if kind == "tcp":
+        own.setblocking(False)
+        own.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, mark := draws.randrange(1, 200))
+        sent = client.send(bytes(draws.randrange(1, 200)))
+        yield f"{sent} bytes with a mark of {mark}: readable {bool(select.select([own], [], [], 0.05)[0])}, {len(own.recv(999))} read"
+
+
+def main() -> None:
+    kind, results, *seeds = sys.argv[1:]
+    draw = {"options": options, "space": space, "space-ext4": partial(space, has_folders=True), "syncs": syncs}[kind]
+    began, folder = time.monotonic(), Path(os.environ["TMPDIR"])
+
+    def begin(index: int) -> None:
+        if command := os.environ.get("FAULT"):
+            subprocess.run(["sh", "-ec", command], check=True)
+        else:
+            time.sleep(began + index * ROUND + FAULT_AT + 0.5 - time.monotonic())
+
+    lines = []
+    for index, seed in enumerate(seeds):
+        time.sleep(max(0, began + index * ROUND - time.monotonic()))
+        (folder / seed).mkdir()
+        os.chdir(folder / seed)
+        lines += [f"seed {seed}: {line}\n" for line in draw(int(seed), partial(begin, index))]  # type: ignore[operator]
+    Path(results).write_text("".join(lines))
+
+
+if __name__ == "__main__":
+    main()
