@@ -42,8 +42,8 @@ def c_call(name: str, *arguments: int) -> int:
     return 0
 
 
-def free_blocks(seed: int) -> int:
-    return Random(seed).choice([0, 1, 2, 3, 5, 8])
+def free_blocks(kind: str, seed: int) -> int:
+    return Random(seed).choice([0, 1, 2, 3, 5, 8]) if kind == "space" else 0
 
 
 def writes(fd: int, source: int, data: memoryview, at: int) -> dict[str, Callable[[], int]]:
@@ -67,44 +67,52 @@ def state(fd: int) -> str:
     return f"position {os.lseek(fd, 0, os.SEEK_CUR)}, length {os.fstat(fd).st_size}"
 
 
-def space(seed: int, begin: Begin, has_folders: bool = False) -> Iterator[str]:
-    """Writes, holes, links and removals, before and on a full disk. Folders and zeroed ranges need ext4."""
+def space(seed: int, begin: Begin, stays_full: bool = False) -> Iterator[str]:
+    """Writes, holes, links and removals, before and on a full disk.
+
+    ext4 also spends blocks on its own structures, so its counts can be compared only while no block is free.
+    """
     draws, files = Random(seed), list[int]()
     Path("source").write_bytes(b"s" * 5 * BLOCK)
     source = os.open("source", os.O_RDONLY)
     for step in range(60):
         if step == 15:
             begin()
+        frees = not stays_full or step < 15
         name, other, unit = draws.choice("abc"), draws.choice("abc"), draws.choice([1, 512, BLOCK])
         at, length = draws.randrange(6 * BLOCK) // unit * unit, draws.randrange(4 * BLOCK) // unit * unit
         if not files or draws.random() < 0.15:
-            flags = draws.choice([0, 0, os.O_APPEND, os.O_TRUNC, os.O_DSYNC, os.O_TMPFILE])
+            flags = draws.choice([0, 0, os.O_APPEND, os.O_TRUNC * frees, os.O_DSYNC, os.O_TMPFILE])
             name, flags = (".", flags) if flags == os.O_TMPFILE else (name, flags | os.O_CREAT)
             files.append(os.open(name, os.O_RDWR | flags))
             yield f"open {name} {flags:o} as file {len(files) - 1}"
             continue
         index = draws.randrange(len(files))
         fd = files[index]
-        modes = {"fallocate": 0, "fallocate KEEP_SIZE": 1, "fallocate PUNCH_HOLE": 3} | ({"fallocate ZERO_RANGE": 16} if has_folders else {})
+        modes = {"fallocate": 0, "fallocate KEEP_SIZE": 1}
         calls: dict[str, Callable[[], object]] = {
             **writes(fd, source, memoryview(bytes([step + 1]) * length), at),
             **{call: partial(c_call, "fallocate", fd, mode, at, length) for call, mode in modes.items()},
+            f"link {name} {other}": partial(os.link, name, other),
+        }
+        freeing: dict[str, Callable[[], object]] = {
+            "fallocate PUNCH_HOLE": partial(c_call, "fallocate", fd, 3, at, length),
             "ftruncate": partial(os.ftruncate, fd, at),
             "close": partial(os.close, fd),
             f"truncate {name}": partial(os.truncate, name, at),
             f"unlink {name}": partial(os.unlink, name),
-            f"link {name} {other}": partial(os.link, name, other),
             f"rename {name} {other}": partial(os.rename, name, other),
-            **({"mkdir": partial(os.mkdir, "d"), "rmdir": partial(os.rmdir, "d")} if has_folders else {}),
         }
+        calls |= freeing if frees else {"mkdir": partial(os.mkdir, name * 2), "grow": partial(os.ftruncate, fd, os.fstat(fd).st_size + 1 + at)}
         call = draws.choice(list(calls))
         got = result(calls[call])
         if call == "close":
             files.pop(index)
             fd = source
-        elif call in modes and got == "ENOSPC":
+        elif call in modes and got == "ENOSPC" and stays_full:
             # File systems differ in how much of a failed allocation they keep.
-            os.ftruncate(fd, 0)
+            yield f"{call} with file {index}, {length} bytes at {at}: {got}"
+            break
         free = [os.statvfs(place).f_bavail for place in (".", fd)] if step >= 15 else ""
         contents = sum(os.pread(fd, 1 << 20, 0))
         yield f"{call} with file {index}, {length} bytes at {at}: {got}, {state(fd)}, sum {contents}, free {free}"
@@ -213,7 +221,7 @@ def options(seed: int, _: Begin) -> Iterator[str]:
 
 def main() -> None:
     kind, results, *seeds = sys.argv[1:]
-    draw = {"options": options, "space": space, "space-ext4": partial(space, has_folders=True), "syncs": syncs}[kind]
+    kinds: dict[str, Callable[[int, Begin], Iterator[str]]] = {"options": options, "space": space, "full": partial(space, stays_full=True), "syncs": syncs}
     began, folder = time.monotonic(), Path(os.environ["TMPDIR"])
 
     def begin(index: int) -> None:
@@ -227,7 +235,7 @@ def main() -> None:
         time.sleep(max(0, began + index * ROUND - time.monotonic()))
         (folder / seed).mkdir()
         os.chdir(folder / seed)
-        lines += [f"seed {seed}: {line}\n" for line in draw(int(seed), partial(begin, index))]  # type: ignore[operator]
+        lines += [f"seed {seed}: {line}\n" for line in kinds[kind](int(seed), partial(begin, index))]
     Path(results).write_text("".join(lines))
 
 

@@ -3,8 +3,8 @@
 | Kind | Calls | On Linux |
 |---|---|---|
 | options | socket options | a network namespace |
-| space | a full disk | tmpfs |
-| space-ext4 | the same with folders | ext4 |
+| space | a disk with a few free blocks | tmpfs |
+| full | a disk without a free block | ext4 |
 | syncs | syncs and synchronous writes on a slow, stalled or broken device | ext4, whose image is frozen or cannot be written |
 
 The last two need root and loop devices, and `syncs` needs an idle computer.
@@ -23,12 +23,14 @@ from caller import BLOCK, FAULT_AT, ROUND, WAITED, free_blocks, sync_case
 TRIBUNAL, WORK = (Path(one).resolve() for one in sys.argv[1:3])
 CALLER = [sys.executable, "-S", str(Path(__file__).with_name("caller.py").resolve())]
 EXT4 = "mkfs.ext4 -qF -b 4096 -m 0 -O ^has_journal -E lazy_itable_init=0 -e continue"
+# Write-back returns the blocks that ext4 has reserved, and the filler's own extents need some.
+FILL_EXT4 = "sync -f .; for n in 1 2 3; do fallocate -l 16M ../filler$n 2>/dev/null || sync -f .; done"
 IMAGE = WORK / "outer/image"
 
 
 def fault_in_simulator(kind: str, seed: int) -> str:
     if kind != "syncs":
-        return f'full_disk = {{ broker = "app:a", free = {free_blocks(seed) * BLOCK} }}'
+        return f'full_disk = {{ broker = "app:a", free = {free_blocks(kind, seed) * BLOCK} }}'
     fault, flags, *_ = sync_case(seed)
     # A broken device fails a direct write itself, and any other at its sync.
     return {
@@ -54,11 +56,11 @@ def simulated(kind: str, seeds: range) -> list[str]:
 def on_linux(kind: str, seed: int) -> list[str]:
     """The mounts end with the namespace."""
     prepare = "mount -t tmpfs -o size=4m disk disk"
-    fault = f"fallocate -l $((($(stat -fc %a .) - {free_blocks(seed)}) * {BLOCK})) ../filler"
+    fault = f"fallocate -l $((($(stat -fc %a .) - {free_blocks(kind, seed)}) * {BLOCK})) ../filler"
     if kind == "options":
         prepare = "ip link set lo up"
-    elif kind == "space-ext4":
-        prepare = f"truncate -s 16M image; {EXT4} image; mount image disk"
+    elif kind == "full":
+        prepare, fault = f"truncate -s 16M image; {EXT4} image; mount image disk", FILL_EXT4
     elif kind == "syncs":
         prepare = f"truncate -s 32M image; {EXT4} image; mount image outer; truncate -s 16M {IMAGE}; {EXT4} {IMAGE}; mount {IMAGE} disk"
         stall = f"fsfreeze -f {IMAGE.parent}; (sleep {2 * WAITED}; fsfreeze -u {IMAGE.parent}) &"

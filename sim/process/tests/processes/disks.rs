@@ -69,6 +69,8 @@ fn each_operation_can_fail_once() {
         (DiskOp::Remove, "rm a"),
         (DiskOp::Rename, "mv a b"),
         (DiskOp::Sync, "sync a"),
+        (DiskOp::Sync, "sync -f a"),
+        (DiskOp::Sync, "printf 2 | dd of=a oflag=dsync"),
         (DiskOp::Truncate, "truncate -s 0 a"),
     ];
     for (op, command) in operations {
@@ -90,20 +92,32 @@ fn a_later_sync_does_not_save_the_data_of_a_failed_one() {
 }
 
 #[test]
-fn a_full_disk_takes_writes_again_when_a_file_is_removed() {
-    let script = "printf 1234 > a; sleep 1; printf 12 > b; printf 3 >> b; rm a; printf 4 >> b";
-    assert_eq!(contents(&with_fault(Fault::DiskCapacity { node: NODE, bytes: Some(2) }, script)), "b=124");
+fn a_full_disk_takes_what_fits_its_free_blocks() {
+    for (script, length) in [
+        ("printf %5000s >> b", 4_096),
+        ("printf 1 > c; printf 1 >> b", 0),
+        ("mkdir d; printf 1 >> b", 0),
+        ("printf %5000s >> b; rm a; printf 1 >> b", 4_097),
+        ("ln a c; rm a; printf %5000s >> b", 4_096),
+        ("exec 3< a; rm a; printf %5000s >> b; exec 3<&-; printf 1 >> b", 4_097),
+    ] {
+        let fault = Fault::DiskCapacity { node: NODE, bytes: Some(4_096) };
+        let run = with_fault(fault, &format!("printf 1 > a; sleep 1; {script}"));
+        assert_eq!(fs::metadata(run.folder.path().join("disk/b")).unwrap().len(), length, "{script}");
+    }
 }
 
 #[test]
 fn syncs_wait_for_a_slow_or_stalled_disk() {
-    let script = "printf 1 > a; sleep 1; sync a; date +%s";
+    for sync in ["sync a", "sync -f a", "sync", "printf 2 | dd of=a oflag=sync status=none"] {
+    let script = &format!("printf 1 > a; sleep 1; {sync}; date +%s");
     let slow = with_fault(Fault::SyncLatency { node: NODE, percent: 1_000_000 }, script);
     assert!((6..=51).contains(&slow.output.trim().parse().unwrap()), "{}", slow.output);
     let mut stalled = with_fault(Fault::DiskStall { node: NODE, stalled: true }, script);
     stalled.apply(Fault::DiskStall { node: NODE, stalled: false });
     stalled.finish();
     assert_eq!(stalled.output, "60\n");
+    }
 }
 
 #[test]

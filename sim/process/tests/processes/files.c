@@ -7,9 +7,11 @@
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/uio.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define IS(word) (!strcmp(call, word))
+#define BEGINS(word) (!strncmp(call, word, strlen(word)))
 
 static long perform(char *call, char *name, char *other, off_t start, size_t length, int byte) {
     static char bytes[1 << 16];
@@ -23,8 +25,10 @@ static long perform(char *call, char *name, char *other, off_t start, size_t len
     if IS("truncate") return truncate(name, start);
     if IS("unlink") return unlink(name);
     if IS("wait") return sleep(byte);
-    int flags = IS("append") ? O_APPEND : IS("create") ? O_CREAT : IS("O_DSYNC") ? O_DSYNC : IS("O_SYNC") ? O_SYNC : IS("O_TRUNC") ? O_TRUNC : 0;
-    int fd = open(name, O_RDWR | flags, 0600);
+    int flags = BEGINS("append") ? O_APPEND : IS("create") ? O_CREAT : IS("O_TRUNC") ? O_TRUNC : 0;
+    int fd = open(name, O_RDWR | flags | (strstr(call, "O_DSYNC") ? O_DSYNC : strstr(call, "O_SYNC") ? O_SYNC : 0), 0600), status;
+    if BEGINS("dup") fd = dup(fd);
+    if BEGINS("fork") return fork() ? (wait(&status), -status) : (_exit(pwrite(fd, bytes, length, start) < 0), 0);
     if (IS("create") || IS("O_TRUNC")) return fd;
     // The test injects the fault when it sees this mark.
     if IS("failed-fsync") return write(1, "!", 1), usleep(200000), fsync(fd) ? 0 : -1;
@@ -35,7 +39,7 @@ static long perform(char *call, char *name, char *other, off_t start, size_t len
     if IS("punch") return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, start, length);
     if IS("pwrite") return pwrite(fd, bytes, length, start);
     if IS("pwritev2-append") return pwritev2(fd, parts, 2, 0, RWF_APPEND);
-    if IS("RWF_DSYNC") return pwritev2(fd, parts, 2, start, RWF_DSYNC);
+    if BEGINS("RWF_") return pwritev2(fd, parts, 2, start, IS("RWF_SYNC") ? RWF_SYNC : RWF_DSYNC);
     if IS("sync_file_range") return sync_file_range(fd, start, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     if IS("syncfs") return syncfs(fd);
     if (strstr(call, "map")) {
@@ -44,13 +48,13 @@ static long perform(char *call, char *name, char *other, off_t start, size_t len
         memset(memory + inside, byte, length);
         return msync(memory, size, strstr(call, "MS_SYNC") ? MS_SYNC : MS_ASYNC) | munmap(memory, size);
     }
-    if (IS("copy_file_range") || IS("sendfile")) {
+    if (IS("copy_file_range") || BEGINS("sendfile")) {
         int from = open("source", O_RDWR | O_CREAT | O_TRUNC, 0600);
         pwrite(from, bytes, length, 0);
-        return IS("sendfile") ? lseek(fd, start, SEEK_SET), sendfile(fd, from, 0, length) : copy_file_range(from, 0, fd, &start, 1 << 30, 0);
+        return BEGINS("sendfile") ? lseek(fd, start, SEEK_SET), sendfile(fd, from, 0, length) : copy_file_range(from, 0, fd, &start, 1 << 30, 0);
     }
     lseek(fd, start, SEEK_SET);
-    return IS("writev") ? writev(fd, parts, 2) : write(fd, bytes, length);
+    return BEGINS("writev") ? writev(fd, parts, 2) : write(fd, bytes, length);
 }
 
 int main(int count, char **steps) {

@@ -16,7 +16,8 @@ use crate::run::{Run, SECOND, compile};
 const SIMULATED_ONLY: &str = "failed-fsync wait ";
 const CALLS: &str = "failed-fsync wait append copy_file_range exchange fallocate fdatasync fsync fsync-folder ftruncate link \
     mmap-MS_ASYNC mmap-MS_SYNC mremap-MS_SYNC O_DSYNC O_SYNC O_TRUNC punch pwrite pwritev2-append rename RWF_DSYNC sendfile \
-    sync_file_range syncfs truncate unlink write writev";
+    sync_file_range syncfs truncate unlink write writev \
+    append-O_DSYNC dup-O_SYNC fork-O_DSYNC RWF_SYNC sendfile-O_SYNC writev-O_DSYNC";
 const DAMAGE: [&str; 4] = ["a lost write", "a torn write", "an empty file", "an old name"];
 
 fn check_simulated(seeds: std::ops::Range<u64>) {

@@ -71,13 +71,49 @@ fn bytes_outlast_a_cut_and_lost_packets_in_order() {
     pair.streams.shut_down(own);
     assert!(pair.wait(60_000).read(own.peer()).is_empty());
     pair.apply(heal(0, 1, true));
+    // The retransmissions come after 102 s and 205 s.
     pair.streams.set_losses(node(1), 100, false);
-    assert!(pair.wait(1_000).read(own.peer()).is_empty());
+    assert!(pair.wait(50_000).read(own.peer()).is_empty());
     pair.streams.set_losses(node(1), 0, false);
-    assert_eq!(pair.wait(700).read(own.peer()), Vec::from_iter(0..100));
+    assert_eq!(pair.wait(100_000).read(own.peer()), Vec::from_iter(0..100));
     assert_eq!(pair.streams.state(own.peer()), Ended);
     pair.streams.write(own.peer(), vec![7]);
     assert_eq!(pair.wait(10).read(own), [7]);
+}
+
+#[test]
+fn held_bytes_wait_for_the_next_retransmission() {
+    // A cut of only the way back lets the first byte through, and then holds the second.
+    for (from, to, early) in [(0, 1, vec![]), (1, 0, vec![1])] {
+        for (lasts, arrives) in [(1_000, 1_600), (5_000, 6_400), (30_000, 51_200)] {
+            let mut pair @ Pair { own, .. } = Pair::new();
+            pair.apply(cut(from, to, false));
+            pair.streams.write(own, vec![1]);
+            pair.wait(500).write(own, vec![2]);
+            pair.wait(lasts - 500);
+            pair.apply(heal(from, to, false));
+            assert_eq!(pair.wait(arrives - lasts).read(own.peer()), early);
+            assert_eq!(pair.wait(arrives / 100).read(own.peer()).last(), Some(&2));
+        }
+    }
+}
+
+#[test]
+fn a_connection_can_time_out_after_its_cut_has_healed() {
+    // The user timeout ends before the retransmission at 6.4 s, and a closed socket gets none after 102 s.
+    for (user, lasts) in [(Some(Span::from_secs(5)), 4_000), (None, 60_000)] {
+        let (mut pair @ Pair { own, .. }, mut timeouts) = (Pair::new(), TcpTimeouts::default());
+        timeouts.user = user;
+        pair.streams.set_timeouts(own, timeouts);
+        pair.apply(cut(0, 1, true));
+        pair.streams.write(own, vec![1]);
+        if user.is_none() {
+            pair.streams.close(own);
+        }
+        pair.wait(lasts);
+        pair.apply(heal(0, 1, true));
+        assert!(pair.wait(200_000).read(own.peer()).is_empty());
+    }
 }
 
 #[test]
@@ -110,11 +146,15 @@ fn a_receiver_that_does_not_read_stops_its_sender_and_resets_when_it_closes() {
 }
 
 #[test]
-fn an_unanswered_attempt_ends_after_127_seconds() {
-    let mut pair = Pair::new();
-    pair.apply(cut(0, 1, true));
-    let own = pair.streams.connect(node(0), pair.streams.address(node(1)));
-    assert_eq!([126_999, 1].map(|millis| pair.wait(millis).state(own)), [Opening, TimedOut]);
+fn an_unanswered_attempt_ends_with_its_retries() {
+    for (retries, millis) in [(None, 127_000), (Some(2), 7_000)] {
+        let (mut pair, mut timeouts) = (Pair::new(), TcpTimeouts::default());
+        pair.apply(cut(0, 1, true));
+        let own = pair.streams.connect(node(0), pair.streams.address(node(1)));
+        timeouts.syn_retries = retries;
+        pair.streams.set_timeouts(own, timeouts);
+        assert_eq!([millis - 1, 1].map(|millis| pair.wait(millis).state(own)), [Opening, TimedOut]);
+    }
 }
 
 #[test]

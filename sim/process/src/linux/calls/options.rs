@@ -69,6 +69,7 @@ options! {
     SOL_SOCKET: SO_BUSY_POLL SO_MARK SO_PRIORITY => Number(ANY, 0), Hint;
     SOL_SOCKET: SO_PASSCRED SO_TIMESTAMP SO_TIMESTAMPNS => Flag, Missing;
     SOL_SOCKET: SO_PEEK_OFF => Number(ANY, -1), Missing;
+    SOL_SOCKET: SO_BINDTODEVICE => Unchecked, Missing;
     SOL_TCP: TCP_CORK => Flag, Acts;
     SOL_TCP: TCP_KEEPCNT => Number(1..=127, 9), Acts;
     SOL_TCP: TCP_KEEPIDLE => Number(1..=32_767, 7_200), Acts;
@@ -201,7 +202,7 @@ fn checked(option: (i32, i32), value: Value, mut given: Vec<u8>) -> Result<Vec<u
     let number = given.first_chunk().map(|bytes| i32::from_ne_bytes(*bytes)).ok_or(Fails(EINVAL));
     let kept = match value {
         Value::Unchecked => return Ok(given),
-        Value::ReadOnly => return number.and(Err(Fails(ENOPROTOOPT))),
+        Value::ReadOnly => return Err(Fails(ENOPROTOOPT)),
         Value::Structure(length) if given.len() < length => return Err(Fails(EINVAL)),
         Value::Structure(length) => {
             if option.1 == SO_LINGER {
@@ -228,6 +229,10 @@ impl Processes {
     pub(in crate::linux) fn setsockopt(&mut self, fd: i32, option: (i32, i32), (value, length): Buffer) -> Reply {
         let given = self.load(value, u64::from(length as u32).min(256))?;
         let (id, endpoint) = self.endpoint_of(fd)?;
+        let has_level = option.0 == SOL_SOCKET || option.0 == SOL_TCP && endpoint.is_tcp();
+        if has_level && given.len() < size_of::<c_int>() && !matches!(option, (SOL_SOCKET, SO_BINDTODEVICE) | (SOL_TCP, TCP_CONGESTION | TCP_ULP)) {
+            return Err(Fails(EINVAL));
+        }
         let (name, value, treatment) = endpoint.describe(option, true)?;
         let kept = checked(option, value, given)?;
         let (is_on, is_watched) = (kept.iter().any(|byte| *byte != 0), endpoint.is_watched);

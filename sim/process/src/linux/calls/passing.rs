@@ -59,7 +59,7 @@ impl Processes {
                 File::options().read(true).custom_flags(libc::O_PATH).open(self.seen_from_here(fd as u64, &[]))?;
             self.objects
                 .sent_files
-                .insert(object, (file.into(), offset, flags & (libc::O_ACCMODE | libc::O_APPEND | libc::O_SYNC)));
+                .insert(object, (file.into(), offset, flags & (libc::O_ACCMODE | libc::O_APPEND | libc::O_DIRECT | libc::O_SYNC)));
         }
         Ok(())
     }

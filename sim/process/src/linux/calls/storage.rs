@@ -273,12 +273,15 @@ impl Processes {
         if [to.0, from.0].iter().any(|fd| self.simulated(*fd as i32).is_some()) {
             return self.free(Err(Fails(libc::EINVAL)));
         }
-        self.write_and_sync(to.0 as i32, false, |all| all.copy(to, from, count))
+        self.write_and_sync(to.0 as i32, to.1 == 0, |all| all.copy(to, from, count))
     }
 
     fn copy(&mut self, to: (u64, u64), from: (u64, u64), count: u64) -> Result<Range<u64>, Halt> {
         self.attempt_read(from.0 as i32)?;
-        let Some(file) = self.file_to_change(to.0 as i32) else { return Ok(0..self.pass()?) };
+        let file = self.file_to_change(to.0 as i32);
+        // Linux refuses to copy to a file with `O_APPEND`.
+        let appends = |(_, flags): (u64, i32)| flags & libc::O_APPEND != 0;
+        let Some(file) = file.filter(|_| !self.offset_and_flags(to.0 as i32).is_some_and(appends)) else { return Ok(0..self.pass()?) };
         let [target, source] = [to, from].map(|(fd, address)| match address {
             0 => Ok(self.offset_and_flags(fd as i32).ok_or(Fails(libc::EBADF))?.0),
             _ => self.load(address, 8).map(|bytes| word(&bytes, 0)),
