@@ -38,7 +38,7 @@ def report(command):
         for line in child.stdout:
             while True:
                 with contextlib.suppress(OSError):
-                    file.write(line)
+                    file.write(line.ljust(SIZE))
                     os.fsync(file)
                     break
                 time.sleep(0.1)

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tribunal_contract::NodeId;
-use tribunal_sim::streams::{StreamEnd, StreamState};
+use tribunal_sim::streams::{StreamEnd, StreamState, TcpTimeouts};
 
 use crate::Hosts;
 
@@ -30,6 +30,11 @@ impl Hosts {
         CURRENT.set(Rc::downgrade(&hosts));
         hosts
     }
+
+    /// Whether a connection of this thread's hosts still waits for TCP's retransmission timer, although its cut has healed.
+    pub fn are_backing_off() -> bool {
+        with(|hosts| hosts.streams.is_backing_off()).unwrap_or(false)
+    }
 }
 
 /// Dropping it closes the connection, or refuses the attempt to make it.
@@ -46,7 +51,12 @@ impl Connection {
     }
 
     pub fn accept(&self) {
-        _ = with(|hosts| hosts.streams.accept(self.end));
+        let mut options = TcpTimeouts::default();
+        options.follows_network = true;
+        _ = with(|hosts| {
+            hosts.streams.accept(self.end);
+            hosts.streams.set_timeouts(self.end, options);
+        });
     }
 
     /// Connects a node to a port of a broker.

@@ -13,10 +13,10 @@
 //! | clock readings without a system call | `linux/shared_page.rs` |
 //! | the calls that need no stop | `linux/shortcuts.rs` |
 //! | threads, child processes and signals | `linux/calls/processes.rs`, `linux/calls/signals.rs`, `linux/calls/futex.rs` |
-//! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/poll.rs` |
+//! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/options.rs`, `linux/calls/poll.rs` |
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |
 //! | the file system of a container; brokers that a test starts itself | `linux/private_root.rs`, `linux/embedded_kafka.rs` |
-//! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk/mod.rs`, `linux/calls/storage.rs` |
+//! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk/mod.rs`, `linux/calls/storage.rs`, `linux/calls/syncs.rs` |
 //! | pausing a program at a send or a write | `effect.rs`, `linux/calls/effects.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | starting any program from an image | `linux/images/mod.rs`, `linux/early_starts.rs` |

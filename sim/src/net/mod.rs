@@ -13,6 +13,7 @@
 //! | half-open | one end is gone, and the other notices when it sends, or later | survive |
 //!
 //! The model covers the behaviour of TCP that a process can see. Bytes that do not get through are held and sent again.
+//! With Linux's timeouts, that waits for a timer that doubles.
 //! A sender gives the connection up if acknowledgements stay away for too long. The host of a process that dies closes
 //! the connections of the process. A host that loses power sends no notice, and answers with resets once it is back.
 //!

@@ -208,6 +208,11 @@ impl Streams {
         self.end(end).is_acknowledged()
     }
 
+    /// Whether a connection that both owners still have waits for the retransmission timer after a cut.
+    pub fn is_backing_off(&self) -> bool {
+        self.connections.values().any(|connection| connection.is_backing_off())
+    }
+
     /// The node of an end.
     pub fn node(&self, end: StreamEnd) -> NodeId {
         self.end(end).address.node

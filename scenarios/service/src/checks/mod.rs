@@ -224,6 +224,8 @@ impl Service {
                 (context.cluster.views(QUIET_UNSURE), brokers, is_busy, run.is_healed(), context.cluster.log())
             });
             let (views, brokers, is_busy, is_healed, log) = look.await;
+            // A cut is not over for a connection until its next retransmission, which may take as long as the cut did.
+            let is_healed = is_healed && (self.has_chosen_within || !tribunal_hosts::Hosts::are_backing_off());
             // The last look may be long ago, and the faults have lasted until now.
             let had_faults = std::mem::replace(&mut has_faults, !is_healed && clock::is_simulated());
             let (views, is_busy, is_healed) =

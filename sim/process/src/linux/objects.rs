@@ -311,8 +311,10 @@ impl Objects {
             (_, Peer::None) => POLLOUT | POLLHUP,
             (family, _) => {
                 let is_over = endpoint.has_ended && endpoint.is_shut || is_gone && family == Family::Unix;
-                when(has_bytes && (family == Family::Unix || endpoint.received.len() >= endpoint.low_water_mark()), POLLIN)
-                    | when(endpoint.has_ended, POLLIN | POLLRDHUP)
+                when(
+                    has_bytes && (family == Family::Unix || endpoint.received.len() >= endpoint.low_water_mark()),
+                    POLLIN,
+                ) | when(endpoint.has_ended, POLLIN | POLLRDHUP)
                     | when(has_space, POLLOUT)
                     | when(is_over, POLLHUP)
                     | when(endpoint.error != 0, POLLERR | POLLHUP)

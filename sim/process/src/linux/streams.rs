@@ -102,7 +102,8 @@ impl Processes {
         let from = self.trees[caller.tree.0].host.filter(|_| !Address::Inet(own).is_local());
         source.set_ip(*from.and_then(|from| self.routes.of_hosts.get(&from)).unwrap_or(&Ipv4Addr::LOCALHOST));
         let listener = self.listener(Some(host), own)?;
-        self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new())).map(Socket)
+        self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new()))
+            .map(Socket)
     }
 
     /// The state of a socket, unless it is closed. From now on [`Event::Sent`](crate::Event::Sent) also announces changes of that.

@@ -110,13 +110,13 @@ fn a_full_disk_takes_what_fits_its_free_blocks() {
 #[test]
 fn syncs_wait_for_a_slow_or_stalled_disk() {
     for sync in ["sync a", "sync -f a", "sync", "printf 2 | dd of=a oflag=sync status=none"] {
-    let script = &format!("printf 1 > a; sleep 1; {sync}; date +%s");
-    let slow = with_fault(Fault::SyncLatency { node: NODE, percent: 1_000_000 }, script);
-    assert!((6..=51).contains(&slow.output.trim().parse().unwrap()), "{}", slow.output);
-    let mut stalled = with_fault(Fault::DiskStall { node: NODE, stalled: true }, script);
-    stalled.apply(Fault::DiskStall { node: NODE, stalled: false });
-    stalled.finish();
-    assert_eq!(stalled.output, "60\n");
+        let script = &format!("printf 1 > a; sleep 1; {sync}; date +%s");
+        let slow = with_fault(Fault::SyncLatency { node: NODE, percent: 1_000_000 }, script);
+        assert!((6..=51).contains(&slow.output.trim().parse().unwrap()), "{}", slow.output);
+        let mut stalled = with_fault(Fault::DiskStall { node: NODE, stalled: true }, script);
+        stalled.apply(Fault::DiskStall { node: NODE, stalled: false });
+        stalled.finish();
+        assert_eq!(stalled.output, "60\n");
     }
 }
 

@@ -8,7 +8,9 @@ use std::collections::VecDeque;
 use tribunal_contract::{ConnId, NodeId, SortedMap, Span};
 
 use super::{Card, NodeAddress, StreamState, TcpTimeouts};
-use crate::net::link::{FIRST_SYN_TIMEOUT, Links, OF_STREAMS, next_retransmission, next_timeout, retransmission_timeout};
+use crate::net::link::{
+    FIRST_SYN_TIMEOUT, Links, OF_STREAMS, next_retransmission, next_timeout, retransmission_timeout,
+};
 use crate::{NetConfig, Seed};
 
 /// The bytes that one direction holds until its receiver reads them. Linux grows its buffers to about this size.
@@ -244,6 +246,11 @@ impl Connection {
         };
         self.due = self.ends.iter().flat_map(times).flatten().min().map(|at| at.max(around.now));
         std::mem::take(&mut self.has_news)
+    }
+
+    pub(super) fn is_backing_off(&self) -> bool {
+        self.ends.iter().all(|end| end.has_owner && !end.has_failed())
+            && self.ends.iter().any(|end| end.is_resent || end.is_stalled && end.misses_acknowledgement)
     }
 
     fn backs_off(&self, config: &NetConfig) -> bool {

@@ -1,6 +1,6 @@
 //! Cuts between nodes, what they hold back, and what a heal brings.
 
-use tribunal_sim::Fault;
+use tribunal_sim::{Fault, Range};
 
 use super::{cut, downs, heal, lab_connect, node, numbers};
 use crate::common::{Do, Lab, Saw};
@@ -25,6 +25,24 @@ fn a_heal_delivers_held_messages_in_order() {
     let seen = lab.take();
     assert_eq!(numbers(&seen, 1), [1, 2, 3, 4, 5]);
     assert!(downs(&seen).is_empty(), "the connection survives: {seen:?}");
+}
+
+#[test]
+fn with_linux_timeouts_held_messages_wait_for_the_next_retransmission() {
+    // A heal between two retransmissions changes nothing.
+    for (cuts, arrives) in [(&[1_000][..], 1_600), (&[30_000], 51_200), (&[14_000, 16_000], 51_200)] {
+        let mut lab = Lab::with(2, |config| config.net.tcp_timeout = Range::millis(900_000, 930_000));
+        let (conn, start) = (lab.connect(0, 1, 0), lab.now_micros());
+        lab.tell(0, Do::Send(conn, 1));
+        for &lasts in cuts {
+            lab.kernel.apply(cut(0, 1, true));
+            lab.run(lasts);
+            lab.kernel.apply(heal(0, 1, true));
+        }
+        lab.run(60_000);
+        let millis = (lab.take()[0].0 - start) / 1_000;
+        assert!((arrives..arrives + arrives / 50).contains(&millis), "{millis} ms after {cuts:?}");
+    }
 }
 
 #[test]

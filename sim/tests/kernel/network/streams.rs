@@ -93,7 +93,7 @@ fn held_bytes_wait_for_the_next_retransmission() {
             pair.wait(lasts - 500);
             pair.apply(heal(from, to, false));
             assert_eq!(pair.wait(arrives - lasts).read(own.peer()), early);
-            assert_eq!(pair.wait(arrives / 100).read(own.peer()).last(), Some(&2));
+            assert_eq!(pair.wait(arrives / 50).read(own.peer()).last(), Some(&2));
         }
     }
 }

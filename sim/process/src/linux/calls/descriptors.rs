@@ -296,7 +296,12 @@ impl Processes {
 
     /// Lets `call` read or write a real file, and notes its name and its data for the log. Returns the length, and the file
     /// if it is open for writing.
-    fn transfer(&mut self, fd: i32, buffers: &[Buffer], call: impl FnOnce(&mut Processes) -> Reply) -> Result<(u64, Option<FileId>), Halt> {
+    fn transfer(
+        &mut self,
+        fd: i32,
+        buffers: &[Buffer],
+        call: impl FnOnce(&mut Processes) -> Reply,
+    ) -> Result<(u64, Option<FileId>), Halt> {
         let (path, written) = match self.object_of(fd).map(|id| &self.objects[id].kind) {
             Some(Kind::File { path, written, .. }) => (path.clone(), *written),
             _ => (Vec::new(), None),
@@ -319,7 +324,12 @@ impl Processes {
         self.transfer(fd, buffers, Processes::pass).map(|(length, _)| length)
     }
 
-    pub(super) fn pass_write(&mut self, fd: i32, buffers: &[Buffer], call: impl FnOnce(&mut Processes) -> Reply) -> Reply {
+    pub(super) fn pass_write(
+        &mut self,
+        fd: i32,
+        buffers: &[Buffer],
+        call: impl FnOnce(&mut Processes) -> Reply,
+    ) -> Reply {
         let ((length, written), now) = (self.transfer(fd, buffers, call)?, self.wall_clock());
         if let Some(file) = written {
             self.files.inodes.set_modified(file, now);

@@ -174,7 +174,9 @@ impl Processes {
                     word(&header, offset_of!(libc::msghdr, msg_iovlen)),
                 )?
             }
-            libc::SYS_pwritev | libc::SYS_pwritev2 | libc::SYS_readv | libc::SYS_writev => self.buffers(address, length)?,
+            libc::SYS_pwritev | libc::SYS_pwritev2 | libc::SYS_readv | libc::SYS_writev => {
+                self.buffers(address, length)?
+            }
             _ => vec![(address, length)],
         };
         let mut bytes = Vec::new();

@@ -96,7 +96,9 @@ impl Processes {
         let Some(link) = object.and_then(|id| self.follower.links.get(&id)).cloned() else {
             let what = self.file_call_of(number, arguments, result)?;
             let synced = match &what {
-                Act::File(path, FileCall::Written { .. }) if self.syncs_write(arguments[0] as i32) => Some(path.clone()),
+                Act::File(path, FileCall::Written { .. }) if self.syncs_write(arguments[0] as i32) => {
+                    Some(path.clone())
+                }
                 _ => None,
             };
             self.note_call(tree, when, what);
@@ -177,7 +179,10 @@ impl Processes {
             (libc::SYS_read, Ok(length @ 1..)) if self.follower.written.contains(&path) => {
                 FileCall::Read(self.data_of(number, arguments, length)?)
             }
-            (libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2 | libc::SYS_write | libc::SYS_writev, Ok(length)) => {
+            (
+                libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2 | libc::SYS_write | libc::SYS_writev,
+                Ok(length),
+            ) => {
                 self.follower.written.insert(path.clone());
                 let in_place = !matches!(number, libc::SYS_write | libc::SYS_writev) && arguments[3] != u64::MAX;
                 FileCall::Written { bytes: self.data_of(number, arguments, length)?, in_place }

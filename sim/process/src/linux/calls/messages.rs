@@ -260,7 +260,8 @@ impl Processes {
         let passed = if peeks { Vec::new() } else { endpoint.consume(length) };
         // Only a writer that may have found no space is told, because each change wakes an edge-triggered epoll.
         if let Peer::Local(peer) = endpoint.peer {
-            let is_told = |writer: &Endpoint| writer.keeps_messages || self.objects.space(writer) < length + libc::PIPE_BUF;
+            let is_told =
+                |writer: &Endpoint| writer.keeps_messages || self.objects.space(writer) < length + libc::PIPE_BUF;
             if matches!(&self.objects[peer].kind, Kind::Endpoint(writer) if is_told(writer)) {
                 self.changed(peer);
             }

@@ -230,7 +230,10 @@ impl Processes {
         let given = self.load(value, u64::from(length as u32).min(256))?;
         let (id, endpoint) = self.endpoint_of(fd)?;
         let has_level = option.0 == SOL_SOCKET || option.0 == SOL_TCP && endpoint.is_tcp();
-        if has_level && given.len() < size_of::<c_int>() && !matches!(option, (SOL_SOCKET, SO_BINDTODEVICE) | (SOL_TCP, TCP_CONGESTION | TCP_ULP)) {
+        if has_level
+            && given.len() < size_of::<c_int>()
+            && !matches!(option, (SOL_SOCKET, SO_BINDTODEVICE) | (SOL_TCP, TCP_CONGESTION | TCP_ULP))
+        {
             return Err(Fails(EINVAL));
         }
         let (name, value, treatment) = endpoint.describe(option, true)?;
@@ -258,7 +261,11 @@ impl Processes {
         let endpoint = self.endpoint_of(fd)?.1;
         let number = |value: i32| value.to_ne_bytes().to_vec();
         let mut value = match (option, endpoint.describe(option, false)?.1) {
-            ((SOL_SOCKET, name @ (SO_RCVTIMEO | SO_SNDTIMEO)), Value::Structure(length)) if matches!(endpoint.timeout(name), Timeout::Nanos(Some(0))) => vec![0; length],
+            ((SOL_SOCKET, name @ (SO_RCVTIMEO | SO_SNDTIMEO)), Value::Structure(length))
+                if matches!(endpoint.timeout(name), Timeout::Nanos(Some(0))) =>
+            {
+                vec![0; length]
+            }
             _ if let Some(value) = endpoint.options.get(&option) => value.clone(),
             (_, Value::Structure(length)) => vec![0; length],
             (_, Value::Size(_)) => number(SOCKET_BUFFER as i32),
@@ -290,7 +297,9 @@ impl Processes {
     pub(super) fn linger(&mut self, fd: i32) -> Result<(), Halt> {
         let Ok((id, endpoint)) = self.endpoint_of(fd) else { return Ok(()) };
         let is_open = endpoint.is_watched && matches!(endpoint.peer, Peer::Remote(_));
-        let Some(seconds @ 1..) = endpoint.linger().filter(|_| is_open && endpoint.received.is_empty()) else { return Ok(()) };
+        let Some(seconds @ 1..) = endpoint.linger().filter(|_| is_open && endpoint.received.is_empty()) else {
+            return Ok(());
+        };
         if !self.call().has_waited {
             if self.objects[id].references > 1 {
                 return Ok(());

@@ -51,15 +51,17 @@ impl Processes {
     fn take_descriptor(&mut self, fd: i32) -> Result<(), Halt> {
         let (offset, flags) = self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
         let known = self.object_of(fd).inspect(|object| self.objects[*object].references += 1);
-        let object =
-            known.unwrap_or_else(|| self.objects.add(Kind::File { path: Vec::new(), written: None, on_disk: None, syncs_writes: false }));
+        let object = known.unwrap_or_else(|| {
+            self.objects.add(Kind::File { path: Vec::new(), written: None, on_disk: None, syncs_writes: false })
+        });
         self.call().passed.push(object);
         if self.simulated(fd).is_none() {
             let file =
                 File::options().read(true).custom_flags(libc::O_PATH).open(self.seen_from_here(fd as u64, &[]))?;
-            self.objects
-                .sent_files
-                .insert(object, (file.into(), offset, flags & (libc::O_ACCMODE | libc::O_APPEND | libc::O_DIRECT | libc::O_SYNC)));
+            self.objects.sent_files.insert(
+                object,
+                (file.into(), offset, flags & (libc::O_ACCMODE | libc::O_APPEND | libc::O_DIRECT | libc::O_SYNC)),
+            );
         }
         Ok(())
     }

@@ -281,7 +281,9 @@ impl Processes {
         let file = self.file_to_change(to.0 as i32);
         // Linux refuses to copy to a file with `O_APPEND`.
         let appends = |(_, flags): (u64, i32)| flags & libc::O_APPEND != 0;
-        let Some(file) = file.filter(|_| !self.offset_and_flags(to.0 as i32).is_some_and(appends)) else { return Ok(0..self.pass()?) };
+        let Some(file) = file.filter(|_| !self.offset_and_flags(to.0 as i32).is_some_and(appends)) else {
+            return Ok(0..self.pass()?);
+        };
         let [target, source] = [to, from].map(|(fd, address)| match address {
             0 => Ok(self.offset_and_flags(fd as i32).ok_or(Fails(libc::EBADF))?.0),
             _ => self.load(address, 8).map(|bytes| word(&bytes, 0)),
@@ -289,7 +291,8 @@ impl Processes {
         let left = self.length_of(from.0 as i32)?.saturating_sub(source?);
         let written = self.write_to_disk((to.0 as i32, file), Some(target?), count.min(left), |all, part| {
             let (number, mut arguments) = (all.call().registers.number(), all.call().registers.arguments());
-            arguments[if number == libc::SYS_sendfile { 3 } else { 4 }] = part.map_or(count, |part| part.end - part.start);
+            arguments[if number == libc::SYS_sendfile { 3 } else { 4 }] =
+                part.map_or(count, |part| part.end - part.start);
             all.inject(number, arguments)
         })?;
         let now = self.wall_clock();
@@ -347,7 +350,8 @@ impl Processes {
         let Some(file) = self.file_to_change(fd).filter(|_| is_valid) else { return self.pass() };
         self.begin_change(DiskOp::Append)?;
         let (before, disk, end) = (self.length_of(fd)?, &mut self.own_host().disk, start + length);
-        let (kind, keeps_size) = (mode as i32 & !libc::FALLOC_FL_KEEP_SIZE, mode as i32 & libc::FALLOC_FL_KEEP_SIZE != 0);
+        let (kind, keeps_size) =
+            (mode as i32 & !libc::FALLOC_FL_KEEP_SIZE, mode as i32 & libc::FALLOC_FL_KEEP_SIZE != 0);
         let (present, punches) = (before.min(end), kind == libc::FALLOC_FL_PUNCH_HOLE);
         let changed = match (kind, keeps_size) {
             (0, false) => present..end,

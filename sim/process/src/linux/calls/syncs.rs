@@ -120,7 +120,9 @@ impl Processes {
         }
         // A lone `WAIT_BEFORE` with `WRITE` waits only for what an earlier call has begun.
         let waits = flags & waits != 0 && flags != SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE;
-        let Some(file) = file.filter(|file| waits && self.own_host().disk.is_dirty(*file)) else { return self.sync(None) };
+        let Some(file) = file.filter(|file| waits && self.own_host().disk.is_dirty(*file)) else {
+            return self.sync(None);
+        };
         self.wait_for_device(Some(file))?;
         let (host, end) = (self.own_host(), if length == 0 { u64::MAX } else { start + length });
         host.attempt(DiskOp::Sync).inspect_err(|_| host.disk.fail(file, start..end)).map(|()| 0)

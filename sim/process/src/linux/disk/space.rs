@@ -83,7 +83,8 @@ impl Space {
         self.change(file, lengths, |extents| {
             let touched =
                 extents.partition_point(|one| one.end < new.start)..extents.partition_point(|one| one.start <= new.end);
-            let joined = extents[touched.clone()].iter().fold(new, |all, one| all.start.min(one.start)..all.end.max(one.end));
+            let joined =
+                extents[touched.clone()].iter().fold(new, |all, one| all.start.min(one.start)..all.end.max(one.end));
             extents.splice(touched, [joined]);
         });
     }
