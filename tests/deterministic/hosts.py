@@ -123,6 +123,18 @@ def faults(args):
         assert 0 < count <= 24, f"network card of {kind}"
 
 
+def backoff(args: argparse.Namespace) -> None:
+    """A request without a timeout gets its answer 21 s after a cut of 30 s has healed, and the default `within` of 10 s allows for that."""
+    shutil.copy(HERE / "store.py", args.work)
+    ask = "import socket, time; time.sleep(1); link = socket.create_connection(('store', 7000)); time.sleep(2); link.send(bytes(1000)); link.recv(1)"
+    user = json.dumps(["sh", "-c", f'python3 -c "{ask}" && echo acknowledged && touch answered; sleep 999'])
+    apps = STORE.replace('["python3", "store.py", "ask", "999"]', f'{user}, verify = ["test", "-e", "answered"]')
+    cut = '{ at = "2s", partition = { groups = [["app:store"], ["app:user"]] }, heal_after = "30s" }'
+    run(args, f'name = "s"\nduration = "5s"\ncluster = {{ brokers = 1 }}\n{PRODUCER}\n{apps}\nfault = [{cut}]')
+    [answer] = lines(args, "output.jsonl")
+    assert 54 < answer["time_s"] < 55, answer
+
+
 TABLE = "CREATE TABLE t (id int);"
 # For each server: its `init`, how to add a row and to count them, and settings that keep and that may lose a committed row.
 SERVERS = {
@@ -249,4 +261,4 @@ def run_part(functions, description):
 
 
 if __name__ == "__main__":
-    run_part([faults, databases, checkpoints, parallel, examples, schemas], __doc__)
+    run_part([faults, backoff, databases, checkpoints, parallel, examples, schemas], __doc__)
