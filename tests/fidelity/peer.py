@@ -53,7 +53,8 @@ def act(peer):
         peer.sendall(bytes(65536))
     while behaviour == "echo" and (data := peer.recv(1)):
         peer.send(data)
-    sleep_until(999 if behaviour == "deaf" else ACTS_AT)
+    # Linux does not count bytes that arrive before a read towards the low-water mark of its wait.
+    sleep_until({"deaf": 999, "read-early": 0}.get(behaviour, ACTS_AT))
     if behaviour == "abort":
         peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     if behaviour == "count":

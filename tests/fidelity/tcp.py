@@ -68,7 +68,7 @@ def drawn(seed: int) -> tuple[dict[str, str], list[tuple[str, float, float]], in
             ("request", "echo"),
             ("read" + keep_alive, "deaf"),
             ("read", draws.choice(["close", "send-close", "send-twice,TCP_CORK=1"])),
-            (draws.choice(["read-twice", "read,SO_RCVLOWAT=2"]), "send-twice,TCP_NODELAY=1"),
+            (draws.choice(["read-twice", "read-early,SO_RCVLOWAT=2"]), "send-twice,TCP_NODELAY=1"),
             (f"send-close,SO_LINGER={draws.choice([5, 20])}", "deaf"),
             ("fill" + user, "deaf"),
             buffers,
