@@ -73,7 +73,7 @@ pub use cycle::CycleStep;
 pub use digest::optional as digest_bytes;
 pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
 #[doc(hidden)]
-pub use excuses::{ClockUse, holds_up_a_broker, programs as program_excuses};
+pub use excuses::{ClockUse, UncleanElection, holds_up_a_broker, programs as program_excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
     Account, Acknowledgements, Begin, History, Judgement, LostRecords, Op, OpKind, PartitionRef, Pipeline, Promises,

@@ -66,6 +66,12 @@ impl DisturbedClient<'_> {
             .is_some()
     }
 
+    /// Whether a fault may have left its requests without a response in this time. A driver sees all other trouble.
+    pub(crate) fn met_silence(&self, time: &Range<Time>) -> bool {
+        let is_silent = self.during(time).any(|fault| fault.loses_requests && !fault.stops_clients);
+        is_silent.then(|| self.count(Property::NoNeedlessStop, "a fault")).is_some()
+    }
+
     /// Whether its own limits may have ended early in this time.
     pub(crate) fn met_moved_clock(&self, time: &Range<Time>) -> bool {
         let is_moved = self.faults.iter().any(|fault| fault.moves_clock && fault.began <= time.end);

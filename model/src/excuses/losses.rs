@@ -6,9 +6,9 @@
 use std::ops::Range;
 
 use tribunal_common::{BatchMark, ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 
-use super::Records;
+use super::{Records, UncleanElection};
 use crate::{Excuse, Names, Property, RunEvent, Seen, Truth, Violation};
 
 /// One record of a partition. An offset alone names none, because after a loss it is given to another.
@@ -33,6 +33,7 @@ pub(crate) enum Origin {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Losses {
     weak: Vec<NodeId>,
+    pub(super) tombstone_lives: SortedMap<String, Span>,
     partitions: SortedMap<TopicIdPartition, Partition>,
 }
 
@@ -46,6 +47,8 @@ struct Partition {
     elections: Vec<Election>,
     /// By leader epoch: when an unclean election happened, when all replicas were in sync again, and the excuse for it.
     unclean: SortedMap<i32, (Time, Option<Time>, Excuse)>,
+    /// By leader epoch: what has permitted such an election, which can give it another excuse or none.
+    permits: SortedMap<i32, UncleanElection>,
     weakly_acknowledged: SortedSet<i64>,
     /// The offsets that were compacted elsewhere before a replica had them.
     missed: Vec<(NodeId, Time, Range<i64>)>,
@@ -149,9 +152,21 @@ impl Partition {
     }
 
     /// The elected replica may fail before it leads, and pass its log on in a later epoch.
-    fn rule_of(&self, election: &Election) -> Option<Excuse> {
-        let (epoch, (.., rule)) = self.unclean.range(..=election.epoch).next_back()?;
-        self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch)).then_some(*rule)
+    fn unclean_epoch_of(&self, election: &Election) -> Option<i32> {
+        let (epoch, _) = self.unclean.range(..=election.epoch).next_back()?;
+        self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch)).then_some(*epoch)
+    }
+
+    fn is_excused_by(&self, rule: Excuse, election: &Election) -> bool {
+        self.unclean_epoch_of(election).is_some_and(|epoch| self.is_epoch_excused_by(rule, epoch))
+    }
+
+    /// Polls may show an unclean election only in a later epoch than its own.
+    fn is_epoch_excused_by(&self, rule: Excuse, epoch: i32) -> bool {
+        match (self.unclean[&epoch].2, self.permits.range(..=epoch).next_back()) {
+            (Excuse::UncleanElection, Some((_, election))) => election.is_covered_by(rule),
+            (own, _) => own == rule,
+        }
     }
 
     fn start_leader(
@@ -187,6 +202,17 @@ impl Partition {
 impl Losses {
     pub(super) fn new(weak: Vec<NodeId>) -> Losses {
         Losses { weak, ..Losses::default() }
+    }
+
+    pub(super) fn note_election(&mut self, id: TopicIdPartition, epoch: i32, election: UncleanElection) {
+        let permits = &mut self.partitions.entry(id).or_default().permits;
+        permits.retain(|other, _| *other < epoch);
+        permits.insert(epoch, election);
+    }
+
+    pub(super) fn last_known_leaders(&self) -> Vec<TopicIdPartition> {
+        let all = self.partitions.iter().flat_map(|(id, known)| known.permits.values().map(|one| (*id, *one)));
+        all.filter(|(_, one)| one.is_of_last_known_leader()).map(|(id, _)| id).collect()
     }
 
     pub(super) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {
@@ -270,10 +296,12 @@ impl Losses {
         Some(known.taker(record, |_| is_weak)?.text(record.partition, names))
     }
 
-    /// The election of this rule, or else of either rule for elections outside the ISR, that has lost the record.
+    /// The election of this rule, or else any election outside the ISR, that has lost the record.
     pub(super) fn unclean(&self, rule: Option<Excuse>, record: &Record, names: &Names) -> Option<String> {
         let known = self.partitions.get(&record.partition)?;
-        let fits = |one: &Election| known.rule_of(one).is_some_and(|own| rule.is_none_or(|rule| rule == own));
+        let fits = |one: &Election| {
+            known.unclean_epoch_of(one).is_some() && rule.is_none_or(|rule| known.is_excused_by(rule, one))
+        };
         Some(known.taker(record, fits)?.text(record.partition, names))
     }
 
@@ -284,7 +312,7 @@ impl Losses {
         let known = self.partitions.get(&record.partition)?;
         let covers = |one: &&Election| {
             let first = one.first_acknowledgements.get(&producer);
-            known.rule_of(one) == Some(rule)
+            known.is_excused_by(rule, one)
                 && one.at <= seen
                 && first.is_none_or(|first| sent <= *first)
                 && known.takes_any(one)
@@ -296,7 +324,7 @@ impl Losses {
     /// that the leader has kept again, from where it is reset to. A later election may also bring lost records back.
     pub(super) fn unclean_repeat(&self, rule: Excuse, (id, offset, _): Records, names: &Names) -> Option<String> {
         let known = self.partitions.get(&id)?;
-        let is_own = |one: &Election| known.rule_of(one) == Some(rule);
+        let is_own = |one: &Election| known.is_excused_by(rule, one);
         let rereads = |one: &&Election| {
             let is_reset = known.resets.iter().any(|(at, to)| *at >= one.at && *to <= offset);
             is_own(one) && offset < one.most_end && is_reset && known.takes_any(one)
@@ -310,9 +338,9 @@ impl Losses {
     /// The election after which the replicas of a partition still differ at this time.
     pub(super) fn diverged(&self, rule: Excuse, id: TopicIdPartition, at: Time, names: &Names) -> Option<String> {
         let known = self.partitions.get(&id)?;
-        let (epoch, (since, ..)) = known.unclean.iter().find(|(epoch, (since, until, own))| {
+        let (epoch, (since, ..)) = known.unclean.iter().find(|(epoch, (since, until, _))| {
             let leader = known.elections.iter().filter(|one| one.epoch >= **epoch).min_by_key(|one| one.epoch);
-            *own == rule
+            known.is_epoch_excused_by(rule, **epoch)
                 && *since <= at
                 && until.is_none_or(|until| at <= until)
                 && leader.is_none_or(|leader| known.takes_any(leader))
@@ -324,10 +352,17 @@ impl Losses {
         ))
     }
 
-    pub(super) fn compacted_away(&self, (id, offset, _): Records, names: &Names) -> Option<String> {
-        let known = self.partitions.get(&id)?;
+    pub(super) fn compacted_away(&self, (id, offset, _): Records, truth: &Truth) -> Option<String> {
+        let (known, names) = (self.partitions.get(&id)?, truth.names());
+        let written = known.written.values().filter_map(|own| own.time_of(offset)).min();
+        let life = names.of_topic(id).and_then(|name| self.tombstone_lives.get(name));
+        let may_be_removed = |at: Time| {
+            written.zip(life).is_none_or(|(written, life)| *life - at.since(written) <= truth.age_error(None, at))
+        };
         let (node, at, offsets) = known.missed.iter().find(|(node, at, offsets)| {
-            offsets.contains(&offset) && known.elections.iter().any(|one| one.node == *node && one.at >= *at)
+            offsets.contains(&offset)
+                && may_be_removed(*at)
+                && known.elections.iter().any(|one| one.node == *node && one.at >= *at)
         })?;
         Some(format!(
             "{} is compacted to offset {} at {} s, when {} has it to {}",

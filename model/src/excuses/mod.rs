@@ -7,12 +7,13 @@
 //! | `rules.rs` | nothing: it is the table of all rows |
 //! | `cases.rs` | the rows whose events the ground truth has; `clocks.rs` and `settings.rs` measure two of the causes |
 //! | `clients.rs`, `history.rs`, `incidents.rs`, `offsets.rs` | the rows whose events only one check sees |
-//! | `late.rs`, `losses.rs`, `members.rs` | the rows that a scenario names |
+//! | `late.rs`, `losses.rs`, `members.rs` | the rows that a scenario names; `elections.rs` tells two of them apart |
 //! | `programs.rs` | the rows of program hunts |
 
 mod cases;
 pub(crate) mod clients;
 mod clocks;
+mod elections;
 pub(crate) mod history;
 pub(crate) mod incidents;
 mod late;
@@ -24,12 +25,14 @@ mod rules;
 mod settings;
 mod uses;
 
-use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{ConnId, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Message;
 
 pub use self::cases::Case;
 pub use self::clocks::ClockUse;
 pub(crate) use self::clocks::Clocks;
+pub use self::elections::UncleanElection;
 pub(crate) use self::losses::{Origin, Record};
 pub use self::rules::{Basis, Excuse, Excused};
 pub use self::settings::holds_up_a_broker;
@@ -46,6 +49,9 @@ const BY_RECORD: [Property; 7] = [
     Property::SendOrder,
     Property::Unseen,
 ];
+
+/// The rows for a leader that may lack committed records.
+const OF_ELECTIONS: [Excuse; 3] = [Excuse::LastKnownLeader, Excuse::RaisedMinInsync, Excuse::UncleanElection];
 
 /// The events of a run for the excuses that its scenario accepts.
 #[derive(Clone, Debug, Default)]
@@ -73,6 +79,27 @@ impl Excuses {
     #[must_use]
     pub fn with_old_protocol(self, is_old: bool) -> Excuses {
         Excuses { follows_requests: self.follows_requests || is_old, ..self }
+    }
+
+    /// Sets the least time for which each named topic keeps a tombstone. Until then no replica can miss it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_tombstone_lives(mut self, lives: SortedMap<String, Span>) -> Excuses {
+        self.losses.tombstone_lives = lives;
+        self
+    }
+
+    /// Says what has permitted the unclean election of this leader epoch, and forgets what was said of later epochs. Without
+    /// this call, an election counts as one that its topic allows.
+    #[doc(hidden)]
+    pub fn note_election(&mut self, partition: TopicIdPartition, epoch: i32, election: UncleanElection) {
+        self.losses.note_election(partition, epoch, election);
+    }
+
+    /// The partition of each election of a last known leader.
+    #[doc(hidden)]
+    pub fn last_known_leaders(&self) -> Vec<TopicIdPartition> {
+        self.losses.last_known_leaders()
     }
 
     /// When the first request was sent that a broker then served in a later transaction than its own.
@@ -138,7 +165,7 @@ impl Excuses {
         self.accepted_for(property).find_map(|rule| {
             let event = match rule {
                 Excuse::UnreplicatedWrite => self.losses.unreplicated(record, names),
-                Excuse::RaisedMinInsync | Excuse::UncleanElection => self
+                _ if OF_ELECTIONS.contains(&rule) => self
                     .losses
                     .unclean(Some(rule), record, names)
                     .or_else(|| self.losses.unclean_in_flight(rule, record, names).filter(|_| is_renumbered)),
@@ -202,13 +229,13 @@ impl Excuses {
                         Excuse::RaisedMinInsync if let Some(event) = losses::unsafely_eligible(violation, truth) => {
                             Some(event)
                         }
-                        Excuse::RaisedMinInsync | Excuse::UncleanElection if subject.is_none() => {
+                        _ if OF_ELECTIONS.contains(&rule) && subject.is_none() => {
                             self.losses.diverged(rule, violation.partition?, violation.at, names)
                         }
-                        Excuse::RaisedMinInsync | Excuse::UncleanElection if property == Property::GroupRepeated => {
+                        _ if OF_ELECTIONS.contains(&rule) && property == Property::GroupRepeated => {
                             self.losses.unclean_repeat(rule, records?, names)
                         }
-                        Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
+                        Excuse::MissedTombstone => self.losses.compacted_away(records?, truth),
                         Excuse::LateRequest => self.late.covers(records?, names),
                         Excuse::OversizedDeadLetter => records.map(|(id, offset, _)| {
                             format!(
@@ -254,4 +281,4 @@ impl Check for Excuses {
     }
 }
 
-type Records = (tribunal_common::TopicIdPartition, i64, i64);
+type Records = (TopicIdPartition, i64, i64);

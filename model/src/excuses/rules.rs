@@ -60,7 +60,7 @@ excuses! {
         "That record.", "the producer setting acks",
         [InconsistentOffsets, LostWrite, Unseen];
     UncleanElection = "unclean-election", false, Kafka,
-        "A replica outside the ISR is elected.",
+        "A replica outside the ISR is elected, while its topic allows unclean elections or at an operator's request.",
         "The records of earlier leaders that it is the first to lack, and the order and copies of those that were on their way. No later record at their offsets. If it lacks any, the state of its partition's replicas until all are in sync again.",
         "unclean.leader.election.enable",
         [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
@@ -79,7 +79,7 @@ excuses! {
             TransactionalOffsets, Unseen];
     MissedTombstone = "missed-tombstone", false, Kafka,
         "A log is compacted beyond the end of another replica, which later leads.",
-        "The tombstones between that end and the end of the compaction.", "delete.retention.ms",
+        "The tombstones between that end and the end of the compaction, if they were older than delete.retention.ms.", "delete.retention.ms",
         [DeletedKeyReturns];
     SupersededMemberId = "superseded-member-id", false, Kafka,
         "A coordinator has an older id of a static member than its predecessor gave out, or serves a JoinGroup that the member had given up.",
@@ -221,7 +221,7 @@ excuses! {
             IntPollSkip, LostWrite, MembershipSpec, OffsetLookup, OffsetsSpec, OneSender, PollSkip, ProducerSpec, ReaderSkipped,
             RetainedAsSet, RetryDelayed, TransactionSpec, Unseen];
     FileTimestamps = "file-timestamps", true, Limit,
-        "A producer sends the records of a file, which can give their timestamps.",
+        "A producer sends the records of a file to a topic that keeps their timestamps.",
         "When retention.ms deletes the records of that topic: earlier by as much as the oldest timestamp lies before a record's send, and later by as much as the newest lies after the start.", "the check takes a record's age from the time of its send",
         [RetainedAsSet];
     PausedPoller = "paused-poller", true, Limit,
@@ -287,9 +287,14 @@ excuses! {
         [KeyOrder];
     DisturbedClient = "disturbed-client", true, Kafka,
         "A client library meets a fault, or an error of a broker.",
-        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. A failure of the client before its next success; a fatal one, or a send that fails early, only after an error that cannot be retried. A share group's record that stays locked while a broker is disturbed. The key figures still count both.",
+        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. The loss of its partitions, and a failure of the client before its next success; a fatal one, or a send, poll or commit that fails early, only after an error that cannot be retried. A share group's record that stays locked while a broker is disturbed. The key figures still count both.",
         "request.timeout.ms, retries",
         [NoNeedlessStop, ServedInTime];
+    LastKnownLeader = "last-known-leader", false, Kafka,
+        "No replica is in the ISR or eligible, and the last known leader is elected after an unclean shutdown.",
+        "The same as after an unclean election.", "KIP-966; eligible.leader.replicas.version",
+        [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
+            LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
 }
 
 /// A case that an excuse has covered.

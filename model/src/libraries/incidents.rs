@@ -3,6 +3,7 @@
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::ErrorCode;
 
+use super::GivenUp;
 use crate::excuses::incidents::{DisturbedClient, FaultImpact};
 use crate::{AppCall, ExcuseUses, Property};
 
@@ -57,17 +58,8 @@ pub enum Incident {
         /// Whether one of those errors cannot be retried.
         was_refused: bool,
     },
-    /// A send has failed with an error that Kafka marks as retriable.
-    GaveUp {
-        /// The error.
-        error: ErrorCode,
-        /// The age of the client's oldest send without an outcome, which may have been in the same batch.
-        waited: Span,
-        /// The least time in which its timeouts can expire, or its retries can be used up.
-        limit: Span,
-        /// Whether a broker has sent it an error that cannot be retried since then.
-        was_refused: bool,
-    },
+    /// The library has given up a send, a call or its partitions.
+    GaveUp(GivenUp),
     /// A member of a share group has got nothing, although a closed member had held a record that was delivered later.
     Locked {
         /// The time since the close.
@@ -120,20 +112,7 @@ impl Incident {
                     format!("the client of {name} had to be replaced, although {although}: {:.200}", error.text);
                 Some((Property::NoNeedlessStop, detail))
             }
-            Incident::GaveUp { error, waited, limit, was_refused } => {
-                let recent = before(*waited)..at;
-                // Libraries have limits of their own for a topic that seems to be missing.
-                let is_owed = error.is_retriable()
-                    && !matches!(error, ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition)
-                    && waited < limit;
-                (is_owed && !client.met_refusal(&recent, *was_refused) && !client.met_moved_clock(&recent)).then(|| {
-                    let (error, waited) = (error.name(), waited.as_secs_f64());
-                    let why = "Kafka lets it retry that error, and neither its timeouts nor its retries were used up";
-                    let detail =
-                        format!("the library of {name} failed a send with {error} after {waited:.3} s, although {why}");
-                    (Property::NoNeedlessStop, detail)
-                })
-            }
+            Incident::GaveUp(what) => Some((Property::NoNeedlessStop, what.check(at, &client)?)),
             Incident::Locked { since_close, detail } => (!client.met_disturbed_brokers(&(before(*since_close)..at)))
                 .then(|| (Property::ServedInTime, detail.clone())),
         }

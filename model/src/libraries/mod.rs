@@ -1,6 +1,7 @@
 //! The checks that only real client libraries need. Their drivers say what a library reports, and what its requests show.
 
 mod auto_commits;
+mod given_up;
 mod handovers;
 mod incidents;
 mod outages;
@@ -8,6 +9,7 @@ mod outages;
 use tribunal_contract::{Span, Time};
 
 pub use self::auto_commits::AutoCommits;
+pub use self::given_up::GivenUp;
 pub use self::handovers::Handovers;
 pub use self::incidents::{Incident, LibraryError};
 pub use self::outages::{Outage, OutageProgress, Timeouts};

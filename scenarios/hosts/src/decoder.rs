@@ -23,6 +23,8 @@ pub trait Callers {
     fn name(&self, conn: ConnId, client_id: Option<&Str>);
     /// The program gets a response.
     fn received(&self, conn: ConnId, response: &ResponseBody);
+    /// The connection ends although the program has not closed it. [`Callers::closed`] follows.
+    fn disconnected(&self, _: ConnId) {}
     fn closed(&self, conn: ConnId);
 }
 
@@ -251,6 +253,9 @@ impl Decoder {
             }
             if is_abandoned || has_ended && (state != StreamState::Open || connection.under_way.is_empty()) {
                 connection.under_way.clear();
+                if !is_abandoned {
+                    ends.requests.disconnected(conn);
+                }
                 ends.requests.closed(conn);
             }
         }

@@ -152,7 +152,7 @@ class Reader {
       if (!payload.restart) this.crash = payload.error;
     });
     this.consumer.on(GROUP_JOIN, (/** @type {Message} */ { payload }) => {
-      this.release("lost");
+      this.release(REBALANCING ? "lost" : "revoked");
       const topics = /** @type {[string, number[]][]} */ (Object.entries(payload.memberAssignment));
       this.owned = topics.flatMap(([topic, partitions]) => partitions.map((partition) => ({ topic, partition })));
       write({ event: "assigned", partitions: this.owned });

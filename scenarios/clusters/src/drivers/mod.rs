@@ -11,11 +11,15 @@
 //! | from reports to observations | `sends.rs`, `reads.rs`, `shares.rs` |
 //! | progress while a broker is stopped, and automatic commits | `progress.rs`, `auto_commits.rs` |
 //! | clients that must be replaced, and calls that block | `incidents.rs` |
-//! | what the library's requests show | `wire.rs` |
+//! | failed sends, polls and commits, and lost partitions | `failures.rs`, `membership.rs` |
+//! | what the library's requests and their responses show | `wire.rs`, `errors.rs` |
 
 mod auto_commits;
+mod errors;
+mod failures;
 mod incidents;
 pub(crate) mod install;
+mod membership;
 mod pipe;
 mod progress;
 mod protocol;
@@ -111,7 +115,7 @@ fn group_of(work: &Work) -> Option<&Str> {
 }
 
 /// The drivers of a run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Drivers(SortedMap<NodeId, Rc<Driver>>);
 
 /// What outlasts the processes of one client.

@@ -43,6 +43,9 @@ impl Reads {
         if event == Change::Assigned {
             driver.shared.progress.borrow_mut().assigned(driver.driven.node);
         }
+        if event == Change::Lost && partitions.iter().any(|place| self.owned.contains(place)) {
+            driver.lost_partitions();
+        }
         for place in &partitions {
             if event == Change::Assigned {
                 let id = driver.partition(&place.topic, place.partition)?;
@@ -87,6 +90,7 @@ impl Reads {
 
     pub(super) fn begin_poll(&mut self, driver: &Driver) {
         self.batch.clear();
+        driver.wire.borrow_mut().membership.begin_poll();
         self.fetched.clone_from(&driver.wire.borrow().fetched);
     }
 

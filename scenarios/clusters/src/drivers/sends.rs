@@ -1,6 +1,6 @@
 //! The sends of a driven client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde_json::{Value, json};
@@ -10,11 +10,17 @@ use tribunal_contract::Effects;
 use tribunal_hosts::clock;
 use tribunal_model::AppEvent;
 use tribunal_model::libraries::{LIBRARY_ERROR, LibraryError};
-use tribunal_protocol::Bytes;
+use tribunal_protocol::{Bytes, ErrorCode};
 use tribunal_world::external::{ClientCall, Content};
 
 use super::Driver;
 use super::protocol::{Latin1, Outcome, Response};
+
+/// The least default of any library for the size of a record, and what a batch and a request may add to that size.
+const USUAL_MAX_BYTES: usize = 1_000_000;
+const OVERHEAD_BYTES: usize = 512;
+/// The least default of any library for the number of records that wait.
+const USUAL_MAX_PENDING: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Sends {
@@ -26,6 +32,10 @@ pub(super) struct Sends {
     pub(super) fatal: Option<LibraryError>,
     /// Whether the last outcome was a failure. Later sends may fail only because of it.
     is_failing: bool,
+    /// The partitions of which that is true.
+    failing: BTreeSet<TopicIdPartition>,
+    /// The size of the pending sends.
+    pending_bytes: usize,
     records: u64,
     bytes: u64,
 }
@@ -37,6 +47,9 @@ pub(super) struct Pending {
     value: Option<Bytes>,
     acks: Acks,
     sent: Instant,
+    size: usize,
+    /// Whether the library may fail it by itself: for its size, for a full buffer, or with its transaction.
+    may_be_dropped: bool,
 }
 
 impl Sends {
@@ -61,6 +74,13 @@ impl Sends {
         // To several libraries a timestamp of 0 means none.
         let content = Content::new(&key, &value, Some(&headers), timestamp.filter(|millis| *millis > 0));
         driver.called(ClientCall::Sent { id, partition: Some(partition.partition), content });
+        let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+        let size =
+            length(&key) + length(&value) + headers.iter().map(|one| one.key.len() + length(&one.value)).sum::<usize>();
+        self.pending_bytes += size;
+        let may_be_dropped = size + OVERHEAD_BYTES > USUAL_MAX_BYTES.min(config.max_request_size as usize)
+            || self.pending_bytes + self.pending.len() * OVERHEAD_BYTES > config.buffer_memory as usize
+            || self.pending.len() >= USUAL_MAX_PENDING;
         let text = |bytes: &Option<Bytes>| bytes.as_deref().map(Latin1::text);
         let headers = Vec::from_iter(
             headers.iter().map(|one| json!({ "key": String::from_utf8_lossy(&one.key), "value": text(&one.value) })),
@@ -69,7 +89,10 @@ impl Sends {
         timestamp.into_iter().for_each(|millis| fields["timestamp"] = millis.into());
         self.bytes += value.as_ref().map_or(1, Bytes::len) as u64;
         let (number, acks) = (self.records, config.acks);
-        self.pending.insert(id, Pending { number, partition, value: value.clone(), acks, sent: clock::now() });
+        self.pending.insert(
+            id,
+            Pending { number, partition, value: value.clone(), acks, sent: clock::now(), size, may_be_dropped },
+        );
         fx.observe(Obs::Client(ClientObs::Send { id: self.records, partition, key, value }));
         driver.tell(AppEvent::Passed(Some(self.records)));
         self.records += 1;
@@ -78,10 +101,15 @@ impl Sends {
 
     /// Takes a delivery report. Returns whether the response is one.
     pub(super) fn report(&mut self, response: &Response, driver: &Driver, fx: &mut DynFx<'_>) -> bool {
-        let Some(Pending { number: id, mut partition, value, acks, sent }) = self.pending.remove(&response.id) else {
+        let Some(Pending { number: id, mut partition, value, acks, sent, size, may_be_dropped }) =
+            self.pending.remove(&response.id)
+        else {
             return false;
         };
-        let was_failing = std::mem::replace(&mut self.is_failing, response.outcome != Outcome::Ok);
+        self.pending_bytes -= size;
+        let is_failing = response.outcome != Outcome::Ok;
+        let was_failing = std::mem::replace(&mut self.is_failing, is_failing) | self.failing.remove(&partition);
+        self.failing.extend(is_failing.then_some(partition));
         let outcome = match response.outcome {
             Outcome::Ok if acks == Acks::None => ClientObs::Acknowledged { id, partition, offset: -1 },
             Outcome::Ok => {
@@ -95,14 +123,15 @@ impl Sends {
             }
             outcome => {
                 self.has_failed = true;
+                let error = driver.error_on_wire(None, sent, response.library_error());
                 if response.fatal {
-                    self.fatal.get_or_insert(response.library_error());
+                    self.fatal.get_or_insert(error.clone());
                 }
-                driver.note_message("send", response);
-                if let Some(error) = response.library_error().code.filter(|_| !was_failing) {
-                    driver.gave_up(error, self.pending.values().map(|other| other.sent).fold(sent, Instant::min));
+                if !was_failing && !may_be_dropped {
+                    let oldest = self.pending.values().next().map_or(sent, |first| first.sent.min(sent));
+                    driver.send_failed(&error, sent, oldest);
                 }
-                let error = response.code.unwrap_or(LIBRARY_ERROR);
+                let error = error.code.map_or(LIBRARY_ERROR, ErrorCode::code);
                 ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
             }
         };
@@ -110,6 +139,11 @@ impl Sends {
         driver.called(ClientCall::Delivered { id: response.id, place, timestamp: None });
         fx.observe(Obs::Client(outcome));
         true
+    }
+
+    /// The application aborts the transaction of the pending sends.
+    pub(super) fn abort(&mut self) {
+        self.pending.values_mut().for_each(|one| one.may_be_dropped = true);
     }
 
     /// Begins again for another producer. The outcomes of pending sends stay unknown.

@@ -1,4 +1,5 @@
-//! What a library's requests and the brokers' responses show. The proxy passes on each true response before any fault changes it.
+//! What a library's requests and the brokers' responses show. The proxy passes on each true response before any fault changes it,
+//! and again as the client gets it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -36,7 +37,13 @@ pub(super) struct Wire {
     pub(super) undisturbed_open_failures: u32,
     /// What the checks of its driver have reported.
     pub(super) violated: Vec<tribunal_model::Property>,
-    pub(super) causes: super::incidents::Causes,
+    pub(super) replacements: super::incidents::Replacements,
+    pub(super) errors: super::errors::Errors,
+    pub(super) membership: super::membership::Membership,
+    /// The start of the last poll without records or an error, when the library had nothing left to report.
+    pub(super) drained: Option<Instant>,
+    /// The greatest high watermark that a fetch has shown for each partition.
+    exposed: BTreeMap<TopicIdPartition, i64>,
     pub(super) uses_coordinator: bool,
     pub(super) auto_commits: AutoCommits,
     /// Whether a coordinator has refused its last commit, or has evicted it since.
@@ -88,6 +95,9 @@ impl Driver {
     pub(crate) fn see_request(&self, request: Request<'_>) {
         super::request_log::note_request(&request);
         let Request { api, version, body, .. } = request;
+        if body.is_some_and(|body| self.wire.borrow_mut().membership.see_request(body)) {
+            self.lost_partitions();
+        }
         if let Some(RequestBody::Produce(request)) = body {
             for (topic, one) in
                 request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))
@@ -132,9 +142,20 @@ impl Driver {
         }
     }
 
+    /// The client gets a response, which a fault may have changed or made up.
+    pub(crate) fn see_received(&self, response: &ResponseBody) {
+        let wire = &mut *self.wire.borrow_mut();
+        wire.errors.see_response(response);
+        wire.membership.see_response(response);
+    }
+
+    /// A broker or a fault has ended the connection of a request before its response.
+    pub(crate) fn see_disconnection(&self, api: ApiKey) {
+        self.wire.borrow_mut().errors.note(api, ErrorCode::NetworkException);
+    }
+
     pub(crate) fn see_exchange(&self, request: &RequestBody, response: &ResponseBody) {
         let (cluster, wire) = (self.cluster(), &mut *self.wire.borrow_mut());
-        wire.causes.see_response(response);
         match (request, response) {
             (RequestBody::Fetch(request), ResponseBody::Fetch(response)) => {
                 for (topic, one) in partitions!(request.topics) {
@@ -146,6 +167,8 @@ impl Driver {
                     let Some(id) = cluster.partition(&topic.topic, topic.topic_id, one.partition_index) else {
                         continue;
                     };
+                    let exposed = wire.exposed.entry(id).or_default();
+                    *exposed = one.high_watermark.max(*exposed);
                     if one.error_code == ErrorCode::OffsetOutOfRange.code() {
                         wire.out_of_range.insert(id);
                         wire.fetched.remove(&id);
@@ -157,6 +180,10 @@ impl Driver {
                     let Some(id) = cluster.partition(&topic.topic, Uuid::ZERO, one.partition) else { continue };
                     if wire.fetched.get(&id).is_some_and(|offset| one.end_offset < *offset) {
                         wire.diverged.insert(id);
+                    }
+                    // The response has no error, but a poll may report the truncation as one.
+                    if wire.exposed.get(&id).is_some_and(|end| one.end_offset < *end) {
+                        wire.errors.note(ApiKey::OffsetForLeaderEpoch, ErrorCode::OffsetOutOfRange);
                     }
                 }
             }
@@ -174,6 +201,9 @@ impl Driver {
             }
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
                 wire.is_refused = partitions!(response.topics).any(|(_, one)| one.error_code != 0);
+                if partitions!(response.topics).any(|(_, one)| one.error_code == ErrorCode::IllegalGeneration.code()) {
+                    wire.membership.see_illegal_generation();
+                }
                 if wire.is_refused {
                     self.shared.handovers.borrow_mut().commit_refused(&self.driven.name);
                 }
@@ -272,6 +302,11 @@ impl Wire {
     /// Whether the coordinator may have kept it from committing.
     pub(super) fn may_lack_commit(&self) -> bool {
         self.is_refused || self.unreadable.contains(&ApiKey::OffsetCommit)
+    }
+
+    /// Whether it may have got errors that nobody has seen.
+    pub(super) fn has_unreadable_responses(&self) -> bool {
+        self.unreadable.iter().any(|api| *api != ApiKey::ApiVersions)
     }
 
     /// The offset up to which it may have read a partition.

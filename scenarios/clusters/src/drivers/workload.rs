@@ -11,6 +11,7 @@ use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_hosts::clock;
 use tribunal_model::libraries::{FinalWait, LibraryError};
 use tribunal_model::{AppCall as Call, AppEvent, Property};
+use tribunal_protocol::ErrorCode;
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::apps::{CommitMode, MemberAppConfig, ProducerAppConfig};
@@ -206,6 +207,11 @@ impl Workload {
 
     fn call_with(&mut self, call: Call, fields: Value) {
         self.driver.wire.borrow_mut().auto_commits.called();
+        match call {
+            Call::AbortTransaction => self.sends.abort(),
+            Call::Close | Call::Open => self.driver.wire.borrow_mut().membership.reset(),
+            _ => {}
+        }
         self.request(call.name(), fields);
         self.driver.wire.borrow_mut().calling = Some((call.name(), clock::now()));
         self.driver.tell(AppEvent::WaitsIn(Some(call)));
@@ -374,7 +380,7 @@ impl Workload {
     }
 
     fn responded(&mut self, now: Time, response: Response, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
-        let error = response.library_error();
+        let mut error = response.library_error();
         let call = match self.stage {
             _ if response.outcome == Outcome::Unsupported => {
                 super::HAS_REFUSED.store(true, Ordering::Relaxed);
@@ -400,11 +406,20 @@ impl Workload {
         let number = self.transactions.saturating_sub(1);
         let ended = |outcome| Obs::Client(ClientObs::TransactionEnded { number, outcome });
         self.stage = Stage::Idle;
-        driver.returned(call, response.outcome == Outcome::Ok);
         if response.outcome != Outcome::Ok {
-            driver.cluster().facts().borrow_mut().errors.push(SeenError::of_call(call.name(), response.code));
-            driver.note_message(call.name(), &response);
+            let began = driver.start_of(call);
+            error = driver.error_on_wire(Some(call), began, error);
+            let seen = SeenError::of_call(call.name(), error.code.map(ErrorCode::code));
+            driver.cluster().facts().borrow_mut().errors.push(seen);
+            // A commit must fail after a send of its transaction has failed.
+            if !response.fatal && !(call == Call::CommitTransaction && self.sends.has_failed) {
+                driver.call_failed(call, &error, began);
+            }
+        } else if call == Call::Poll && response.records.is_empty() {
+            let wire = &mut *driver.wire.borrow_mut();
+            wire.drained = wire.calling.map(|(_, began)| began);
         }
+        driver.returned(call, response.outcome == Outcome::Ok);
         match (call, response.outcome == Outcome::Ok) {
             (Call::Open, true) => driver.wire.borrow_mut().has_opened = true,
             (Call::Open, false) if driver.is_past_faults(now) => {

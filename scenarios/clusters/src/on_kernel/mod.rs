@@ -47,7 +47,8 @@ impl Simulation {
     pub(crate) fn new(run_loop: Rc<RunLoop>, scenario: LiveScenario) -> Result<Rc<Simulation>, String> {
         let (supervisor, (facts, armed, handle)) = (run_loop.supervisor.clone(), Default::default());
         let drivers = Drivers::start(&scenario.plan, &supervisor.programs.temporary, Capabilities::DETERMINISTIC)?;
-        let (brokers, requests) = (MachineBrokers::new(supervisor.clone(), scenario.max_idle()), Requests::new());
+        let (brokers, requests) =
+            (MachineBrokers::new(supervisor.clone(), scenario.max_idle()), Requests::new(drivers.clone()));
         let simulation =
             Rc::new(Simulation { scenario, run_loop, supervisor, brokers, requests, drivers, facts, armed, handle });
         let cluster = simulation.clone() as Rc<dyn DrivenCluster>;
@@ -90,7 +91,7 @@ impl Processes for Simulation {
 
     fn see(&self, now: Time) {
         clock::set_time(now);
-        self.requests.log_arrivals(&self.facts, &self.drivers);
+        self.requests.log_arrivals(&self.facts);
     }
 
     fn ask_for_turn(&self, nodes: &mut Nodes<'_>) -> Option<&SharedLinks> {
@@ -131,11 +132,11 @@ impl Processes for Simulation {
     }
 
     fn served(&self, conn: ConnId, request: &RequestBody) {
-        self.requests.served(conn, request, &self.drivers);
+        self.requests.served(conn, request);
     }
 
     fn responded(&self, conn: ConnId, response: &ResponseBody) {
-        self.requests.responded(conn, response, &self.facts, &self.drivers);
+        self.requests.responded(conn, response, &self.facts);
     }
 
     fn conclude(&self) {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use tribunal_contract::{ConnId, SortedMap};
 use tribunal_faults::{Request, Session};
 use tribunal_hosts::{Callers, clock};
-use tribunal_protocol::{RequestBody, ResponseBody, Str};
+use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_server::faults::{Entry, Logged, RequestLog};
 use tribunal_world::external::{Facts, News};
 
@@ -16,6 +16,7 @@ use crate::processes::produce_results;
 
 pub(super) struct Requests {
     pub(super) log: Arc<RequestLog>,
+    drivers: Drivers,
     /// A connection stays here after its end, because its last requests may still arrive.
     callers: RefCell<SortedMap<ConnId, Caller>>,
     /// The requests that have arrived during the kernel's last event.
@@ -39,14 +40,16 @@ struct Caller {
     session: Session,
     /// The requests whose responses the program has not got.
     entries: VecDeque<Option<Entry>>,
+    /// The same for a driver.
+    awaited: VecDeque<ApiKey>,
     /// The requests to which the broker has not responded, as far as their responses are of interest.
     served: VecDeque<Option<RequestBody>>,
 }
 
 impl Requests {
-    pub(super) fn new() -> Requests {
+    pub(super) fn new(drivers: Drivers) -> Requests {
         let (callers, arrived, affected) = Default::default();
-        Requests { log: Arc::new(RequestLog::with_clock(clock::now)), callers, arrived, affected }
+        Requests { log: Arc::new(RequestLog::with_clock(clock::now)), drivers, callers, arrived, affected }
     }
 
     pub(super) fn client_id(&self, conn: ConnId) -> Option<Str> {
@@ -70,12 +73,13 @@ impl Requests {
     }
 
     /// Logs the requests that have arrived, once the clock shows their time.
-    pub(super) fn log_arrivals(&self, facts: &RefCell<Facts>, drivers: &Drivers) {
+    pub(super) fn log_arrivals(&self, facts: &RefCell<Facts>) {
         let (callers, topic_name) = (&mut *self.callers.borrow_mut(), &|id| facts.borrow().topic_name(id));
         for Arrival { conn, version, body, ticket } in self.arrived.take() {
             let Some(caller) = callers.get_mut(&conn) else { continue };
             let client_id = caller.client_id.as_deref().unwrap_or_default();
-            if let Some(driver) = drivers.get(conn.initiator) {
+            if let Some(driver) = self.drivers.get(conn.initiator) {
+                caller.awaited.extend(body.has_response().then(|| body.api_key()));
                 driver.see_connection();
                 driver.see_request(Request { client_id, api: body.api_key(), version, body: Some(&body), topic_name });
                 continue;
@@ -95,8 +99,8 @@ impl Requests {
         }
     }
 
-    pub(super) fn served(&self, conn: ConnId, request: &RequestBody, drivers: &Drivers) {
-        let (mut callers, driver) = (self.callers.borrow_mut(), drivers.get(conn.initiator));
+    pub(super) fn served(&self, conn: ConnId, request: &RequestBody) {
+        let (mut callers, driver) = (self.callers.borrow_mut(), self.drivers.get(conn.initiator));
         let caller = callers.get_mut(&conn);
         if caller.as_ref().is_none_or(|caller| caller.is_closed) {
             driver.iter().for_each(|driver| driver.see_abandoned(request));
@@ -107,9 +111,9 @@ impl Requests {
         }
     }
 
-    pub(super) fn responded(&self, conn: ConnId, response: &ResponseBody, facts: &RefCell<Facts>, drivers: &Drivers) {
+    pub(super) fn responded(&self, conn: ConnId, response: &ResponseBody, facts: &RefCell<Facts>) {
         let request = self.callers.borrow_mut().get_mut(&conn).and_then(|caller| caller.served.pop_front());
-        let (Some(request), driver) = (request.flatten(), drivers.get(conn.initiator)) else { return };
+        let (Some(request), driver) = (request.flatten(), self.drivers.get(conn.initiator)) else { return };
         driver.iter().for_each(|driver| driver.see_exchange(&request, response));
         let (RequestBody::Produce(request), ResponseBody::Produce(response)) = (&request, response) else { return };
         let results = produce_results(&facts.borrow(), request, response);
@@ -135,6 +139,13 @@ impl Callers for Requests {
         self.callers.borrow_mut().entry(conn).and_modify(|caller| caller.client_id = client_id.cloned());
     }
 
+    fn disconnected(&self, conn: ConnId) {
+        let awaited = self.callers.borrow_mut().get_mut(&conn).map(|caller| std::mem::take(&mut caller.awaited));
+        if let Some(driver) = self.drivers.get(conn.initiator) {
+            awaited.into_iter().flatten().for_each(|api| driver.see_disconnection(api));
+        }
+    }
+
     fn closed(&self, conn: ConnId) {
         self.callers
             .borrow_mut()
@@ -143,6 +154,10 @@ impl Callers for Requests {
     }
 
     fn received(&self, conn: ConnId, response: &ResponseBody) {
+        if let Some(driver) = self.drivers.get(conn.initiator) {
+            self.callers.borrow_mut().entry(conn).and_modify(|caller| _ = caller.awaited.pop_front());
+            return driver.see_received(response);
+        }
         let entry = self.callers.borrow_mut().get_mut(&conn).and_then(|caller| caller.entries.pop_front());
         entry.flatten().iter().for_each(|entry| entry.responded(response));
     }

@@ -279,11 +279,19 @@ impl Relay<'_> {
             {
                 driver.see_abandoned(body);
             }
+            let awaited = call.decoded.as_ref().filter(|(_, body)| body.has_response()).map(|(_, body)| body.api_key());
+            let disconnect =
+                || self.driver().zip(awaited).into_iter().for_each(|(driver, api)| driver.see_disconnection(api));
             if is_late {
+                disconnect();
                 return Some(call);
             }
             let request = call.frame.clone();
-            if let Some(response) = self.exchange(call, upstream).await? {
+            let Some(exchanged) = self.exchange(call, upstream).await else {
+                disconnect();
+                return None;
+            };
+            if let Some(response) = exchanged {
                 if let Some(delay) = retries.as_mut().and_then(|all| all.delay(&request, &response, clock::now())) {
                     sleep(delay).await;
                 }
@@ -374,6 +382,7 @@ impl Relay<'_> {
             Some(instead) => instead.apply(response.as_mut()?).then_some(())?,
             None => {}
         }
+        self.driver().zip(response.as_ref()).into_iter().for_each(|(driver, response)| driver.see_received(response));
         if let Some((entry, response)) = call.entry.as_ref().zip(response.as_ref())
             && call.hit.as_ref().is_none_or(|hit| hit.wait != Wait::Late)
         {

@@ -48,6 +48,8 @@ pub(crate) struct Results {
     pub(crate) taken_again: Vec<(TopicIdPartition, i64)>,
     /// The times and partitions of the successful responses to DeleteRecords that the run has not taken yet.
     pub(crate) deletions: Vec<(Time, TopicIdPartition)>,
+    /// The unclean elections in the metadata log that the run has not taken yet, with their leader epochs.
+    pub(crate) elections: Vec<(TopicIdPartition, i32, tribunal_model::UncleanElection)>,
     /// The events that excuses need, and the excused cases that the run has not taken yet.
     pub(crate) events: Invariants,
     /// Notes for the verdict that the run has not taken yet.

@@ -1,5 +1,6 @@
 //! Passes every observation of a run to the invariants, the history and the triggers.
 
+mod elections;
 mod hooks;
 mod known_cluster;
 mod parts;
@@ -57,6 +58,7 @@ pub(crate) struct Observer {
     unnamed: Vec<TopicIdPartition>,
     /// The partitions that the present event has left with a leader and eligible leader replicas.
     below_min_insync: Vec<TopicIdPartition>,
+    elections: elections::Elections,
     pub(crate) triggers: Triggers,
     pub(crate) known: KnownCluster,
     pub(crate) tallies: Tallies,
@@ -86,6 +88,14 @@ pub(crate) fn own(detail: String, at: Time, node: Option<NodeId>) -> Violation {
         cause: Vec::new(),
         subjects: Vec::new(),
     }
+}
+
+/// The least time for which each compacted topic keeps a tombstone, by any broker's clock. A program may change it.
+fn tombstone_lives(plan: &Plan) -> SortedMap<String, Span> {
+    let known = plan.topics.iter().filter(|_| plan.live == Default::default());
+    known
+        .filter_map(|own| Some((own.name.clone(), own.tombstones_live()? - plan.cluster.clock_skew.times(2))))
+        .collect()
 }
 
 /// The stop reason of a run that has shown what was asked of it.
@@ -124,7 +134,8 @@ impl Observer {
                 .any(|workload| matches!(workload, Workload::Registry(_)))
                 .then(|| Schemas::new(crate::apps::schemas::incompatible())),
             excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak)
-                .with_old_protocol(plan.cluster.transaction_version == 0),
+                .with_old_protocol(plan.cluster.transaction_version == 0)
+                .with_tombstone_lives(tombstone_lives(plan)),
             ..Checks::new(Invariants::new(config))
         };
         Observer {
@@ -140,6 +151,7 @@ impl Observer {
             unsettled: Vec::new(),
             unnamed: Vec::new(),
             below_min_insync: Vec::new(),
+            elections: elections::Elections::of(plan),
             triggers: Triggers::of(plan),
             known: KnownCluster::default(),
             tallies: Tallies::default(),

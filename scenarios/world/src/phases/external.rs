@@ -146,6 +146,10 @@ impl Run<'_> {
             .drain(..)
             .for_each(|(at, id)| observer.checks.invariants.note(at, RunEvent::AnsweredDeletion(id)));
         results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));
+        for (id, epoch, mut election) in results.elections.drain(..) {
+            election.may_be_requested = observer.may_have_requested_election(id);
+            observer.checks.excuses.note_election(id, epoch, election);
+        }
         results.violations.drain(..).for_each(|violation| observer.found(violation));
         for (epoch, lost) in results.losses.drain(..) {
             observer.without_excused(epoch, lost).into_iter().for_each(|lost| observer.fail(lost, u64::MAX));

@@ -61,7 +61,9 @@ impl Run<'_> {
             Action::Corrupt(_) | Action::Kafka { lasts: None, .. } | Action::Unregister(_) => for_ever,
             _ => (SILENCE, true),
         };
-        let refuses = matches!(action, Action::Request(own) if own.error.is_some_and(|error| !error.is_retriable()));
+        // A driver sees the errors that its own client gets, except in the APIs that only Kafka has.
+        let refuses = matches!(action, Action::Request(own)
+ if own.api.ours().is_none() && own.error.is_some_and(|error| !error.is_retriable()));
         let stops_clients = matches!(action, Action::Crash { .. } | Action::Shutdown { .. })
             && !action.targets().iter().any(|target| target.is_broker());
         let (began, ended, moves_clock) = (fault.began, ended + recovery, matches!(action, Action::Clock(_)));

@@ -1,8 +1,9 @@
 //! Tells the ground truth of the events that only the world sees. Excuses depend on them.
 
-use tribunal_contract::Time;
+use tribunal_contract::{SortedSet, Time};
 use tribunal_language::internal::Action;
 use tribunal_model::RunEvent;
+use tribunal_reports::words::{count, list};
 use tribunal_sim::Mode;
 
 use super::Run;
@@ -15,7 +16,8 @@ impl Run<'_> {
         self.faults.note_disks(&mut self.kernel);
         let mut all = Vec::from_iter(self.silent_hosts().into_iter().map(|event| (self.kernel.now(), event)));
         all.extend(self.kernel.saturations().map(|one| (one.until, RunEvent::SaturatedLink(one.link[0], one.link[1]))));
-        all.extend(producers(self.plan).filter_map(|producer| {
+        let keeps_timestamps = |name: &str| self.plan.topics.iter().all(|own| own.name != name || !own.log_append_time);
+        all.extend(producers(self.plan).filter(|producer| keeps_timestamps(&producer.topic)).filter_map(|producer| {
             let (ends, topic) =
                 ([producer.records.first()?, producer.records.last()?], self.faults.ids.get(producer.topic.as_str())?);
             let began = Time(self.kernel.clock(ADMIN).0.saturating_sub(self.kernel.now().0)).as_millis();
@@ -68,6 +70,20 @@ impl Run<'_> {
             all.extend(self.faults.partition(partition).into_iter().chain([*first]).map(|id| (*at, asked(id))));
         }
         self.note(all);
+    }
+
+    /// Counts the elections of last known leaders, which no setting of a topic prevents.
+    pub(super) fn last_known_leader_note(&self) -> Option<String> {
+        let all = self.kernel.observer().checks.excuses.last_known_leaders();
+        let partitions = SortedSet::from_iter(all.iter().map(|id| self.names.of_partition(*id)));
+        (!all.is_empty()).then(|| {
+            format!(
+                "{} of a last known leader, in {}: no replica was known to be complete. The excuse `last-known-leader` accepts \
+                 what such a leader lacks",
+                count(all.len() as u64, "election"),
+                list(partitions)
+            )
+        })
     }
 
     fn note(&mut self, all: Vec<(Time, RunEvent)>) {

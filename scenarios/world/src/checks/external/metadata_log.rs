@@ -5,7 +5,7 @@ use tribunal_common::{METADATA_LOG, Obs, PartitionState, QuorumRole, TopicIdPart
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_core::{MetadataImage, observation_of};
 use tribunal_model::Property::*;
-use tribunal_model::{Case, RunEvent, Truth};
+use tribunal_model::{Case, RunEvent, Truth, UncleanElection};
 use tribunal_protocol::{DecodeErrorKind, MetadataRecord};
 use tribunal_records::Batch;
 
@@ -66,6 +66,7 @@ impl ExternalChecks {
     /// Returns `None` at the first record that our codec or our image cannot take, such as one of a later release.
     fn replay(&mut self, node: NodeId, committed: &[Batch]) -> Option<()> {
         let (mut invariants, mut image) = (self.invariants(), MetadataImage::default());
+        let (defaults, mut last_leaders) = (crate::build::broker_settings(&self.plan), SortedMap::new());
         for batch in committed.iter().filter(|batch| !batch.header.attributes.is_control()) {
             for record in batch.decompressed_records().ok()? {
                 let record = record.ok()?;
@@ -85,6 +86,21 @@ impl ExternalChecks {
                     return None;
                 }
                 for obs in changes.into_iter().filter_map(|change| observation_of(&image, record.offset, change)) {
+                    if let Obs::PartitionCommitted { state, .. } = &obs
+                        && state.leader >= 0
+                    {
+                        let (id, before) = (state.partition, invariants.truth().state(state.partition));
+                        let election = UncleanElection {
+                            is_of_last_leader: last_leaders.insert(id, state.leader) == Some(state.leader),
+                            had_eligible: before.is_some_and(|before| !before.elr.is_empty()),
+                            is_enabled: image
+                                .topic_config(&image.topic(id.topic)?.name, &defaults)
+                                .unclean_leader_election,
+                            // The log does not show requests, so the run adds them.
+                            may_be_requested: false,
+                        };
+                        self.results.elections.extend(state.unclean.then_some((id, state.leader_epoch, election)));
+                    }
                     let mut verdict = invariants.observe(self.now, node, &obs);
                     if let Obs::PartitionCommitted { state, .. } = &obs {
                         if state.unclean {

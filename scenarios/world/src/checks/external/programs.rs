@@ -115,8 +115,10 @@ impl ExternalChecks {
     pub(super) fn note_program_requests(&mut self) {
         let (Some(ProgramRequests { changed, backdated }), names) = (&self.programs, &self.names) else { return };
         let changed = changed.iter().filter_map(|(name, at)| Some((*at, RunEvent::ProgramChanges(names.id_of(name)?))));
+        let keeps_timestamps = |name: &str| self.plan.topics.iter().all(|own| own.name != name || !own.log_append_time);
         let backdated = backdated
             .iter()
+            .filter(|((name, _), _)| keeps_timestamps(name))
             .filter_map(|((name, age), at)| Some((*at, RunEvent::ProgramBackdates(names.id_of(name)?, *age))));
         changed.chain(backdated).for_each(|(at, event)| self.results.events.note(at, event));
     }

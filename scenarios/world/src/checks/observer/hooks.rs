@@ -37,6 +37,9 @@ impl Judge<Node> for Observer {
             None => node,
             Some(client) => self.speaker(node, client, obs),
         };
+        if let Obs::PartitionCommitted { state, .. } = obs {
+            self.note_election(state);
+        }
         self.checks.observe(at, (node, speaker), obs, self.auditor);
         if self.auditor.is_some_and(|last| node <= last) {
             self.calls.observe(node, obs);
@@ -144,6 +147,7 @@ impl Judge<Node> for Observer {
                 self.checks.invariants.name_topic(id.topic, &replica.topic);
             }
         }
+        self.read_election_settings(node, machines);
         while let Some(id) = self.below_min_insync.pop() {
             self.note_stale_min_insync(at, node, id, machines);
         }
@@ -228,7 +232,10 @@ impl Judge<Node> for Observer {
             (Some(request @ Message::Request { body, .. }), _) if body.api_key() == ApiKey::OffsetCommit => {
                 self.calls.message(at, conn.initiator, request, self.checks.invariants.truth().names());
             }
-            (Some(Message::Request { body, .. }), _) => self.commit_waits.request(conn.initiator, body),
+            (Some(Message::Request { body, .. }), _) => {
+                self.commit_waits.request(conn.initiator, body);
+                self.elections.see_request(body);
+            }
             (Some(Message::Response { body, .. }), Some(coverage)) if let Some(code) = error_of(body) => {
                 coverage.activities.note(at, conn.acceptor, Activity::Error(body.api_key(), code));
             }

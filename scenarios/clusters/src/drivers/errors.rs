@@ -1,0 +1,89 @@
+//! The errors that a client has got, with those that faults have injected.
+//!
+//! Each library has its own names for errors, and some have none. So the error of a failed call is taken from here.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Instant;
+
+use tribunal_hosts::clock;
+use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
+
+/// More errors than this exceed every limit on retries that a check counts.
+const KEPT: usize = 1_024;
+
+/// One error of one response. A connection that ended before the response counts as NETWORK_EXCEPTION.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WireError {
+    pub(super) at: Instant,
+    pub(super) api: ApiKey,
+    pub(super) code: ErrorCode,
+}
+
+impl WireError {
+    /// Whether Kafka does not let a client repeat the request, and does not just ask a member to join again.
+    pub(super) fn is_refusal(&self) -> bool {
+        use ErrorCode::{IllegalGeneration, RebalanceInProgress, UnknownMemberId};
+        let asks_to_rejoin = matches!(self.api, ApiKey::Heartbeat | ApiKey::JoinGroup | ApiKey::SyncGroup)
+            && matches!(self.code, IllegalGeneration | RebalanceInProgress | UnknownMemberId);
+        !self.code.is_retriable() && !asks_to_rejoin
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Errors {
+    recent: VecDeque<WireError>,
+    codes: BTreeSet<i16>,
+    /// The APIs whose last response had an error.
+    failing: BTreeSet<ApiKey>,
+    pub(super) last_refusal: Option<Instant>,
+    pub(super) last_produce_response: Option<Instant>,
+}
+
+impl Errors {
+    pub(super) fn see_response(&mut self, response: &ResponseBody) {
+        let (api, mut codes) = (response.api_key(), BTreeSet::new());
+        if api == ApiKey::Produce {
+            self.last_produce_response = Some(clock::now());
+        }
+        response.for_each_error(&mut |code| _ = codes.insert(code));
+        self.failing.remove(&api);
+        // These are ordinary steps of their protocols.
+        let is_error = |code: &ErrorCode| api != ApiKey::ApiVersions && *code != ErrorCode::MemberIdRequired;
+        codes.into_iter().map(ErrorCode::from_code).filter(is_error).for_each(|code| self.note(api, code));
+    }
+
+    pub(super) fn note(&mut self, api: ApiKey, code: ErrorCode) {
+        let error = WireError { at: clock::now(), api, code };
+        if self.recent.len() == KEPT {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(error);
+        self.codes.insert(code.code());
+        self.failing.insert(api);
+        self.last_refusal = error.is_refusal().then_some(error.at).or(self.last_refusal);
+    }
+
+    /// The errors from this time on, the last one first.
+    pub(super) fn since(&self, time: Instant) -> impl Iterator<Item = WireError> {
+        self.recent.iter().rev().copied().take_while(move |one| one.at >= time)
+    }
+
+    pub(super) fn last_time(&self) -> Option<Instant> {
+        self.recent.back().map(|last| last.at)
+    }
+
+    pub(super) fn has_had(&self, code: ErrorCode) -> bool {
+        self.codes.contains(&code.code())
+    }
+
+    /// Whether no retry has succeeded since the last error of this API.
+    pub(super) fn is_failing(&self, api: ApiKey) -> bool {
+        self.failing.contains(&api)
+    }
+
+    /// The first of the errors of one API that have led up to `last`, each within `gap` of the next.
+    pub(super) fn first_of_series(&self, last: WireError, gap: std::time::Duration) -> Instant {
+        let own = self.recent.iter().rev().filter(|one| one.api == last.api);
+        own.fold(last.at, |first, one| if one.at + gap >= first { first.min(one.at) } else { first })
+    }
+}
