@@ -21,8 +21,10 @@ pub enum GivenUp {
         text: String,
         /// The time for which the library may have been retrying.
         waited: Span,
-        /// The least time in which its timeouts can expire, or its retries can be used up.
+        /// The least time in which its timeouts can expire.
         limit: Span,
+        /// The least time in which it can use up its retries, at brokers that it cannot reach.
+        retries_take: Span,
         /// Whether it has met something that cannot be retried in that time.
         was_refused: bool,
     },
@@ -53,17 +55,19 @@ impl GivenUp {
     pub(super) fn check(&self, at: Time, client: &DisturbedClient<'_>) -> Option<String> {
         let (name, last) = (client.name, |span: Span| Time(at.0.saturating_sub(span.0))..at);
         match self {
-            GivenUp::Retriable { call, error, text, waited, limit, was_refused } => {
+            GivenUp::Retriable { call, error, text, waited, limit, retries_take, was_refused } => {
                 // Libraries have limits of their own for a topic that seems to be missing.
                 let is_owed = error.is_retriable()
                     && !matches!(error, ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition)
                     && waited < limit;
-                // A consumer's requests begin before the poll that reports their failure, and lost ones leave no error.
-                let limit_ago = last(*limit).start;
+                // Lost requests leave no error. Those behind a poll may have begun at any time before it.
+                let least = *limit.min(retries_take);
+                let may_have_retried = least <= *waited || *call == Some(AppCall::Poll);
+                let unseen = last(least.max(*waited)).start..last(least).start;
                 let is_excused = !is_owed
                     || client.met_refusal(&last(*waited), *was_refused)
                     || client.met_moved_clock(&last(*waited))
-                    || *call == Some(AppCall::Poll) && client.met_silence(&(limit_ago..limit_ago));
+                    || may_have_retried && client.met_silence(&unseen);
                 let what = call.map_or("a send".to_owned(), |call| format!("`{}`", call.name()));
                 let (error, waited) = (error.name(), waited.as_secs_f64());
                 let why = "Kafka lets it retry that error, and neither its timeouts nor its retries were used up";

@@ -3,7 +3,7 @@
 //! Each library has its own names for errors, and some have none. So the error of a failed call is taken from here.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tribunal_hosts::clock;
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
@@ -17,9 +17,18 @@ pub(super) struct WireError {
     pub(super) at: Instant,
     pub(super) api: ApiKey,
     pub(super) code: ErrorCode,
+    /// The time of the next response of its API without an error.
+    pub(super) overcome: Option<Instant>,
 }
 
 impl WireError {
+    /// Whether a retry had succeeded by this time. A request to another leader says nothing about that.
+    pub(super) fn was_overcome_by(&self, time: Instant) -> bool {
+        use ApiKey::{Fetch, ListOffsets, OffsetForLeaderEpoch, Produce};
+        self.overcome.is_some_and(|at| at <= time)
+            && !matches!(self.api, Fetch | ListOffsets | OffsetForLeaderEpoch | Produce)
+    }
+
     /// Whether Kafka does not let a client repeat the request, and does not just ask a member to join again.
     pub(super) fn is_refusal(&self) -> bool {
         use ErrorCode::{IllegalGeneration, RebalanceInProgress, UnknownMemberId};
@@ -33,7 +42,7 @@ impl WireError {
 pub(super) struct Errors {
     recent: VecDeque<WireError>,
     codes: BTreeSet<i16>,
-    /// The APIs whose last response had an error.
+    /// The APIs with errors that are not overcome.
     failing: BTreeSet<ApiKey>,
     pub(super) last_refusal: Option<Instant>,
     pub(super) last_produce_response: Option<Instant>,
@@ -46,14 +55,20 @@ impl Errors {
             self.last_produce_response = Some(clock::now());
         }
         response.for_each_error(&mut |code| _ = codes.insert(code));
-        self.failing.remove(&api);
         // These are ordinary steps of their protocols.
         let is_error = |code: &ErrorCode| api != ApiKey::ApiVersions && *code != ErrorCode::MemberIdRequired;
-        codes.into_iter().map(ErrorCode::from_code).filter(is_error).for_each(|code| self.note(api, code));
+        let codes = Vec::from_iter(codes.into_iter().map(ErrorCode::from_code).filter(is_error));
+        if codes.is_empty() && self.failing.remove(&api) {
+            self.recent
+                .iter_mut()
+                .filter(|one| one.api == api)
+                .for_each(|one| _ = one.overcome.get_or_insert(clock::now()));
+        }
+        codes.into_iter().for_each(|code| self.note(api, code));
     }
 
     pub(super) fn note(&mut self, api: ApiKey, code: ErrorCode) {
-        let error = WireError { at: clock::now(), api, code };
+        let error = WireError { at: clock::now(), api, code, overcome: None };
         if self.recent.len() == KEPT {
             self.recent.pop_front();
         }
@@ -76,13 +91,8 @@ impl Errors {
         self.codes.contains(&code.code())
     }
 
-    /// Whether no retry has succeeded since the last error of this API.
-    pub(super) fn is_failing(&self, api: ApiKey) -> bool {
-        self.failing.contains(&api)
-    }
-
     /// The first of the errors of one API that have led up to `last`, each within `gap` of the next.
-    pub(super) fn first_of_series(&self, last: WireError, gap: std::time::Duration) -> Instant {
+    pub(super) fn first_of_series(&self, last: WireError, gap: Duration) -> Instant {
         let own = self.recent.iter().rev().filter(|one| one.api == last.api);
         own.fold(last.at, |first, one| if one.at + gap >= first { first.min(one.at) } else { first })
     }

@@ -24,6 +24,8 @@ const USUAL_BACKOFF: Span = Span::from_millis(100);
 struct Patience {
     time: Span,
     retries: u64,
+    /// The least time that those retries take.
+    retries_take: Span,
 }
 
 /// Whether an error of this API can make this call fail. `None` stands for a send.
@@ -45,10 +47,14 @@ fn serves(api: ApiKey, call: Option<AppCall>) -> bool {
 impl Driver {
     /// The errors that can be behind a failure of this call, the last one first.
     fn errors_of(&self, call: Option<AppCall>, began: Instant) -> Vec<WireError> {
-        let errors = &self.wire.borrow().errors;
-        // A transaction has many requests, and a library may abort it for a reason of its own after it has retried one.
-        let is_open = |api| call != Some(AppCall::CommitTransaction) || errors.is_failing(api);
-        errors.since(began).filter(|one| serves(one.api, call) && (one.is_refusal() || is_open(one.api))).collect()
+        let wire = self.wire.borrow();
+        let is_settled = |one: &WireError| match call {
+            // A library may abort a transaction for a reason of its own, after it has retried a request.
+            Some(AppCall::CommitTransaction) => one.overcome.is_some(),
+            Some(AppCall::Poll) => one.overcome.zip(wire.drained).is_some_and(|(at, drained)| at <= drained),
+            _ => false,
+        };
+        wire.errors.since(began).filter(|one| serves(one.api, call) && (one.is_refusal() || !is_settled(one))).collect()
     }
 
     /// The time from which an error can be behind the call under way. A poll also reports what has happened between polls.
@@ -107,17 +113,21 @@ impl Driver {
         let Some(last) = errors.first() else {
             // The application replaces its client after most failures of a transaction, which has a check of its own.
             if call != AppCall::CommitTransaction {
-                let has_cause = is_displaced(earlier) || self.wire.borrow().errors.last_time() >= Some(earlier);
+                let reported = self.wire.borrow().drained.unwrap_or(earlier);
+                let has_cause = is_displaced(earlier)
+                    || self.wire.borrow().errors.since(earlier).any(|one| !one.was_overcome_by(reported));
                 let (text, since_cause) = (error.text.clone(), since(earlier));
                 self.suffered(Incident::GaveUp(GivenUp::WithoutError { call, text, since_cause, has_cause }));
             }
             return;
         };
         let Some(patience) = self.patience_for_calls() else { return };
-        let was_refused =
-            errors.iter().any(|one| !one.code.is_retriable() && one.code != ErrorCode::RebalanceInProgress)
-                || errors.iter().any(WireError::is_refusal)
-                || is_displaced(began);
+        // Each rebalance begins with this error, and does not concern a poll.
+        let ends_call = |one: &WireError| match one.code {
+            ErrorCode::RebalanceInProgress => one.is_refusal(),
+            code => !code.is_retriable(),
+        };
+        let was_refused = errors.iter().any(ends_call) || is_displaced(began);
         let first = match call {
             AppCall::Poll => self.wire.borrow().errors.first_of_series(*last, LOOK_BACK),
             _ => began,
@@ -134,8 +144,17 @@ impl Driver {
     ) {
         let attempts = self.wire.borrow().errors.since(first).filter(|one| serves(one.api, call)).count() as u64;
         if attempts <= patience.retries {
-            let (text, waited, limit) = (said.text.clone(), since(first), patience.time);
-            self.suffered(Incident::GaveUp(GivenUp::Retriable { call, error, text, waited, limit, was_refused }));
+            let (text, waited, Patience { time: limit, retries_take, .. }) =
+                (said.text.clone(), since(first), patience);
+            self.suffered(Incident::GaveUp(GivenUp::Retriable {
+                call,
+                error,
+                text,
+                waited,
+                limit,
+                retries_take,
+                was_refused,
+            }));
         }
     }
 
@@ -166,7 +185,8 @@ impl Driver {
             (None, Client::Command(_) | Client::Own) => return None,
         };
         let timeout = self.setting("delivery.timeout.ms").map_or(config.net.request_timeout, Span::from_millis);
-        self.patience(retries, timeout)
+        // A record also uses up retries while it waits behind a batch that fails, which no request shows.
+        self.patience(retries, timeout).map(|own| Patience { time: own.time.min(own.retries_take), ..own })
     }
 
     /// Kafka has no setting for the retries of polls and commits, so these are the libraries' own limits.
@@ -197,7 +217,8 @@ impl Driver {
         });
         // Back-offs have a random part, and a library need not begin one that would end after the timeout.
         let backoff = self.setting("retry.backoff.ms").map_or(USUAL_BACKOFF, Span::from_millis).min(USUAL_BACKOFF);
-        let time = of_producer.fold(timeout.min(backoff.times(retries)), Span::min);
-        Some(Patience { time: Span(time.0 / 2), retries })
+        let [time, retries_take] =
+            [of_producer.fold(timeout, Span::min), backoff.times(retries)].map(|all| Span(all.0 / 2));
+        Some(Patience { time, retries, retries_take })
     }
 }

@@ -10,12 +10,14 @@ use tribunal_world::external::Work;
 
 use super::Driver;
 use super::errors::WireError;
-use super::incidents::{LOOK_BACK, since};
+use super::incidents::{LOOK_BACK, before, since};
 
 #[derive(Debug, Default)]
 pub(super) struct Membership {
     /// Whether it has joined, and has not left or lost its partitions since.
     is_member: bool,
+    /// When it first had an assignment.
+    admitted: Option<Instant>,
     /// Whether it has begun a rebalance that has not ended.
     is_joining: bool,
     /// Its generation or member epoch.
@@ -28,8 +30,8 @@ pub(super) struct Membership {
     /// The last response that has renewed its session, and the last heartbeat without an error.
     renewed: Option<Instant>,
     confirmed: Option<Instant>,
-    /// The starts of the last two polls, the earlier one first.
-    polls: [Option<Instant>; 2],
+    /// The start of the last poll.
+    polled: Option<Instant>,
     /// The last time at which its session or its poll interval may have run out.
     expired: Option<Instant>,
     /// The last sign of a rebalance.
@@ -49,7 +51,7 @@ impl Membership {
 
     pub(super) fn begin_poll(&mut self) {
         self.note_expiry();
-        self.polls = [self.polls[1], Some(clock::now())];
+        self.polled = Some(clock::now());
     }
 
     /// Returns whether a member joins as a new one, which gives up its place.
@@ -112,6 +114,7 @@ impl Membership {
             }
             _ => {}
         }
+        self.admitted = self.admitted.or(now.filter(|_| self.is_member));
     }
 
     /// The library starts its timers a little before the wire shows it, so three quarters of a timeout count as all of it.
@@ -119,7 +122,7 @@ impl Membership {
         let is_over = |start: Option<Instant>, limit: Option<Duration>| {
             start.zip(limit).is_some_and(|(start, limit)| clock::since(start) >= limit * 3 / 4)
         };
-        if is_over(self.renewed, self.session) || is_over(self.polls[1], self.poll_interval) {
+        if is_over(self.renewed, self.session) || is_over(self.polled, self.poll_interval) {
             self.expired = Some(clock::now());
         }
     }
@@ -140,18 +143,15 @@ impl Driver {
         let Work::Member(own) = &self.driven.work else { return };
         let wire = &mut *self.wire.borrow_mut();
         let (member, errors) = (&mut wire.membership, &wire.errors);
-        let Some(polled) = member.polls[0].or(member.polls[1]).filter(|_| std::mem::take(&mut member.is_member)) else {
-            return;
-        };
+        let Some(polled) = member.polled.filter(|_| std::mem::take(&mut member.is_member)) else { return };
         // With the consumer protocol, the session timeout is a setting of the brokers.
         member.session.get_or_insert(Duration::from_nanos(own.client.session_timeout.0));
-        let is_stale = member.stale_commit >= Some(polled);
-        let start = match is_stale {
-            true => polled,
-            false => {
-                super::incidents::before(member.confirmed.or(member.renewed).unwrap_or(polled).min(polled), LOOK_BACK)
-            }
-        };
+        // A library may hand out the records that it has fetched before it reports the loss.
+        let reported = wire.drained.unwrap_or(polled);
+        let stale = member.stale_commit.filter(|at| Some(*at) >= wire.drained && clock::since(*at) < LOOK_BACK);
+        let confirmed = member.confirmed.or(member.renewed).map_or(reported, |at| at.min(reported));
+        let earliest = member.admitted.into_iter().fold(before(confirmed, LOOK_BACK), Instant::max);
+        let (start, is_stale) = (stale.unwrap_or(earliest), stale.is_some());
         let is_cause = |one: &WireError| match (one.api, one.code) {
             (ApiKey::OffsetCommit, ErrorCode::IllegalGeneration) => !is_stale,
             (_, code) => code != ErrorCode::RebalanceInProgress,
