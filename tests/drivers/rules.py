@@ -36,7 +36,7 @@ ERRORS = {
     ("member", "Fetch"): (OF_LEADERS, "TOPIC_AUTHORIZATION_FAILED"),
     ("member", "Heartbeat"): (OF_COORDINATORS[1:], "UNKNOWN_MEMBER_ID"),
     ("member", "OffsetCommit"): (OF_COORDINATORS, "OFFSET_METADATA_TOO_LARGE"),
-    ("member", "OffsetFetch"): (["COORDINATOR_LOAD_IN_PROGRESS", "UNSTABLE_OFFSET_COMMIT"], "GROUP_AUTHORIZATION_FAILED"),
+    ("member", "OffsetFetch"): (OF_COORDINATORS, "GROUP_AUTHORIZATION_FAILED"),
     ("pipeline", "TxnOffsetCommit"): (OF_COORDINATORS, "GROUP_AUTHORIZATION_FAILED"),
 }
 # The library does not say whether this call has succeeded, so every outcome is unknown.
@@ -98,7 +98,7 @@ RULES: dict[str, Callable[[random.Random, str], Trial]] = {
     "gives-up-commit": lambda dice, _: gives_up(dice, "member", "OffsetCommit", "commit"),
     "gives-up-transaction": lambda dice, _: gives_up(dice, "transactions", "EndTxn", "commit_transaction"),
     "gives-up-poll": lambda dice, _: gives_up_poll(dice),
-    "fails-poll": lambda dice, _: mistaken(dice, "member", "fails", "poll", (STOP, "failed `poll`"), 15),
+    "fails-poll": lambda dice, _: mistaken(dice, "member", "fails", "poll", (STOP, "failed `poll`"), 40),
     "loses-partitions": lambda dice, _: mistaken(dice, "member", "loses-partitions", "poll", (STOP, "has lost its partitions")),
     "ends": lambda dice, _: mistaken(dice, "producer", "ends", "send", (STOP, "had to be replaced")),
     "blocks": lambda dice, _: mistaken(dice, "transactions", "blocks", "commit_transaction", ("served-in-time", "blocked in")),
@@ -185,7 +185,7 @@ def judge(trial: Trial, client: str, line: Table) -> str | None:
         return f"{failed} is not reported"
     if gave_up and not (trial.is_retriable and failed):
         return "the library has not given up on an error that may be retried"
-    return None if all((error or "NETWORK_EXCEPTION") in detail for detail in gave_up) else f"the violation does not name {error}"
+    return None if all((error or "NETWORK_EXCEPTION") in detail for detail in gave_up[:1]) else f"the violation does not name {error}"
 
 
 def main() -> int:

@@ -11,8 +11,13 @@ action, topic, start, end = sys.argv[1], sys.argv[2], float(sys.argv[3]), float(
 began, brokers = time.monotonic(), {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 time.sleep(start)
 admin = AdminClient(dict(brokers))
-if action == "alter":
-    entry = ConfigEntry("max.message.bytes", "2000000", incremental_operation=AlterConfigOpType.SET)
+CHANGES = {
+    "alter": ("max.message.bytes", "2000000"),
+    "allow-unclean": ("unclean.leader.election.enable", "true"),
+    "forbid-unclean": ("unclean.leader.election.enable", "false"),
+}
+if action in CHANGES:
+    entry = ConfigEntry(*CHANGES[action], incremental_operation=AlterConfigOpType.SET)
     for done in admin.incremental_alter_configs([ConfigResource(ResourceType.TOPIC, topic, incremental_configs=[entry])]).values():
         done.exception()
 elif action == "elect":

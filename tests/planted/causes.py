@@ -172,6 +172,7 @@ ROWS: dict[str, list[Cause]] = {
     "program-records": [program("write")],
     "deleted-dead-letter": [DELETED],
     "disturbed-client": [PAUSE],
+    "last-known-leader": [Cause(accepted("last-known-leader") + UNPROTECTED + workloads(writer()) + BLACKOUT, removes_records=True, is_global=True)],
 }
 
 # A changed setting has no row, because it excuses nothing: it applies from its change on.

@@ -64,6 +64,7 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             crate::service::excused_acts,
             crate::incidents::disturbed_client,
             kept_by_an_election,
+            crate::named_records::last_known_leader,
         ];
         tests.iter().for_each(|test| test(inside));
         crate::service::excused_bounds(inside);

@@ -1,8 +1,9 @@
 //! When a library is to blame for a replaced client or a blocked call.
 
 use tribunal_contract::{Span, Time};
-use tribunal_model::libraries::{Disturbance, FaultImpact, Incident, LibraryError};
+use tribunal_model::libraries::{Disturbance, FaultImpact, GivenUp, Incident, LibraryError};
 use tribunal_model::{AppCall, Excuse, ExcuseUses, Property};
+use tribunal_protocol::ErrorCode;
 
 fn at(seconds: u64) -> Time {
     Time(0) + Span::from_secs(seconds)
@@ -80,15 +81,45 @@ pub(crate) fn disturbed_client(inside: bool) {
     crate::excuse_rows::saw(Excuse::DisturbedClient, inside);
 }
 
+fn given_up(call: Option<AppCall>, error: ErrorCode, waited: u64, was_refused: bool) -> Incident {
+    let [waited, limit, retries_take] = [waited, 5, if call.is_some() { 1 } else { 5 }].map(Span::from_secs);
+    Incident::GaveUp(GivenUp::Retriable { call, error, text: String::new(), waited, limit, retries_take, was_refused })
+}
+
+#[test]
+fn lost_requests_may_use_up_the_retries_of_a_call() {
+    let failed = |call, waited, faults: &[FaultImpact]| {
+        blamed(&given_up(Some(call), ErrorCode::NotCoordinator, waited, false), faults).is_some()
+    };
+    assert!(failed(AppCall::Commit, 2, &[]) && failed(AppCall::Poll, 0, &[]));
+    assert_eq!([0, 2].map(|waited| failed(AppCall::Commit, waited, &[fault(97, 97)])), [true, false]);
+    assert_eq!([100, 97].map(|began| failed(AppCall::Poll, 0, &[fault(began, 100)])), [true, false]);
+}
+
+#[test]
+fn a_failed_poll_needs_a_cause() {
+    let failed = |has_cause| {
+        let since_cause = Span::from_secs(15);
+        Incident::GaveUp(GivenUp::WithoutError { call: AppCall::Poll, text: String::new(), since_cause, has_cause })
+    };
+    assert_eq!(blamed(&failed(false), &[fault(10, 20)]), Some(Property::NoNeedlessStop));
+    assert_eq!([blamed(&failed(true), &[]), blamed(&failed(false), &[fault(90, 90)])], [None, None]);
+}
+
+#[test]
+fn no_fault_explains_partitions_lost_over_a_stale_commit() {
+    let is_blamed = |has_cause, follows_stale_commit, faults: &[FaultImpact]| {
+        let lost = GivenUp::Partitions { since_confirmed: Span::from_secs(15), has_cause, follows_stale_commit };
+        blamed(&Incident::GaveUp(lost), faults).is_some()
+    };
+    assert_eq!([false, true].map(|has_cause| is_blamed(has_cause, false, &[])), [true, false]);
+    assert_eq!([true, false].map(|is_stale| is_blamed(false, is_stale, &[fault(90, 95)])), [true, false]);
+}
+
 #[test]
 fn a_send_may_fail_with_a_retriable_error_only_at_its_limits() {
-    use tribunal_protocol::ErrorCode::{KafkaStorageError, MessageTooLarge};
-    let gave_up = |error, waited, was_refused| Incident::GaveUp {
-        error,
-        waited: Span::from_secs(waited),
-        limit: Span::from_secs(5),
-        was_refused,
-    };
+    use ErrorCode::{KafkaStorageError, MessageTooLarge};
+    let gave_up = |error, waited, was_refused| given_up(None, error, waited, was_refused);
     assert_eq!(blamed(&gave_up(KafkaStorageError, 4, false), &[fault(97, 97)]), Some(Property::NoNeedlessStop));
     for right in
         [gave_up(KafkaStorageError, 5, false), gave_up(KafkaStorageError, 0, true), gave_up(MessageTooLarge, 0, false)]

@@ -2,7 +2,7 @@
 
 use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_model::{Excuse, Excuses, Kept, Promises, Property, RunEvent};
+use tribunal_model::{Excuse, Excuses, Kept, Promises, Property, RunEvent, UncleanElection};
 
 use crate::common::*;
 use crate::excuses::{Run, sent};
@@ -62,6 +62,36 @@ fn an_unclean_election_covers_neither_a_later_nor_an_earlier_loss() {
             elect(&mut run, 3, 2, unclean[1]);
             assert_eq!(reported(&mut run, &[], Promises::default(), Property::LostWrite), expected, "{unclean:?}");
         }
+    }
+}
+
+/// Whether this excuse covers the record that such an election loses.
+fn covers(rule: Excuse, election: UncleanElection) -> bool {
+    let mut run = start(rule, true);
+    write(&mut run, STRONG, (1, 0), 0, "a");
+    run.0.excuses.note_election(ORDERS, 1, election);
+    elect(&mut run, 2, 1, true);
+    reported(&mut run, &[], Promises::default(), Property::LostWrite) == 0
+}
+
+const FORBIDDEN: UncleanElection =
+    UncleanElection { is_of_last_leader: false, had_eligible: false, is_enabled: false, may_be_requested: false };
+
+pub(crate) fn last_known_leader(inside: bool) {
+    assert_eq!(covers(Excuse::LastKnownLeader, UncleanElection { is_of_last_leader: inside, ..FORBIDDEN }), inside);
+    crate::excuse_rows::saw(Excuse::LastKnownLeader, inside);
+}
+
+#[test]
+fn an_unclean_election_needs_its_setting_or_a_request() {
+    let requested = UncleanElection { may_be_requested: true, ..FORBIDDEN };
+    for (election, expected) in [
+        (FORBIDDEN, false),
+        (requested, true),
+        (UncleanElection { is_of_last_leader: true, ..requested }, false),
+        (UncleanElection { is_of_last_leader: true, is_enabled: true, ..FORBIDDEN }, true),
+    ] {
+        assert_eq!(covers(Excuse::UncleanElection, election), expected, "{election:?}");
     }
 }
 

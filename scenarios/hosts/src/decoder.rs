@@ -23,7 +23,7 @@ pub trait Callers {
     fn name(&self, conn: ConnId, client_id: Option<&Str>);
     /// The program gets a response.
     fn received(&self, conn: ConnId, response: &ResponseBody);
-    /// The connection ends although the program has not closed it. [`Callers::closed`] follows.
+    /// A broker or a fault has ended the connection. [`Callers::closed`] follows.
     fn disconnected(&self, _: ConnId) {}
     fn closed(&self, conn: ConnId);
 }
@@ -253,7 +253,8 @@ impl Decoder {
             }
             if is_abandoned || has_ended && (state != StreamState::Open || connection.under_way.is_empty()) {
                 connection.under_way.clear();
-                if !is_abandoned {
+                // A program may have seen a reset, and closed its end, before this look.
+                if !is_abandoned || state == StreamState::Reset {
                     ends.requests.disconnected(conn);
                 }
                 ends.requests.closed(conn);

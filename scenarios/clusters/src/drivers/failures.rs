@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use tribunal_client::ProducerConfig;
 use tribunal_contract::Span;
+use tribunal_hosts::clock;
 use tribunal_language::internal::{Client, Library};
 use tribunal_model::AppCall;
 use tribunal_model::libraries::{GivenUp, Incident, LibraryError};
@@ -52,7 +53,7 @@ impl Driver {
             // A library may abort a transaction for a reason of its own, after it has retried a request.
             Some(AppCall::CommitTransaction) => one.overcome.is_some(),
             Some(AppCall::Poll) => one.overcome.zip(wire.drained).is_some_and(|(at, drained)| at <= drained),
-            _ => false,
+            _ => one.was_overcome_by(clock::now()),
         };
         wire.errors.since(began).filter(|one| serves(one.api, call) && (one.is_refusal() || !is_settled(one))).collect()
     }
@@ -60,7 +61,7 @@ impl Driver {
     /// The time from which an error can be behind the call under way. A poll also reports what has happened between polls.
     pub(super) fn start_of(&self, call: AppCall) -> Instant {
         let wire = self.wire.borrow();
-        let began = wire.calling.map_or_else(tribunal_hosts::clock::now, |(_, began)| began);
+        let began = wire.calling.map_or_else(clock::now, |(_, began)| began);
         if call == AppCall::Poll { before(wire.drained.unwrap_or(began), LOOK_BACK) } else { began }
     }
 
@@ -76,7 +77,7 @@ impl Driver {
             // Drivers give this code to what they have no other for.
             Some(UnknownServerError | None) => Option::None,
             Some(code @ (MessageTooLarge | NetworkException | RecordListTooLarge)) => Some(code),
-            code => code.filter(|code| wire.errors.has_had(*code) || wire.has_unreadable_responses()),
+            code => code.filter(|code| wire.errors.has_had(*code) || wire.cannot_read(|api| serves(api, call))),
         };
         let said = LibraryError { code, ..said };
         if code.is_none() {
@@ -101,10 +102,10 @@ impl Driver {
             AppCall::Commit => self.installed.hello.supports("commit-outcome"),
             call => matches!(call, AppCall::CommitTransaction | AppCall::Poll),
         };
-        if !is_judged || self.share().is_some() || self.wire.borrow().has_unreadable_responses() {
+        if !is_judged || self.share().is_some() || self.wire.borrow().cannot_read(|api| serves(api, Some(call))) {
             return;
         }
-        let (errors, earlier) = (self.errors_of(Some(call), began), before(began, LOOK_BACK));
+        let errors = self.errors_of(Some(call), began);
         // A member cannot commit during a rebalance, and nothing can be retried without a place in the group.
         let is_displaced = |time| {
             let member = &mut self.wire.borrow_mut().membership;
@@ -113,8 +114,12 @@ impl Driver {
         let Some(last) = errors.first() else {
             // The application replaces its client after most failures of a transaction, which has a check of its own.
             if call != AppCall::CommitTransaction {
-                let reported = self.wire.borrow().drained.unwrap_or(earlier);
-                let has_cause = is_displaced(earlier)
+                let reported = self.wire.borrow().drained.unwrap_or(began);
+                let earlier = before(reported, LOOK_BACK);
+                // A request that the library has timed out has no response.
+                let may_have_timed_out = call == AppCall::Commit && since(began).times(2) >= self.request_timeout();
+                let has_cause = may_have_timed_out
+                    || is_displaced(earlier)
                     || self.wire.borrow().errors.since(earlier).any(|one| !one.was_overcome_by(reported));
                 let (text, since_cause) = (error.text.clone(), since(earlier));
                 self.suffered(Incident::GaveUp(GivenUp::WithoutError { call, text, since_cause, has_cause }));
@@ -182,7 +187,7 @@ impl Driver {
                 Library::Sarama => 3,
                 Library::Aiokafka | Library::FranzGo | Library::Java | Library::Librdkafka => MOST_RETRIES,
             },
-            (None, Client::Command(_) | Client::Own) => return None,
+            (None, Client::Command(_) | Client::Own) => u64::from(config.retries.min(1)),
         };
         let timeout = self.setting("delivery.timeout.ms").map_or(config.net.request_timeout, Span::from_millis);
         // A record also uses up retries while it waits behind a batch that fails, which no request shows.

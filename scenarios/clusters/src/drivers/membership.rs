@@ -27,7 +27,7 @@ pub(super) struct Membership {
     /// `session.timeout.ms` and `max.poll.interval.ms`, as it has told the coordinator.
     session: Option<Duration>,
     poll_interval: Option<Duration>,
-    /// The last response that has renewed its session, and the last heartbeat without an error.
+    /// The last response that has renewed its session, and the last heartbeat without an error since the first poll.
     renewed: Option<Instant>,
     confirmed: Option<Instant>,
     /// The start of the last poll.
@@ -62,6 +62,8 @@ impl Membership {
                 (self.session, self.poll_interval) =
                     (length(join.session_timeout_ms), length(join.rebalance_timeout_ms));
                 (self.is_joining, self.rebalanced) = (true, Some(clock::now()));
+                // Until a heartbeat between polls, the responses may have been those of a replaced client.
+                self.is_member &= !join.member_id.is_empty() || self.confirmed.is_some();
                 return self.is_member && join.member_id.is_empty();
             }
             RequestBody::ConsumerGroupHeartbeat(heartbeat) => {
@@ -92,7 +94,7 @@ impl Membership {
                 (self.is_member, self.is_joining, self.renewed, self.rebalanced) = (true, false, now, now)
             }
             ResponseBody::Heartbeat(heartbeat) if heartbeat.error_code == 0 => {
-                (self.renewed, self.confirmed) = (now, now)
+                (self.renewed, self.confirmed) = (now, self.polled.and(now))
             }
             ResponseBody::Heartbeat(heartbeat) if heartbeat.error_code == ErrorCode::RebalanceInProgress.code() => {
                 (self.renewed, self.rebalanced) = (now, now)
@@ -102,7 +104,7 @@ impl Membership {
                     self.rebalanced = now;
                 }
                 (self.is_member, self.generation) = (heartbeat.member_epoch > 0, heartbeat.member_epoch);
-                (self.renewed, self.confirmed) = (now, now);
+                (self.renewed, self.confirmed) = (now, self.polled.and(now));
             }
             ResponseBody::Metadata(metadata) => {
                 for (name, topic) in metadata.topics.iter().filter_map(|topic| Some((topic.name.clone()?, topic))) {
@@ -159,7 +161,7 @@ impl Driver {
         let has_cause = errors.since(start).any(|one| is_cause(&one))
             || member.has_expired_since(start)
             || member.resized >= Some(start)
-            || wire.has_unreadable_responses();
+            || wire.cannot_read(|_| true);
         let lost = GivenUp::Partitions { since_confirmed: since(start), has_cause, follows_stale_commit: is_stale };
         self.suffered(Incident::GaveUp(lost));
     }

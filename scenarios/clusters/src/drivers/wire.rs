@@ -304,9 +304,9 @@ impl Wire {
         self.is_refused || self.unreadable.contains(&ApiKey::OffsetCommit)
     }
 
-    /// Whether it may have got errors that nobody has seen.
-    pub(super) fn has_unreadable_responses(&self) -> bool {
-        self.unreadable.iter().any(|api| *api != ApiKey::ApiVersions)
+    /// Whether it may have got errors that nobody has seen, in one of the APIs that `matters` accepts.
+    pub(super) fn cannot_read(&self, matters: impl Fn(ApiKey) -> bool) -> bool {
+        self.unreadable.iter().any(|api| *api != ApiKey::ApiVersions && matters(*api))
     }
 
     /// The offset up to which it may have read a partition.

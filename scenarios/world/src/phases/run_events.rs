@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedSet, Time};
 use tribunal_language::internal::Action;
-use tribunal_model::RunEvent;
+use tribunal_model::{Excuse, RunEvent, Violation};
 use tribunal_reports::words::{count, list};
 use tribunal_sim::Mode;
 
@@ -72,9 +72,11 @@ impl Run<'_> {
         self.note(all);
     }
 
-    /// Counts the elections of last known leaders, which no setting of a topic prevents.
-    pub(super) fn last_known_leader_note(&self) -> Option<String> {
-        let all = self.kernel.observer().checks.excuses.last_known_leaders();
+    /// Counts the elections of last known leaders, where they may matter. Most lose nothing, as after each crash of an only replica.
+    pub(super) fn last_known_leader_note(&self, violations: &[Violation]) -> Option<String> {
+        let is_named = self.plan.expect.excuses.iter().flatten().any(|rule| *rule == Excuse::LastKnownLeader);
+        let mut all = self.kernel.observer().checks.excuses.last_known_leaders();
+        all.retain(|id| is_named || violations.iter().any(|one| one.partition == Some(*id)));
         let partitions = SortedSet::from_iter(all.iter().map(|id| self.names.of_partition(*id)));
         (!all.is_empty()).then(|| {
             format!(

@@ -170,7 +170,7 @@ impl Run<'_> {
         let saturations = self.kernel.saturations().filter(|one| final_reads.is_none_or(|at| one.since < at));
         notes.extend(saturation_note(self.plan, saturations, &self.names));
         notes.extend(self.kernel.observer().tallies.safer.notes(self.real().as_deref()));
-        notes.extend(self.last_known_leader_note());
+        notes.extend(self.last_known_leader_note(&violations));
         let mut measures = Measures::default();
         for one in &violations {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;
