@@ -16,6 +16,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -58,9 +59,11 @@ class Trial:
     # A property that must be violated, with a part of its sentence.
     violates: tuple[str, str] | None = None
     is_retriable: bool = True
+    # Faults that are a cause for any failure, in a cluster of three brokers.
+    disturbances: list[str] | None = None
 
 
-def real_error(dice: random.Random, role: str, api: str, kind: str) -> Trial:
+def real_error(dice: random.Random, _: str, role: str, api: str, kind: str) -> Trial:
     retriable, other = ERRORS[role, api]
     error = {"retriable": dice.choice(retriable), "refused": other, "closed": None}[kind]
     return Trial(role, (api, error, 1 if api == "OffsetFetch" else dice.randint(2, 3)), is_retriable=kind != "refused")
@@ -88,9 +91,27 @@ def rebalance(dice: random.Random, client: str) -> Trial:
     return Trial("member", keys=keys | ({"assignor": "cooperative-sticky"} if is_cooperative else {}))
 
 
+DISTURBANCES = {
+    "coordinator-crash": 'crash = { broker = "coordinator:billing" }, restart_after = "2s"',
+    "pause": 'pause = { broker = "member 0 of billing" }, for = "8s"',
+    "isolation": 'partition = { isolate = "member 0 of billing" }, heal_after = "8s"',
+    "other-member-crash": 'crash = { broker = "member 1 of billing" }, restart_after = "1s"',
+    "added-partitions": 'alter_topic = { topic = "orders", partitions = 7 }',
+    "slow-processing": None,
+}
+
+
+def disturbed(dice: random.Random, client: str, name: str) -> Trial:
+    keys = rebalance(dice, client).keys | {"members": 2, "start_apart": "0s", "session_timeout": "6s", "heartbeat_interval": "1s"}
+    keys["metadata_max_age"] = "2s"
+    if fault := DISTURBANCES[name]:
+        return Trial("member", keys=keys, disturbances=[f'{{ at = "{dice.randint(4000, 5000)}ms", {fault} }}'])
+    return Trial("member", keys=keys | {"max_poll_interval": "6s", "max_poll_records": 1, "processing": "0s..7s"}, disturbances=[])
+
+
 RULES: dict[str, Callable[[random.Random, str], Trial]] = {
     **{
-        f"{kind}-{api}": lambda dice, _, role=role, api=api, kind=kind: real_error(dice, role, api, kind)  # type: ignore[misc]
+        f"{kind}-{api}": partial(real_error, role=role, api=api, kind=kind)
         for role, api in ERRORS
         for kind in ("retriable", "refused", "closed")
     },
@@ -106,6 +127,7 @@ RULES: dict[str, Callable[[random.Random, str], Trial]] = {
     "loses-commit": lambda dice, _: mistaken(dice, "member", "pretends", "commit", ("committed-offsets-kept", "as committed")),
     "skips-record": lambda dice, _: mistaken(dice, "member", "skips", "poll", ("poll-skip", "")),
     "rebalance": rebalance,
+    **{name: partial(disturbed, name=name) for name in DISTURBANCES},
 }
 
 
@@ -129,7 +151,9 @@ def table(keys: dict[str, object]) -> str:
 def scenario(trial: Trial, client: str) -> str:
     if trial.mistake:
         client = "driver:" + shlex.join(["python3", str(HERE / "misreporting.py"), *map(str, trial.mistake), *driver_command(client)])
-    producer: dict[str, object] = {"kind": "producer", "topic": "orders", "rate": "40/s" if "members" in trial.keys else "3/s"}
+    is_disturbed = trial.disturbances is not None
+    rate = 1 if "max_poll_interval" in trial.keys else 40 if "members" in trial.keys and not is_disturbed else 3
+    producer: dict[str, object] = {"kind": "producer", "topic": "orders", "rate": f"{rate}/s"}
     member: dict[str, object] = {"kind": "group", "group": "billing", "topics": ["orders"], "members": 1}
     *others, own = {
         "producer": [producer],
@@ -139,8 +163,8 @@ def scenario(trial: Trial, client: str) -> str:
     }[trial.role]
     workloads = [*others, own | trial.keys | {"client": client}]
     text = f"""name = "rule"
-duration = "8s"
-cluster = {{ brokers = 1 }}
+duration = "{14 if trial.disturbances else 8}s"
+cluster = {{ brokers = {3 if trial.disturbances else 1} }}
 topic = [{{ name = "orders", partitions = {6 if "members" in trial.keys else 1} }}, {{ name = "bills", partitions = 1 }}]
 workload = [{", ".join(map(table, workloads))}]
 """
@@ -149,7 +173,7 @@ workload = [{", ".join(map(table, workloads))}]
         effect = {"error": error} if error else {"close": True}
         request = {"api": api, "client_id": "member 0 of billing" if others else "producer 0", "nth": nth} | effect
         text += f'fault = [{{ at = "0s", request = {table(request)} }}]\n'
-    return text
+    return text + (f"fault = [{', '.join(trial.disturbances)}]\n" if trial.disturbances else "")
 
 
 def run(args: argparse.Namespace, file: Path, seed: int) -> Table | str:
@@ -172,6 +196,9 @@ def judge(trial: Trial, client: str, line: Table) -> str | None:
             unsent = [one for one in failed if not one["error"].startswith('"') and one["error"] not in (trial.fault or ())]
             return f"no broker has sent {unsent}" if unsent else None
         return f"{name} is not reported"
+    if trial.disturbances is not None:
+        # A library may still give up on an error that it has got, or trip over its own commit.
+        return next((detail for detail in gave_up + lost if "it met no fault" in detail), None)
     if not trial.fault:
         has_lost = "partitions-lost" in line["reached"]
         return None if has_lost == bool(lost) and not gave_up else f"a member has lost its partitions: {has_lost}"
