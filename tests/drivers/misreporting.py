@@ -60,48 +60,47 @@ class Relay:
 
     def make_mistake(self, request: Message) -> bool:
         """Answers the request, and returns whether the mistake is made."""
-        match MISTAKE:
-            case "fails":
-                self.fail(request)
-            case "fails-when-assigned" if self.owned:
-                time.sleep(PATIENCE_S)
-                self.fail(request)
-            case "fails-when-assigned":
-                self.forward(request)
+        if MISTAKE == "fails":
+            self.fail(request)
+        elif MISTAKE == "fails-when-assigned" and self.owned:
+            time.sleep(PATIENCE_S)
+            self.fail(request)
+        elif MISTAKE == "fails-when-assigned":
+            self.forward(request)
+            return False
+        elif MISTAKE == "ends":
+            self.fail(request, fatal=True)
+        elif MISTAKE == "pretends":
+            self.write({"id": request["id"], "outcome": "ok"})
+        elif MISTAKE == "blocks":
+            self.call(request)
+            response = self.responses.get()
+            time.sleep(20)
+            self.write(response)
+        elif MISTAKE == "loses-partitions":
+            owned = self.owned
+            for event in ("lost", "assigned") * bool(owned):
+                self.write({"event": event, "partitions": owned})
+            self.forward(request)
+            return bool(owned)
+        elif MISTAKE == "skips":
+            self.call(request)
+            response = self.responses.get()
+            records = response.get("records", [])
+            # Without an earlier record there is no gap.
+            is_made = bool(records) and records[0]["offset"] > 0
+            self.write(response | {"records": records[is_made:]})
+            return is_made
+        elif MISTAKE == "gives-up":
+            self.call(request)
+            try:
+                self.write(self.responses.get(timeout=PATIENCE_S))
                 return False
-            case "ends":
-                self.fail(request, fatal=True)
-            case "pretends":
-                self.write({"id": request["id"], "outcome": "ok"})
-            case "blocks":
-                self.call(request)
-                response = self.responses.get()
-                time.sleep(20)
-                self.write(response)
-            case "loses-partitions":
-                owned = self.owned
-                for event in ("lost", "assigned") * bool(owned):
-                    self.write({"event": event, "partitions": owned})
-                self.forward(request)
-                return bool(owned)
-            case "skips":
-                self.call(request)
-                response = self.responses.get()
-                records = response.get("records", [])
-                # Without an earlier record there is no gap.
-                is_made = bool(records) and records[0]["offset"] > 0
-                self.write(response | {"records": records[is_made:]})
-                return is_made
-            case "gives-up":
-                self.call(request)
-                try:
-                    self.write(self.responses.get(timeout=PATIENCE_S))
-                    return False
-                except queue.Empty:
-                    self.fail(request)
-                    self.responses.get()
-            case _:
-                raise ValueError(MISTAKE)
+            except queue.Empty:
+                self.fail(request)
+                self.responses.get()
+        else:
+            raise ValueError(MISTAKE)
         return True
 
     def serve(self) -> None:

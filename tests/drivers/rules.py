@@ -179,6 +179,7 @@ workload = [{", ".join(map(table, workloads))}]
 def run(args: argparse.Namespace, file: Path, seed: int) -> Table | str:
     shutil.rmtree(args.work / "runs", ignore_errors=True)
     command = [args.tribunal, "run", file, "--deterministic", "--seed", str(seed), "--no-report", "--out", args.work / "runs"]
+    command += ["--world", args.world] if args.world else []
     done = subprocess.run([*command, "--message-format", "json"], capture_output=True, text=True, check=False)
     lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith('{"type":"run"')]
     return lines[0] if lines and done.returncode in (0, 100) else f"exit code {done.returncode}: {done.stderr}{done.stdout}"[:600]
@@ -222,6 +223,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=CLIENTS)
     parser.add_argument("--rules", nargs="+", choices=RULES, default=list(RULES))
+    parser.add_argument("--world", help="other brokers, such as kafka:4.1.1")
     args = parser.parse_args()
     args.work.mkdir(parents=True, exist_ok=True)
     wrong, tripped = 0, set()

@@ -50,6 +50,8 @@ impl Driver {
     fn errors_of(&self, call: Option<AppCall>, began: Instant) -> Vec<WireError> {
         let wire = self.wire.borrow();
         let is_settled = |one: &WireError| match call {
+            // Each rebalance begins with this error.
+            _ if one.code == ErrorCode::RebalanceInProgress => true,
             // A library may abort a transaction for a reason of its own, after it has retried a request.
             Some(AppCall::CommitTransaction) => one.overcome.is_some(),
             Some(AppCall::Poll) => one.overcome.zip(wire.drained).is_some_and(|(at, drained)| at <= drained),
@@ -127,12 +129,7 @@ impl Driver {
             return;
         };
         let Some(patience) = self.patience_for_calls() else { return };
-        // Each rebalance begins with this error, and does not concern a poll.
-        let ends_call = |one: &WireError| match one.code {
-            ErrorCode::RebalanceInProgress => one.is_refusal(),
-            code => !code.is_retriable(),
-        };
-        let was_refused = errors.iter().any(ends_call) || is_displaced(began);
+        let was_refused = errors.iter().any(|one| !one.code.is_retriable()) || is_displaced(began);
         let first = match call {
             AppCall::Poll => self.wire.borrow().errors.first_of_series(*last, LOOK_BACK),
             _ => began,
@@ -149,8 +146,9 @@ impl Driver {
     ) {
         let attempts = self.wire.borrow().errors.since(first).filter(|one| serves(one.api, call)).count() as u64;
         if attempts <= patience.retries {
-            let (text, waited, Patience { time: limit, retries_take, .. }) =
-                (said.text.clone(), since(first), patience);
+            let (text, waited, Patience { time, retries_take, .. }) = (said.text.clone(), since(first), patience);
+            // A record also uses up retries while it waits behind a failing batch, so responses count only its first attempt.
+            let limit = if call.is_none() && attempts != 1 { time.min(retries_take) } else { time };
             self.suffered(Incident::GaveUp(GivenUp::Retriable {
                 call,
                 error,
@@ -190,8 +188,7 @@ impl Driver {
             (None, Client::Command(_) | Client::Own) => u64::from(config.retries.min(1)),
         };
         let timeout = self.setting("delivery.timeout.ms").map_or(config.net.request_timeout, Span::from_millis);
-        // A record also uses up retries while it waits behind a batch that fails, which no request shows.
-        self.patience(retries, timeout).map(|own| Patience { time: own.time.min(own.retries_take), ..own })
+        self.patience(retries, timeout)
     }
 
     /// Kafka has no setting for the retries of polls and commits, so these are the libraries' own limits.
