@@ -412,7 +412,7 @@ impl Workload {
             let seen = SeenError::of_call(call.name(), error.code.map(ErrorCode::code));
             driver.cluster().facts().borrow_mut().errors.push(seen);
             // A commit must fail after a send of its transaction has failed.
-            if !response.fatal && !(call == Call::CommitTransaction && self.sends.has_failed) {
+            if !(response.fatal || call == Call::CommitTransaction && self.sends.has_failed) {
                 driver.call_failed(call, &error, began);
             }
         } else if call == Call::Poll && response.records.is_empty() {
