@@ -83,7 +83,9 @@ pub use identities::{Identities, Identity};
 pub use invariants::{Invariants, ModelConfig, Sampled};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
-pub use objectives::{AppCall, AppEvent, BlockedCall, Measure, Measured, Objective, Objectives, Wait, WaitKind, Waits};
+pub use objectives::{
+    AppCall, AppEvent, BlockedCall, Measure, Measured, Objective, Objectives, SlowSend, Wait, WaitKind, Waits,
+};
 pub use outboxes::{OutboxPromise, Outboxes};
 pub use program::{ProgramCheck, ProgramProperty};
 pub use progress::Progress;

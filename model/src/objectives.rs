@@ -10,7 +10,7 @@ use tribunal_protocol::Str;
 use self::applications::Applications;
 pub use self::applications::{AppCall, AppEvent, BlockedCall};
 use self::waits::{LongWaits, Reading};
-pub use self::waits::{Wait, WaitKind, Waits};
+pub use self::waits::{SlowSend, Wait, WaitKind, Waits};
 use crate::{Entity, Names, Property, Subject, Violation};
 
 /// A send that takes longer counts as unavailable. Producers retry for minutes, so nearly every send succeeds in the end.
@@ -171,6 +171,7 @@ pub struct Objectives {
     rebalance: Samples,
     stall: Option<Wait>,
     long: LongWaits,
+    slow: Vec<SlowSend>,
     /// Like `behind`, without the records from before a reader began.
     new_lag: Vec<u64>,
     /// The place of each reader in `new_lag`.
@@ -273,6 +274,9 @@ impl Objectives {
         let Some((sent, id)) = self.sends.remove(&send) else { return };
         let since = self.waited_since(at, send, (sent, id));
         self.add_write(id, since, at, offset.is_some());
+        if self.is_slow(at.since(since)) {
+            self.slow.push(SlowSend { node: send.0, id: send.1, partition: id, since, sent, until: at, offset });
+        }
         let partition = self.partitions.entry(id).or_default();
         partition.waiting -= 1;
         // A record that the client refuses has no partition.

@@ -9,8 +9,8 @@ use std::task::{Context as Polled, Poll};
 
 use tribunal_client::group::TopicPartition;
 use tribunal_client::{
-    Acks, ClientIo, GroupMetadata, ProducerConfig, ProducerRecord, RecordId, RecordMetadata, TransactionError,
-    TransactionEvent,
+    Acks, ClientIo, GroupMetadata, ProducerConfig, ProducerRecord, RecordId, RecordMetadata, SendError, Sender,
+    TransactionError, TransactionEvent,
 };
 use tribunal_common::{ClientKind, Fx};
 use tribunal_contract::{Event, SortedMap};
@@ -62,7 +62,8 @@ impl Producer {
     }
 
     /// Sends a record. It is on its way as soon as this returns, in the order of calls; the returned future only tells
-    /// what became of it. Await it for one record after another, or keep many and await them later.
+    /// what became of it. Await it for one record after another, or keep many and await them later. While `buffer.memory`
+    /// is full the record waits, and after `max.block.ms` it is refused.
     pub fn send(&self, record: ProducerRecord) -> Delivery {
         let (answer, delivery) = reply();
         self.call(Call::Send(Box::new(record), answer));
@@ -174,6 +175,11 @@ impl Core {
 
     /// Passes on what has happened.
     fn settle(&mut self) {
+        for failed in self.producer.unblocked().iter().filter(|record| record.has_timed_out) {
+            if let Some(answer) = self.sent.remove(&failed.id) {
+                answer.give(Err(ProduceError::Refused(SendError::BufferExhausted)));
+            }
+        }
         while let Some(delivery) = self.producer.next_delivery() {
             if let Some(answer) = self.sent.remove(&delivery.id) {
                 answer.give(delivery.result.map_err(ProduceError::Failed));
@@ -216,7 +222,7 @@ impl crate::clients::Core for Core {
         // An event of an earlier call does not answer this one.
         self.settle();
         match self.calls.pop_front() {
-            Some(Call::Send(record, answer)) => match self.producer.send(*record, io) {
+            Some(Call::Send(record, answer)) => match self.producer.send_blocking(*record, Sender::Task, io) {
                 Ok(id) => drop(self.sent.insert(id, answer)),
                 Err(error) => answer.give(Err(ProduceError::Refused(error))),
             },

@@ -103,7 +103,7 @@ pub struct ProducerConfig {
     pub retries: u32,
     /// `delivery.timeout.ms`: the upper bound from a batch's creation to its delivery or failure.
     pub delivery_timeout: Span,
-    /// `max.block.ms`: the time that a record waits for its topic's metadata.
+    /// `max.block.ms`: the time that a record waits for its topic's metadata, or for `buffer.memory`.
     pub max_block: Span,
 }
 

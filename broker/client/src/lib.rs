@@ -55,7 +55,8 @@ pub use pattern::{PatternError, TopicPattern};
 #[doc(hidden)]
 pub use producer::transaction::verdict::is_fatal_for_producer;
 pub use producer::{
-    Delivery, DeliveryError, GroupMetadata, Producer, RecordMetadata, SendError, TransactionError, TransactionEvent,
+    Delivery, DeliveryError, GroupMetadata, Producer, RecordMetadata, SendError, Sender, TransactionError,
+    TransactionEvent, Unblocked,
 };
 pub use record::{ProducerRecord, RecordId, TypedRecord};
 pub use serialize::{BytesSerde, Deserializer, Double, Float, Int, Json, Long, SerdeError, Serializer, Short, Text};

@@ -7,13 +7,12 @@ pub const MAX_TOPICS: usize = 4_096;
 /// thousand.
 pub const MAX_PARTITIONS: i32 = 1 << 17;
 
-/// The maximum number of records of a topic that wait until its partitions are known. `buffer.memory` limits them too,
-/// but many tiny records would use most of it for bookkeeping.
+/// The maximum number of records of a topic that wait until its partitions are known, and that of the records that wait for
+/// `buffer.memory`.
 pub const MAX_WAITING: usize = 1 << 20;
 
 /// The number of parts of a delivery timeout. The timer of a partition fires at the end of each part, and every batch
-/// counts the firings since its creation. So no batch needs a timer of its own, and no clock is read. A batch expires
-/// after a time between (parts - 1) / parts of the timeout and the timeout.
+/// counts the firings since its creation. So a batch needs a timer of its own only for the end of its timeout.
 pub const DELIVERY_TICKS: u8 = 4;
 
 /// The maximum number of retries that are counted. With a larger `retries`, attempts are counted only until the backoff

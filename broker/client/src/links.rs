@@ -271,6 +271,11 @@ impl<C> Links<C> {
         without_timeouts(lost)
     }
 
+    /// Whether any connection is up.
+    pub(crate) fn has_connection(&self) -> bool {
+        self.links.values().any(|link| matches!(link.stage, Stage::Up(_)))
+    }
+
     /// The brokers of all connections, ascending.
     pub(crate) fn peers(&self) -> Vec<NodeId> {
         self.links.keys().copied().collect()

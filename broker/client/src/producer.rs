@@ -2,6 +2,7 @@
 
 mod answers;
 mod batch;
+mod blocked;
 mod delivery;
 mod expiry;
 mod identity;
@@ -26,6 +27,8 @@ use crate::links::{Heard, Links};
 use crate::metadata::Metadata;
 use crate::partitioner::Spread;
 use crate::producer::batch::{Batch, charge};
+use crate::producer::blocked::{Blocked, Memory};
+pub use crate::producer::blocked::{Sender, Unblocked};
 pub use crate::producer::delivery::{Delivery, DeliveryError, RecordMetadata, SendError};
 use crate::producer::expiry::set_tick;
 use crate::producer::identity::Identity;
@@ -66,8 +69,9 @@ pub struct Producer {
     /// The partitions with a batch to send, in the order in which they became ready.
     ready: VecDeque<u32>,
     next_id: u64,
-    /// The size in bytes of the records that are not delivered.
+    /// The bytes of `buffer.memory` in use.
     buffered: u64,
+    blocked: Blocked,
     /// The number of records that are not delivered.
     undelivered: u64,
     /// Whether a flush is in progress, so that no batch lingers.
@@ -108,9 +112,20 @@ struct TopicState {
 struct Waiting {
     id: RecordId,
     record: ProducerRecord,
-    charge: u64,
+    memory: Memory,
     /// The number of times that the timer has fired since the record was accepted.
     age: u8,
+}
+
+/// A record that has got its partition and its timestamp.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Placed {
+    id: RecordId,
+    slot: u32,
+    timestamp: i64,
+    /// The size in bytes up to which a batch takes it.
+    room: u32,
+    memory: Memory,
 }
 
 impl Producer {
@@ -132,6 +147,7 @@ impl Producer {
             ready: VecDeque::new(),
             next_id: 0,
             buffered: 0,
+            blocked: Blocked::default(),
             undelivered: 0,
             flushing: false,
             deliveries: VecDeque::new(),
@@ -152,32 +168,50 @@ impl Producer {
         self.timestamp_lag = lag;
     }
 
-    /// Accepts a record for delivery.
+    /// Accepts a record for delivery, or refuses it at once. [`Producer::send_blocking`] waits for room in the buffer.
     ///
     /// # Errors
     /// See [`SendError`]. The record is then in no log and never will be, and the history contains it as sent and
     /// failed.
     pub fn send<F: Fx>(&mut self, record: ProducerRecord, io: &mut ClientIo<'_, F>) -> Result<RecordId, SendError> {
-        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
-        let taken = self.take(&record, io);
+        self.accept(&record, None, &mut ClientIo { now: io.now, fx: &mut io.fx.erased() })
+    }
+
+    /// Without a `sender` the record does not wait for memory.
+    fn accept(
+        &mut self,
+        record: &ProducerRecord,
+        sender: Option<Sender>,
+        io: &mut DynClientIo<'_>,
+    ) -> Result<RecordId, SendError> {
+        let taken = self.take(record, sender, io);
         if let Err(error) = taken {
             let id = RecordId(self.next_id);
             self.next_id += 1;
             let topic = self.metadata.id_of(&record.topic);
-            observe_unplaced(id, &record, topic, io);
+            observe_unplaced(id, record, topic, io);
             io.fx.observe(Obs::Client(ClientObs::Failed { id: id.0, error: error.code().code(), definite: true }));
         }
         taken
     }
 
-    fn take(&mut self, record: &ProducerRecord, io: &mut DynClientIo<'_>) -> Result<RecordId, SendError> {
+    fn take(
+        &mut self,
+        record: &ProducerRecord,
+        sender: Option<Sender>,
+        io: &mut DynClientIo<'_>,
+    ) -> Result<RecordId, SendError> {
         let charge = charge(record);
         if charge > u64::from(self.config.max_request_size) {
             return Err(SendError::RecordTooLarge);
         }
-        if self.buffered + charge > self.config.buffer_memory {
-            return Err(SendError::BufferExhausted);
-        }
+        let memory = match sender {
+            None if self.buffered + charge > self.config.buffer_memory => return Err(SendError::BufferExhausted),
+            None => Memory::Taken(charge),
+            Some(_) if charge > self.config.buffer_memory => return Err(SendError::RecordTooLarge),
+            Some(_) if self.blocked.len() >= MAX_WAITING => return Err(SendError::BufferExhausted),
+            Some(sender) => Memory::ByBatch(sender, io.now),
+        };
         if record.partition.is_some_and(|partition| !(0..MAX_PARTITIONS).contains(&partition)) {
             return Err(SendError::InvalidPartition);
         }
@@ -196,11 +230,11 @@ impl Producer {
         }
         let id = RecordId(self.next_id);
         self.next_id += 1;
-        self.buffered += charge;
+        self.buffered += memory.taken();
         self.undelivered += 1;
-        if !self.place(topic, id, record, charge, io) {
+        if !self.place(topic, id, record, memory, io) {
             self.refresh.want();
-            self.wait(topic, Waiting { id, record: record.clone(), charge, age: 0 }, io);
+            self.wait(topic, Waiting { id, record: record.clone(), memory, age: 0 }, io);
         }
         self.pump(io);
         Ok(id)
@@ -228,6 +262,7 @@ impl Producer {
         io: &mut ClientIo<'_, F>,
     ) -> Option<Event<Message, I>> {
         let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
+        self.blocked.ended.clear();
         match self.links.hear(event, io.fx) {
             ControlFlow::Break(heard) => self.heard(heard, io),
             ControlFlow::Continue(Event::Timer(id)) if self.owns_timer(id) => self.timer(id, io),
@@ -283,7 +318,8 @@ impl Producer {
     }
 
     fn owns_timer(&self, id: TimerId) -> bool {
-        matches!(id.class, timers::PRODUCER_BATCH | timers::PRODUCER_DELIVERY)
+        matches!(id.class, timers::PRODUCER_BATCH | timers::PRODUCER_DELIVERY | timers::PRODUCER_EXPIRY)
+            || id == self.block_timer()
             || self.refresh.owns_timer(id)
             || self.identity.owns_timer(id)
     }
@@ -302,6 +338,8 @@ impl Producer {
                     _ => self.tick(id.index, io),
                 }
             }
+            timers::PRODUCER_EXPIRY if (id.index as usize) < self.queues.len() => self.expire(id.index, io),
+            timers::PRODUCER_BLOCK => self.block_timer_fired(io),
             timers::PRODUCER_ID => {
                 self.identity.timer_fired();
                 self.transaction_rested();
@@ -311,13 +349,13 @@ impl Producer {
         }
     }
 
-    /// Puts a record into its partition's queue. Returns false if the partition cannot be chosen yet.
+    /// Gives a record its partition. Returns false if the partition cannot be chosen yet.
     fn place(
         &mut self,
         number: u32,
         id: RecordId,
         record: &ProducerRecord,
-        charge: u64,
+        memory: Memory,
         io: &mut DynClientIo<'_>,
     ) -> bool {
         let topic = self.metadata.topic(number);
@@ -326,7 +364,7 @@ impl Producer {
             Some(partition) => Some(partition),
             None => self.topics[number as usize].spread.choose(
                 (self.config.partitioner, batch_size),
-                (record.key.as_deref(), charge as u32),
+                (record.key.as_deref(), charge(record) as u32),
                 &self.metadata,
                 topic,
                 io.fx,
@@ -340,22 +378,28 @@ impl Producer {
             key: record.key.clone(),
             value: record.value.clone(),
         }));
-        let queue = &mut self.queues[slot as usize];
         let room = if rare!(io, MinimalBatch) { 0 } else { batch_size };
-        queue.push(id, record, timestamp, charge, (room, self.transactor.is_some()));
+        self.push_or_block(Placed { id, slot, timestamp, room, memory }, record, io);
+        true
+    }
+
+    /// Puts a record into its partition's queue. `charge` is the number of bytes of the buffer that it has taken.
+    fn push(&mut self, placed: Placed, record: &ProducerRecord, charge: u64, io: &mut DynClientIo<'_>) {
+        let (slot, timeout, batch_size) = (placed.slot, self.config.delivery_timeout, self.config.batch_size);
+        let queue = &mut self.queues[slot as usize];
+        let ticked = *queue.ticked.get_or_insert_with(|| {
+            set_tick(timeout, slot, io);
+            io.now
+        });
+        queue.push(record, placed, charge, (io.now.since(ticked.min(io.now)), self.transactor.is_some()));
         if let Some(transactor) = &mut self.transactor {
             transactor.want(slot);
-        }
-        if !queue.ticking {
-            queue.ticking = true;
-            set_tick(self.config.delivery_timeout, slot, io);
         }
         match queue.gate {
             Gate::Empty => self.gate_next(slot, io),
             Gate::Lingering if queue.is_due(batch_size) => self.open(slot),
             Gate::Lingering | Gate::BackingOff | Gate::Open => {}
         }
-        true
     }
 
     fn wait(&mut self, topic: u32, waiting: Waiting, io: &mut DynClientIo<'_>) {
@@ -404,7 +448,12 @@ impl Producer {
         if self.transactor.as_deref().is_some_and(Transactor::is_giving_up) && self.undelivered > 0 {
             self.give_up_waiting(io);
         }
+        self.unblock(io);
         self.send_batches(io);
+        // With `acks=0` sending frees memory.
+        while self.unblock(io) {
+            self.send_batches(io);
+        }
         if let Some(node) = self.refresh.next(&self.config.net, &self.metadata, &mut self.links, io.fx) {
             let body: RequestBody = self.metadata.request(self.config.net.allow_auto_create).into();
             self.links.send(io.fx, node, versions::METADATA, body, Call::Metadata);

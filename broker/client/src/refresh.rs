@@ -66,6 +66,11 @@ impl Refresh {
         id == self.timer
     }
 
+    /// Whether no broker has answered in the last round.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failures > 0
+    }
+
     /// Asks for a refresh because the metadata is incomplete or wrong.
     pub(crate) fn want(&mut self) {
         let (stage, doubts) = match self.stage {

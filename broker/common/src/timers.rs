@@ -74,6 +74,10 @@ pub const CONSUMER_FETCH: u8 = 37;
 pub const GROUP_MEMBER: u8 = 38;
 /// Producer: the backoff before the next request for a producer id is over. Index: lane.
 pub const PRODUCER_ID: u8 = 46;
+/// Producer: `max.block.ms` has passed for the first record that waits in a send. Index: lane.
+pub const PRODUCER_BLOCK: u8 = 45;
+/// Producer: a batch reaches its delivery timeout between two [`PRODUCER_DELIVERY`] timers. Index: dense partition index.
+pub const PRODUCER_EXPIRY: u8 = 47;
 /// Workload: the next record of an open-loop workload is due.
 pub const WORKLOAD: u8 = 48;
 /// Transaction coordinator: a transaction has been open for its timeout. Index: number of the alarm in this

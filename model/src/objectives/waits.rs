@@ -3,7 +3,7 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
-use super::{BlockedCall, Measure, Objectives, Partition, Reader, Samples};
+use super::{BlockedCall, Measure, Objectives, PROMPT, Partition, Reader, Samples};
 
 /// The waits of a run's workload. Each is `None` without a sample.
 #[derive(Clone, Debug)]
@@ -27,6 +27,28 @@ pub struct Waits {
     pub failed_clients: u64,
     /// The records that had been due for more than 0.5 s when their application stopped without sending them.
     pub unsent: u64,
+    /// The sends that took long enough to explain an outage or a missed objective, in the order of their ends.
+    pub slow: Vec<SlowSend>,
+}
+
+/// A send that was not prompt.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct SlowSend {
+    /// The client.
+    pub node: NodeId,
+    /// The number of the record within that client.
+    pub id: u64,
+    /// The partition.
+    pub partition: TopicIdPartition,
+    /// When its wait began.
+    pub since: Time,
+    /// When it got its partition.
+    pub sent: Time,
+    /// When it got its outcome.
+    pub until: Time,
+    /// Its offset. `None` if it was not acknowledged.
+    pub offset: Option<i64>,
 }
 
 const LONG: Span = Span::from_secs(3);
@@ -144,6 +166,23 @@ impl Objectives {
         }
     }
 
+    /// Whether a send that takes this long can be most of a wait that a finding explains.
+    #[inline]
+    pub(super) fn is_slow(&self, took: Span) -> bool {
+        let is_time = |measure| matches!(measure, Measure::Latency(_) | Measure::Delivery(_) | Measure::Outage);
+        took > PROMPT || self.objectives.iter().any(|one| is_time(one.measure) && took.0 > one.allowed / 2)
+    }
+
+    /// When the oldest send without an outcome got its partition.
+    pub fn oldest_send(&self) -> Option<Time> {
+        self.sends.values().map(|(sent, _)| *sent).min()
+    }
+
+    /// When the last of [`Waits::slow`] got its outcome.
+    pub fn last_slow_send(&self) -> Option<Time> {
+        self.slow.last().map(|send| send.until)
+    }
+
     /// The waits of a run that ends at `end`. A send without an outcome counts with the time until then.
     pub fn waits(&mut self, end: Time) -> Waits {
         self.complete_all(end);
@@ -157,6 +196,7 @@ impl Objectives {
             blocked: self.applications.longest_call,
             failed_clients: self.applications.failed_clients,
             unsent: self.applications.unsent,
+            slow: self.slow.clone(),
             lag: self.peak_lag,
             long: self.long.0.iter().map(|((kind, _), wait)| (*kind, *wait)).collect(),
             send: (!sends.is_empty()).then(|| [500, 990].map(|rank| Span(Measure::Latency(rank).of(sends)))),

@@ -133,6 +133,7 @@ impl NodeDisk {
                 *slot = None;
             }
         }
+        self.list_dirty();
     }
 
     /// Another disk with the same files and open handles.
@@ -144,6 +145,7 @@ impl NodeDisk {
             unnamed: self.unnamed.clone(),
             may_rot: self.may_rot,
             handles: self.handles.clone(),
+            write_back: self.write_back.clone(),
             ..NodeDisk::new(self.seed.fork("fork"), self.config.clone())
         }
     }

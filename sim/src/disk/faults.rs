@@ -107,6 +107,11 @@ impl Faults {
         Err(error)
     }
 
+    /// Whether the device takes no writes: it is stalled, or syncs fail.
+    pub(super) fn blocks_write_back(&self) -> bool {
+        self.stalled || self.injected.iter().any(|(op, _, repeat)| *op == DiskOp::Sync && *repeat != Repeat::Once)
+    }
+
     pub(super) fn slowed(&self, latency: u64) -> u64 {
         (u128::from(latency) * u128::from(self.sync_percent) / 100).min(u64::MAX.into()) as u64
     }

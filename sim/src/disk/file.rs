@@ -39,6 +39,8 @@ pub(super) struct File {
     rot: SortedMap<u64, u8>,
     /// Whether it has a name, so that processes see it.
     pub(super) named: bool,
+    /// The rounds of write-back since it became dirty. `None` if write-back does not look at it.
+    pub(super) dirty_rounds: Option<u8>,
 }
 
 /// A file's durable bytes before a truncation.
@@ -71,6 +73,7 @@ impl File {
             later: None,
             rot: SortedMap::new(),
             named: true,
+            dirty_rounds: None,
         }
     }
 
@@ -81,6 +84,11 @@ impl File {
     /// The length that survives every power loss.
     pub(super) const fn durable(&self) -> u64 {
         self.synced
+    }
+
+    /// Whether a sync could make more of it durable.
+    pub(super) fn is_dirty(&self) -> bool {
+        self.synced < self.len || self.before.is_some() || !self.overwrites.is_empty()
     }
 
     #[inline]
@@ -247,6 +255,7 @@ impl File {
     pub(super) fn synced(&mut self, covers: Covered) {
         let reach = self.forgotten.unwrap_or(u64::MAX).min(covers.len).min(self.len);
         self.synced = self.synced.max(reach);
+        self.dirty_rounds = self.dirty_rounds.map(|_| 0);
         self.overwrites.synced(covers.overwrites);
         self.later.iter_mut().for_each(|later| later.end_sync((covers.overwrites, covers.len), true));
         if covers.cuts == self.cuts {
@@ -265,7 +274,7 @@ impl File {
     /// Makes all written bytes durable.
     pub(super) fn settle(&mut self) {
         (self.synced, self.forgotten, self.before) = (self.len, None, None);
-        (self.overwrites, self.later) = (Overwrites::new(), None);
+        (self.overwrites, self.later, self.dirty_rounds) = (Overwrites::new(), None, None);
     }
 
     /// Applies the `nth` power loss. Synced bytes stay, and an unsynced truncation may be undone. With a chance of

@@ -12,6 +12,7 @@
 //! | a wiped or an old disk | the disk is empty, or as it was at the snapshot | the same; a quorum voter does not survive it (no KIP-853) |
 //!
 //! After a power loss:
+//! - What has been dirty for 30 to 35 s counts as synced, because Linux writes it back.
 //! - *Data* survives up to the position that a completed sync covered. Data appended later is usually lost; sometimes a
 //!   prefix survives that ends at any byte, and sometimes scattered sectors, with zeros or old bytes in between.
 //! - *Overwrites* (databases make them, brokers do not) survive if a sync covered them. Of others, each sector is as any
@@ -32,6 +33,7 @@ mod names;
 mod overwrite;
 #[cfg(test)]
 mod tests;
+mod write_back;
 
 use bytes::Bytes;
 use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
@@ -41,6 +43,7 @@ use crate::{DiskConfig, DiskOp, Seed};
 use faults::Faults;
 use file::{Covered, File};
 use names::Names;
+use write_back::WriteBack;
 
 /// A node's disk. It outlives the node's processes.
 #[derive(Clone, Debug)]
@@ -71,6 +74,7 @@ pub struct NodeDisk {
     busy_until: u64,
     /// The latest snapshot, if one was taken since the last restore.
     snapshot: Option<Box<(Names, Vec<Option<File>>)>>,
+    write_back: WriteBack,
 }
 
 /// A sync under way.
@@ -116,6 +120,7 @@ impl NodeDisk {
             power_cycle: 0,
             busy_until: 0,
             snapshot: None,
+            write_back: WriteBack::default(),
         }
     }
 
@@ -233,7 +238,9 @@ impl Disk for NodeDisk {
         }
         let written = data.len() as u64;
         let position = self.file(file)?.append(data.clone());
-        self.faults.direct(&data, self.index(file)?, position, &mut self.files);
+        let index = self.index(file)?;
+        self.dirty(index);
+        self.faults.direct(&data, index, position, &mut self.files);
         self.used += written;
         if fits { Ok(position) } else { Err(DiskError::NoSpace) }
     }
@@ -248,6 +255,7 @@ impl Disk for NodeDisk {
         self.faults.check(DiskOp::Append)?;
         let beyond = data.split_off(data.len().min((len - position) as usize));
         self.file(file)?.write(position, &data);
+        self.dirty(self.index(file)?);
         if beyond.is_empty() { Ok(()) } else { self.append(file, beyond).map(drop) }
     }
 
@@ -264,6 +272,7 @@ impl Disk for NodeDisk {
         let cut = file.len().saturating_sub(len);
         file.truncate(len);
         self.used -= cut;
+        self.dirty(index);
         for sync in self.syncs.iter_mut() {
             if let SyncOf::File { file, covers } = &mut sync.of
                 && *file == index

@@ -135,6 +135,11 @@ impl Names {
         self.changes
     }
 
+    /// Whether a change is not durable yet.
+    pub(super) fn is_dirty(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
     /// Makes those of the first `covers` changes durable that belong to `dir`.
     pub(super) fn synced(&mut self, dir: &str, covers: u64) {
         let Some(changes) = self.of_folder.get_mut(dir) else { return };

@@ -32,6 +32,10 @@ impl Overwrites {
         self.count
     }
 
+    pub(super) const fn is_empty(&self) -> bool {
+        self.list.is_empty()
+    }
+
     pub(super) fn add(&mut self, position: u64, old: Bytes) {
         self.list.push(Overwrite { nth: self.count, position, old, forgotten: false });
         self.count += 1;

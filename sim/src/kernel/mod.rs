@@ -301,6 +301,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
             KernelEvent::Start { node, starts } => self.start_now(node, starts),
             KernelEvent::Synced { node, incarnation, power_cycle, sync } => {
                 let disk = &mut self.disks[node.index()];
+                disk.write_back(self.world.now);
                 if disk.power_cycle() == power_cycle && !disk.holds(incarnation, power_cycle, sync) {
                     let (op, result) = disk.complete(sync);
                     if self.world.nodes[node.index()].incarnation == incarnation {
@@ -339,6 +340,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let Some(machine) = &mut self.machines[node.index()] else { return };
         let disk = &mut self.disks[node.index()];
         let world = &mut self.world;
+        disk.write_back(world.now);
         world.stats.events += 1;
         let state = &world.nodes[node.index()];
         let now = Time(state.reading(world.now));

@@ -193,10 +193,14 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
                 true
             }
             Fault::DiskFail { node, op, error, repeat } => {
+                self.disks[node.index()].write_back(now);
                 self.disks[node.index()].fail(op, error, repeat);
                 true
             }
-            Fault::DiskHeal { node } => self.disks[node.index()].heal(),
+            Fault::DiskHeal { node } => {
+                self.disks[node.index()].write_back(now);
+                self.disks[node.index()].heal()
+            }
             Fault::DiskCapacity { node, bytes } => {
                 self.disks[node.index()].set_capacity(bytes);
                 true
@@ -216,6 +220,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
                 down
             }
             Fault::DiskStall { node, stalled } => {
+                self.disks[node.index()].write_back(now);
                 for (incarnation, power_cycle, sync) in self.disks[node.index()].set_stalled(stalled) {
                     world.schedule(now, KernelEvent::Synced { node, incarnation, power_cycle, sync });
                 }
@@ -322,6 +327,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         world.net.host_vanished(id);
         world.timers.cancel_all(id);
         let disk = &mut self.disks[id.index()];
+        disk.write_back(world.now);
         if keeps_data {
             disk.process_ended()
         } else {

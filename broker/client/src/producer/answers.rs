@@ -102,7 +102,7 @@ impl Producer {
             let Some(waiting) = self.topics[topic as usize].waiting.pop_front() else { break };
             if error.is_error() && !error.is_retriable() {
                 self.fail_waiting(waiting, error, io);
-            } else if !self.place(topic, waiting.id, &waiting.record, waiting.charge, io) {
+            } else if !self.place(topic, waiting.id, &waiting.record, waiting.memory, io) {
                 self.topics[topic as usize].waiting.push_back(waiting);
                 self.refresh.want();
             }
@@ -310,6 +310,7 @@ impl Producer {
             }
             self.queues[slot as usize].gate = Gate::Empty;
         }
+        self.give_up_blocked(io);
         for topic in 0..self.topics.len() {
             for waiting in std::mem::take(&mut self.topics[topic].waiting) {
                 self.fail_waiting(waiting, ErrorCode::TransactionAbortable, io);
@@ -362,10 +363,10 @@ impl Producer {
         let topic = self.metadata.id_of(&waiting.record.topic);
         observe_unplaced(waiting.id, &waiting.record, topic, io);
         self.report_failure(waiting.id, DeliveryError { code, definite: true }, io);
-        self.release(waiting.charge);
+        self.release(waiting.memory.taken());
     }
 
-    fn report_failure(&mut self, id: RecordId, error: DeliveryError, io: &mut DynClientIo<'_>) {
+    pub(super) fn report_failure(&mut self, id: RecordId, error: DeliveryError, io: &mut DynClientIo<'_>) {
         let DeliveryError { code, definite } = error;
         io.fx.observe(Obs::Client(ClientObs::Failed { id: id.0, error: code.code(), definite }));
         self.deliver(id, Err(error));
@@ -376,7 +377,7 @@ impl Producer {
         self.undelivered -= 1;
     }
 
-    fn release(&mut self, charge: u64) {
+    pub(super) fn release(&mut self, charge: u64) {
         self.buffered -= charge;
         self.flushing &= self.undelivered > 0;
     }

@@ -1,6 +1,7 @@
 //! A batch of one partition, from its first record to its delivery.
 
 use bytes::Bytes;
+use tribunal_contract::Span;
 use tribunal_records::{Batch as Encoded, BatchBuilder, BatchOptions, HEADER_LEN, sent_by, size_of_record};
 
 use crate::producer::sequence::{Sequence, after};
@@ -16,6 +17,8 @@ pub(crate) struct Batch {
     pub(crate) charge: u64,
     /// The number of times that the delivery timer has fired since its creation.
     pub(crate) age: u8,
+    /// The time for which that timer had been running at its creation.
+    pub(crate) delay: Span,
     /// The number of failed attempts.
     pub(crate) attempts: u8,
     /// Whether an attempt may have appended it to a log.
@@ -53,6 +56,7 @@ impl Batch {
             records: Vec::new(),
             charge: 0,
             age: 0,
+            delay: Span::ZERO,
             attempts: 0,
             maybe_appended: false,
             closed: false,
@@ -135,6 +139,7 @@ impl Batch {
         let half = self.records.len() / 2;
         let mut halves = [0, 1].map(|_| Batch {
             age: self.age,
+            delay: self.delay,
             attempts: self.attempts,
             maybe_appended: self.maybe_appended,
             ..Batch::new(self.size() / 2 + HEADER_LEN, self.transactional)

@@ -46,7 +46,7 @@ pub enum SendError {
     InvalidPartition,
     /// The producer is transactional, and no transaction is open, or it must be aborted.
     NoTransaction(TransactionError),
-    /// The record alone exceeds `max.request.size`.
+    /// The record alone exceeds `max.request.size`, or all of `buffer.memory`.
     RecordTooLarge,
     /// The client already uses the maximum number of topics.
     TooManyTopics,
@@ -73,7 +73,7 @@ impl core::fmt::Display for SendError {
             SendError::BufferExhausted => "buffer memory exhausted",
             SendError::InvalidPartition => "invalid partition number",
             SendError::NoTransaction(error) => return write!(f, "no transaction takes the record: {error}"),
-            SendError::RecordTooLarge => "record larger than max.request.size",
+            SendError::RecordTooLarge => "record larger than max.request.size or buffer.memory",
             SendError::TooManyTopics => "too many topics in one client",
         })
     }

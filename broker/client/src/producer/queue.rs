@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 
+use tribunal_contract::{Span, Time};
 use tribunal_protocol::Uuid;
 
-use crate::producer::batch::Batch;
+use crate::ProducerRecord;
+use crate::producer::Placed;
+use crate::producer::batch::{self, Batch};
 use crate::producer::sequence::Sequences;
-use crate::{ProducerRecord, RecordId};
 
 /// The number of bytes by which the variable-length parts of a record may exceed the estimate in its charge.
 const ROOM: usize = 16;
@@ -20,8 +22,10 @@ pub(crate) struct Queue {
     pub(crate) in_flight: u16,
     /// Whether the partition is in the producer's list of those with a batch to send.
     pub(crate) listed: bool,
-    /// Whether the delivery timer is set.
-    pub(crate) ticking: bool,
+    /// When the delivery timer was set. `None` if it is not.
+    pub(crate) ticked: Option<Time>,
+    /// The time after that at which the expiry timer fires.
+    pub(crate) expires_after: Span,
     /// The sequence numbers, if the producer is idempotent.
     pub(crate) sequences: Sequences,
     /// The id of the topic whose log the sequence numbers count in. Zero before the first one.
@@ -43,26 +47,31 @@ pub(crate) enum Gate {
 }
 
 impl Queue {
-    /// Adds a record at the end. `charge` is the number of bytes of the buffer that it uses. The last parameter has the
-    /// size of a batch, and whether batches belong to transactions.
-    pub(crate) fn push(
+    /// Whether the last batch takes a record.
+    pub(super) fn has_room(&self, record: &ProducerRecord, placed: Placed) -> bool {
+        self.batches.back().is_some_and(|last| last.takes(record, placed.timestamp, placed.room))
+    }
+
+    /// Adds a record at the end. `charge` is the number of bytes of the buffer that it uses. The last parameter is for a new
+    /// batch: the time for which the delivery timer has been running, and whether batches belong to transactions.
+    pub(super) fn push(
         &mut self,
-        id: RecordId,
         record: &ProducerRecord,
-        timestamp: i64,
+        placed: Placed,
         charge: u64,
-        (batch_size, transactional): (u32, bool),
+        (delay, transactional): (Span, bool),
     ) {
-        let fits = self.batches.back().is_some_and(|last| last.takes(record, timestamp, batch_size));
-        if !fits {
+        if !self.has_room(record, placed) {
             if let Some(last) = self.batches.back_mut() {
                 last.close();
             }
             // The capacity fits this record, because batches have a single record when records are rare.
-            self.batches.push_back(Batch::new(charge as usize + ROOM, transactional));
+            let mut batch = Batch::new(batch::charge(record) as usize + ROOM, transactional);
+            batch.delay = delay;
+            self.batches.push_back(batch);
         }
         if let Some(last) = self.batches.back_mut() {
-            last.push(id, record, timestamp, charge);
+            last.push(placed.id, record, placed.timestamp, charge);
         }
     }
 

@@ -8,7 +8,7 @@ mod other_apis;
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -206,6 +206,14 @@ impl Relay<'_> {
         (frame, clock::now() + latency)
     }
 
+    /// Tells the run that a workload's request has arrived this long `ago`, or has got its response.
+    fn see_produce(&self, ago: Duration, request: &RequestBody, response: Option<&ResponseBody>) {
+        if self.port.is_none() && request.api_key() == ApiKey::Produce {
+            let at = self.cluster.now().saturating_sub(ago);
+            self.cluster.checks.borrow_mut().see_produce(at, [self.sender, self.broker], request, response);
+        }
+    }
+
     async fn released(&self, call: &Call, wait: Wait) {
         if let Some(hit) = call.hit.as_ref().filter(|hit| hit.wait == wait) {
             self.cluster.until(|| self.cluster.armed.borrow().is_released(hit.ticket)).await;
@@ -293,7 +301,11 @@ impl Relay<'_> {
     }
 
     async fn next_call(&self, requests: &mut mpsc::Receiver<Travelling>, session: &mut Session) -> Option<Call> {
-        let frame = self.arrive(requests.recv().await?, true).await;
+        let travelling = requests.recv().await?;
+        let (due, taken_up) = (travelling.1, clock::now());
+        let frame = self.arrive(travelling, true).await;
+        // The time behind earlier requests of the connection is spent at the broker.
+        let behind = taken_up.saturating_duration_since(due);
         let &[k0, k1, v0, v1] = frame.first_chunk()?;
         // Later releases serve the versions that are unstable in Kafka 4.1.
         let decoded = decode_request_with(frame.clone(), true).ok();
@@ -327,6 +339,7 @@ impl Relay<'_> {
             entry.iter().for_each(Entry::injected);
             cluster.wake();
         }
+        body.iter().for_each(|body| self.see_produce(behind, body, None));
         let delayed = hit.as_ref().filter(|hit| hit.wait == Wait::Request).map(|hit| hit.ticket);
         let call = Call { frame, decoded, other, hit, entry, arrived: clock::now() };
         self.released(&call, Wait::Request).await;
@@ -383,6 +396,7 @@ impl Relay<'_> {
         {
             program.traffic.note(response, call.arrived, clock::now());
         }
+        request.iter().for_each(|(_, body)| self.see_produce(Duration::ZERO, body, response.as_ref()));
         if !is_changed {
             return Some(frame);
         }

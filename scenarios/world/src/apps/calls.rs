@@ -3,7 +3,7 @@
 //! Observations are the library's own account, so they cannot show that it has changed or dropped something. Calls are not part
 //! of the trace: an application lists those of a step, and the checks read the list after it.
 
-use tribunal_client::{ConsumerRecord, Delivery, DynClientIo, Producer, ProducerRecord};
+use tribunal_client::{ConsumerRecord, Delivery, DynClientIo, Producer, ProducerRecord, Sender};
 use tribunal_model::{AppCall, AppEvent};
 pub use tribunal_oracles::{ClientCall, Content};
 
@@ -42,7 +42,7 @@ pub(super) fn send(
 ) -> Option<u64> {
     let content = Content::new(&record.key, &record.value, Some(&record.headers), record.timestamp);
     let partition = record.partition;
-    let id = producer.send(record, io).ok()?.0;
+    let id = producer.send_blocking(record, Sender::Thread, io).ok()?.0;
     calls.push(ClientCall::Sent { id, partition, content });
     Some(id)
 }

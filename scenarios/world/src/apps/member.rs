@@ -1,7 +1,7 @@
 //! The application of a group's member: it polls, works on the records, and commits.
 
 use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, GroupProtocol, TopicPartition};
-use tribunal_client::{ClientIo, DynClientIo, TopicPattern};
+use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, TopicPattern};
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_model::AppCall;
@@ -121,6 +121,11 @@ impl MemberApp {
             calls: Vec::new(),
             waiting: Waiting::default(),
         }
+    }
+
+    /// The producer of its output.
+    pub(crate) fn writer(&self) -> Option<(&Producer, &ProducerConfig)> {
+        self.writer.as_ref().map(Writer::client)
     }
 
     /// The same, with this `compression.type` for its output.

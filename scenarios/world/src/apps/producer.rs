@@ -56,7 +56,7 @@ pub struct ProducerCounters {
     pub acked: u64,
     /// Accepted records that failed.
     pub failed: u64,
-    /// Records that the library rejected because its buffer was full.
+    /// Records that the library refused at once, such as those that are too large.
     pub rejected: u64,
 }
 
@@ -129,6 +129,10 @@ impl ProducerApp {
     /// Prepares the next process. `first_start` is the start of the first one by the machine's present clock, which may have jumped.
     pub(crate) fn prepare_restart(&mut self, first_start: Time) {
         (self.origin, self.stopped) = (Some(first_start + self.config.start_after), false);
+    }
+
+    pub(crate) fn client(&self) -> (&Producer, &ProducerConfig) {
+        (&self.producer, &self.config.client)
     }
 
     /// The counters.

@@ -127,17 +127,15 @@ fn a_slow_cluster_does_not_slow_the_workload() {
 }
 
 #[test]
-fn a_full_buffer_rejects_and_counts_records() {
+fn a_full_buffer_delays_records() {
     let mut world = World::new(Brokers::new(1, 1, 1), 1);
-    world.brokers.unknown = true;
     let source = Source::Generated(generated(100, Span::from_millis(1)));
     let mut config = producer_config(&world.brokers, source);
     config.client.buffer_memory = 2_000;
     let mut app = App::start(&mut world, ProducerApp::new(config));
     world.run(&mut app, 1_000);
     let counters = app.0.counters();
-    assert_eq!(counters.sent + counters.rejected, 100);
-    assert!(counters.sent > 10 && counters.rejected > 50, "{counters:?}");
+    assert_eq!((counters.acked, counters.failed, counters.rejected), (100, 0, 0));
 }
 
 #[test]

@@ -121,6 +121,10 @@ impl Writer {
         self.producer.handle(event, io)
     }
 
+    pub(super) fn client(&self) -> (&Producer, &ProducerConfig) {
+        (&self.producer, &self.output.client)
+    }
+
     /// Whether a transaction can begin.
     pub(super) fn is_idle(&self) -> bool {
         self.stage == Stage::Idle

@@ -42,6 +42,8 @@ pub(crate) fn prober(plan: &Plan) -> ProducerAppConfig {
     client.net = quick(plan, client.net);
     client.delivery_timeout = Span::from_secs(60);
     client.max_block = Span::from_secs(60);
+    // Each partition takes a batch, and those without a leader must not hold up the others.
+    client.buffer_memory = u64::from(u32::MAX) * u64::from(client.batch_size);
     let records = all_partitions(plan).into_iter().enumerate().map(|(n, partition)| probe(plan, n as u64, partition));
     let source = Source::Given(records.collect());
     ProducerAppConfig { client, start_after: Span::ZERO, source, transactions: None }

@@ -23,12 +23,15 @@ mod programs;
 pub(crate) mod tests;
 mod traffic;
 
+use std::time::Duration;
+
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::{Case, Invariants, ModelConfig, Names, Property, RunEvent, Sampled, Violation};
 
 pub use self::bounds::ProcessState;
+use crate::findings::produce_log::Proxied;
 
 const PRODUCER_EXPIRATION: &str = "producer.id.expiration.ms";
 
@@ -103,6 +106,8 @@ pub struct ExternalChecks {
     polls: polls::Polls,
     frames: frames::Frames,
     traffic: traffic::Traffic,
+    /// What the proxy has seen of Produce since the run last asked, each with its time by the cluster's clock.
+    pub(crate) produces: Vec<(Duration, Proxied)>,
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
     /// The log end offsets of replicas whose final files have no batch.
@@ -146,6 +151,7 @@ impl ExternalChecks {
             polls: Default::default(),
             frames: Default::default(),
             traffic: Default::default(),
+            produces: Vec::new(),
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
             emptied_logs: SortedMap::new(),

@@ -3,6 +3,7 @@
 mod hooks;
 mod known_cluster;
 mod parts;
+mod produces;
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -39,6 +39,11 @@ pub(crate) struct Happened {
 }
 
 impl Happened {
+    /// Whether it has two sides, with one of these nodes on each.
+    pub(crate) fn joins(&self, a: NodeId, b: NodeId) -> bool {
+        matches!(&self.meant[..], [one, other] if one.contains(&a) && other.contains(&b) || one.contains(&b) && other.contains(&a))
+    }
+
     /// Whether the atlas left out all of it.
     pub(crate) fn is_left_out(&self) -> bool {
         self.moves_nothing || self.nodes.is_empty() && !self.spared.is_empty()

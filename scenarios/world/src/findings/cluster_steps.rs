@@ -267,7 +267,12 @@ impl Facts<'_> {
                 })
             }
             ClientObs::Failed { error, .. } if self.involves(one, node) => {
-                Some(step(format!("fails sends with {}", self.errors.name("send", error))))
+                let fails = format!("fails sends with {}", self.errors.name("send", error));
+                Some(match self.block_timeout(node, at) {
+                    Some((why, true)) => step(format!("{fails}: {why}")).decided_by(Setting::BufferMemory),
+                    Some((why, false)) => step(format!("{fails}: {why}")),
+                    None => step(fails),
+                })
             }
             _ => None,
         }

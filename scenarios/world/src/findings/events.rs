@@ -5,6 +5,7 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_sim::Lifecycle;
 
 use super::client_work::ClientWork;
+use super::produce_log::ProduceLog;
 
 /// A client's repeated error is noted once in this time.
 const ERROR_INTERVAL: Span = Span::from_secs(1);
@@ -26,6 +27,9 @@ pub(super) enum What {
 pub(crate) struct Events {
     pub(super) all: Vec<Event>,
     pub(super) work: ClientWork,
+    pub(crate) produces: ProduceLog,
+    /// The starts and stops among `all`.
+    pub(super) lifecycles: Vec<(Time, NodeId, Lifecycle)>,
     /// Every broker reports each record of the metadata log, and again after a restart.
     metadata_offsets: SortedSet<i64>,
     errors: SortedMap<(NodeId, Option<TopicIdPartition>, i16), Time>,
@@ -36,6 +40,8 @@ impl Events {
     pub(crate) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, before: Option<&PartitionState>) {
         if let Obs::Client(client) = obs {
             self.work.observe(at, node, client);
+        } else if let Obs::Appended { log, .. } = obs {
+            self.produces.appended(at, node, *log);
         }
         let mut is_new_error = |partition, error| {
             let due = self.errors.entry((node, partition, error)).or_insert(at);
@@ -77,6 +83,7 @@ impl Events {
 
     pub(crate) fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
         self.work.end_poll(at, node);
+        self.lifecycles.push((at, node, change));
         self.all.push(Event { at, node, what: What::Process(change) });
     }
 
@@ -96,11 +103,8 @@ impl Events {
 
     /// Whether a process runs just after `at`.
     pub(super) fn is_up(&self, node: NodeId, at: Time) -> bool {
-        let last = self
-            .all
-            .iter()
-            .rfind(|event| event.at <= at && event.node == node && matches!(event.what, What::Process(_)));
-        last.is_none_or(|event| matches!(event.what, What::Process(Lifecycle::Started(_))))
+        let last = self.lifecycles.iter().rfind(|(changed, own, _)| *changed <= at && *own == node);
+        last.is_none_or(|(.., change)| matches!(change, Lifecycle::Started(_)))
     }
 
     pub(super) fn controller(&self, at: Time) -> Option<NodeId> {

@@ -11,7 +11,10 @@ mod fault_steps;
 mod harm;
 mod log_steps;
 mod outage;
+mod phase_steps;
+pub(crate) mod produce_log;
 pub(crate) mod remedy;
+mod send_phases;
 mod stall_causes;
 mod steps;
 pub(crate) mod subjects;
@@ -194,6 +197,8 @@ impl<'r> Facts<'r> {
             });
             if let Some(wait) = longest {
                 (from, to, partition) = (wait.since, wait.since + wait.length, Some(wait.partition));
+            } else if let Some(send) = self.typical_send(missed, from..to) {
+                (from, to, partition) = (send.since, send.until, Some(send.partition));
             }
         }
         let group = self.group(found, class, partition);

@@ -4,6 +4,7 @@
 
 mod changes;
 mod list;
+mod producers;
 
 use tribunal_common::Bug;
 use tribunal_contract::Span;
@@ -22,6 +23,11 @@ const MOST_EVENTS: u64 = 4_000_000;
 /// A setting that can decide a step, in the order in which changes are tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Setting {
+    InFlight,
+    BatchSize,
+    BufferMemory,
+    Linger,
+    RetryBackoff,
     Acks,
     Unclean,
     MinInsync,
@@ -35,7 +41,12 @@ pub(super) enum Setting {
 }
 
 impl Setting {
-    const NAMES: [(Setting, &str); 10] = [
+    const NAMES: [(Setting, &str); 15] = [
+        (Setting::InFlight, "max.in.flight.requests.per.connection"),
+        (Setting::BatchSize, "batch.size"),
+        (Setting::BufferMemory, "buffer.memory"),
+        (Setting::Linger, "linger.ms"),
+        (Setting::RetryBackoff, "retry.backoff.ms"),
         (Setting::Acks, "acks"),
         (Setting::Unclean, "unclean.leader.election.enable"),
         (Setting::MinInsync, "min.insync.replicas"),
@@ -58,6 +69,12 @@ impl Setting {
 
     fn remedies(self) -> &'static [Remedy] {
         match self {
+            // `Remedy` cannot grow, so `producers.rs` has the changes of these.
+            Setting::InFlight
+            | Setting::BatchSize
+            | Setting::BufferMemory
+            | Setting::Linger
+            | Setting::RetryBackoff => &[],
             Setting::Acks => &[Remedy::AcksAllForLeader],
             Setting::Unclean => &[Remedy::CleanElections],
             // Where no replica may fail, one more replica helps as well as a lower minimum.
@@ -117,16 +134,25 @@ fn candidates(plan: &Plan, finding: &Finding) -> Vec<(String, Plan)> {
         format!("{} = {}{whose}", change.key, change.value)
     };
     let mut all: Vec<(String, Plan)> = Vec::new();
+    let topic = finding.partition.as_deref().and_then(|partition| partition.split('/').next());
+    let mut add = |text: String, changed: Plan| {
+        if all.iter().all(|(known, _)| *known != text)
+            && Plan::parse(Source::new(plan.path.clone(), changed.to_toml())).is_ok()
+        {
+            all.push((text, changed));
+        }
+    };
     for divisor in [2, 4, 8] {
+        for (setting, _) in decided.clone() {
+            producers::changed(plan, topic, *setting, divisor * divisor)
+                .into_iter()
+                .for_each(|(text, changed)| add(text, changed));
+        }
         for remedy in decided.clone().flat_map(|(setting, _)| setting.remedies()) {
             let changes = setup.changes(*remedy, Shorten::DividedBy(divisor));
             let (text, mut changed) = (list(changes.iter().map(as_key)), plan.clone());
-            if !changes.is_empty()
-                && all.iter().all(|(known, _)| *known != text)
-                && changes.iter().all(|change| change.apply(&mut changed).is_ok())
-                && Plan::parse(Source::new(plan.path.clone(), changed.to_toml())).is_ok()
-            {
-                all.push((text, changed));
+            if !changes.is_empty() && changes.iter().all(|change| change.apply(&mut changed).is_ok()) {
+                add(text, changed);
             }
         }
     }

@@ -28,11 +28,13 @@ pub(super) struct Candidate {
     pub(super) text: String,
     pub(super) line: Option<u32>,
     pub(super) setting: Option<Setting>,
+    /// Other settings that have decided it.
+    pub(super) further_settings: Vec<Setting>,
 }
 
 impl Candidate {
     pub(super) fn new(at: Time, weight: Weight, text: String) -> Candidate {
-        Candidate { at, weight, text, line: None, setting: None }
+        Candidate { at, weight, text, line: None, setting: None, further_settings: Vec::new() }
     }
 
     pub(super) fn decided_by(self, setting: Setting) -> Candidate {
@@ -95,7 +97,8 @@ impl Facts<'_> {
                 None => chosen.push(step),
             }
         }
-        let settings: SortedSet<Setting> = chosen.iter().filter_map(|step| step.setting).collect();
+        let settings: SortedSet<Setting> =
+            chosen.iter().flat_map(|step| step.setting.iter().chain(&step.further_settings)).copied().collect();
         // A group that rebalances again and again would fill the steps.
         let mut kinds = SortedSet::new();
         chosen.retain(|step| {

@@ -1,18 +1,20 @@
 //! The beginning and the end of a wait, and what it waited for.
 
-use tribunal_common::FlushPolicy;
-use tribunal_contract::NodeId;
+use std::ops::Range;
+
+use tribunal_contract::{NodeId, Time};
 use tribunal_language::internal::Action;
-use tribunal_model::Measure;
+use tribunal_model::{Measure, Measured, SlowSend};
 
 use super::harm::Class;
 use super::remedy::Setting;
+use super::send_phases::{Phase, Phases};
 use super::steps::{Candidate, Weight};
 use super::{Facts, Scoped};
 
 impl Facts<'_> {
     pub(super) fn wait(&self, one: &Scoped<'_>) -> Vec<Candidate> {
-        let Some((missed, _)) = self.missed(one.found) else { return Vec::new() };
+        let Some((missed, onset)) = self.missed(one.found) else { return Vec::new() };
         let place = one.partition.map(|id| self.place(id));
         let (mut begins, ends) = match (missed.objective.measure, place) {
             (Measure::Lag, None) => ("the lag begins to grow".to_owned(), Some("the lag is at its peak".to_owned())),
@@ -23,26 +25,46 @@ impl Facts<'_> {
             (_, Some(place)) if one.class == Class::ReadWait => {
                 (format!("a record is sent to {place}"), Some("that record is polled".to_owned()))
             }
+            (measure @ Measure::Latency(_), Some(place))
+                if self.typical_send(missed, *onset..one.found.at).is_some() =>
+            {
+                (format!("a send to {place} with the {} begins", measure.name()), Some("that send ends".to_owned()))
+            }
             (Measure::Latency(_), Some(place)) => {
                 (format!("the slowest send to {place} begins"), Some("that send ends".to_owned()))
             }
             (_, Some(place)) => (format!("sends to {place} begin to wait"), Some("the wait ends".to_owned())),
         };
-        if let Some(follower) = self.awaited_follower(one) {
-            begins += &format!(
-                ": a record is committed only when {}, which is in the ISR, has it",
-                self.names.of_node(follower)
-            );
+        let phases = one.partition.and_then(|id| self.phases(id, one.from..one.to));
+        let (mut reasons, settings) =
+            phases.as_ref().map(|phases| self.producer_limits(phases, one)).unwrap_or_default();
+        // Without a slow send, a commit or a consumer has waited for the high watermark, if for anything.
+        let bottleneck = phases.as_ref().map(Phases::bottleneck);
+        if let Some(follower) =
+            self.awaited_follower(one).filter(|_| bottleneck.is_none_or(|phase| phase == Phase::Replication))
+        {
+            let follower = self.names.of_node(follower);
+            reasons.push(format!("a record is committed only when {follower}, which is in the ISR, has it"));
         }
-        begins += self.awaited_disk(one).unwrap_or_default();
+        if bottleneck.is_none_or(|phase| matches!(phase, Phase::Disk(_) | Phase::Replication)) {
+            reasons.extend(self.awaited_disk(one, bottleneck).map(str::to_owned));
+        }
+        if !reasons.is_empty() {
+            begins += &format!(": {}", reasons.join("; "));
+        }
         if one.faults.is_empty() {
             begins += ", while no fault is active";
         }
         if let Some(group) = one.group.filter(|group| one.faults.is_empty() && group.processing.max.as_millis() > 0) {
             begins += &format!("; processing a record takes up to {:?}", group.processing.max);
         }
+        let ends = ends.map(|ends| match (&phases, one.class) {
+            (Some(phases), Class::ReadWait) => format!("{ends}; its send has waited {}", self.phase_times(phases)),
+            (Some(phases), _) => format!("{ends}, after {}", self.phase_times(phases)),
+            (None, _) => ends,
+        });
         let ends = ends.map(|ends| Candidate::new(one.to, Weight::Essential, ends));
-        [Candidate::new(one.from, Weight::Essential, begins)]
+        [Candidate { further_settings: settings, ..Candidate::new(one.from, Weight::Essential, begins) }]
             .into_iter()
             .chain(self.absent_member(one))
             .chain(self.deposed_leader(one))
@@ -89,29 +111,57 @@ impl Facts<'_> {
         })
     }
 
-    /// Why a slow disk holds up a partition.
-    fn awaited_disk(&self, one: &Scoped<'_>) -> Option<&'static str> {
-        let (fault, id) = (&self.faults[*one.faults.first()?], one.partition?);
-        let is_slow =
-            matches!(self.plan.faults[fault.fault].action, Action::SlowDisk { .. } | Action::StallDisk { .. });
-        self.topic(id).filter(|topic| is_slow && topic.flush == Some(FlushPolicy::EveryWrite))?;
-        Some(match fault.nodes.contains(&NodeId(self.state(id, one.to)?.leader as u32)) {
+    /// Why a disk holds up a partition.
+    fn awaited_disk(&self, one: &Scoped<'_>, bottleneck: Option<Phase>) -> Option<&'static str> {
+        let id = one.partition.filter(|id| self.flushes(*id))?;
+        let mut slow = one
+            .faults
+            .iter()
+            .map(|place| &self.faults[*place])
+            .filter(|fault| {
+                matches!(self.plan.faults[fault.fault].action, Action::SlowDisk { .. } | Action::StallDisk { .. })
+            })
+            .peekable();
+        let is_awaited = slow.peek().is_some() || matches!(bottleneck, Some(Phase::Disk(_)));
+        let leader = NodeId(self.state(id, one.to)?.leader as u32);
+        is_awaited.then(|| match slow.any(|fault| fault.nodes.contains(&leader)) {
             true => {
-                "; every write waits for a sync (flush.messages=1), and the broker stays leader because it is not fenced"
+                "every write waits for a sync (flush.messages=1), and the broker stays leader because it is not fenced"
             }
-            false => "; every write waits for a sync (flush.messages=1)",
+            false => "every write waits for a sync (flush.messages=1)",
         })
     }
 
-    /// The follower that the closest fault affects, if the leader is well and has to wait for it.
+    /// The follower that the closest fault holds up, if the leader is well and has to wait for it.
     fn awaited_follower(&self, one: &Scoped<'_>) -> Option<NodeId> {
-        let fault = &self.faults[*one.faults.first()?];
-        let state = self.state(one.partition?, one.from.max(fault.began))?;
-        let leader = NodeId(state.leader as u32);
-        let follower = fault.nodes.iter().find(|node| **node != leader && state.isr.contains(&(node.0 as i32)))?;
-        let is_leader_well = one.faults.iter().map(|place| &self.faults[*place]).all(|fault| {
-            !fault.nodes.contains(&leader) || matches!(self.plan.faults[fault.fault].action, Action::SlowLink { .. })
-        });
-        is_leader_well.then_some(*follower)
+        let (id, faults) = (one.partition?, || one.faults.iter().map(|place| &self.faults[*place]));
+        faults().find_map(|fault| {
+            let state = self.state(id, one.from.max(fault.began))?;
+            let leader = NodeId(state.leader as u32);
+            let is_held_up = |node: NodeId| match self.plan.faults[fault.fault].action {
+                Action::Partition { .. } => {
+                    [(node, leader), (leader, node)].iter().any(|link| fault.links.contains(link))
+                }
+                Action::SlowDisk { .. } | Action::StallDisk { .. } => self.flushes(id),
+                Action::SlowLink { .. } => fault.joins(node, leader),
+                _ => true,
+            };
+            let is_follower = |node: NodeId| node != leader && state.isr.contains(&(node.0 as i32));
+            let follower = fault.nodes.iter().find(|node| is_follower(**node) && is_held_up(**node))?;
+            let is_leader_well = faults().all(|fault| {
+                !fault.nodes.contains(&leader)
+                    || matches!(self.plan.faults[fault.fault].action, Action::SlowLink { .. })
+            });
+            is_leader_well.then_some(*follower)
+        })
+    }
+
+    /// A send at the percentile of a missed objective, if the slowest one is an exception at another time.
+    pub(super) fn typical_send(&self, missed: &Measured, slowest: Range<Time>) -> Option<&SlowSend> {
+        let is_exception = matches!(missed.objective.measure, Measure::Latency(_))
+            && missed.value * 2 < slowest.end.since(slowest.start).0;
+        let mut slow = self.measures.waits.as_ref().filter(|_| is_exception)?.slow.iter();
+        slow.find(|send| send.until.since(send.since).0 == missed.value)
+            .filter(|send| send.until < slowest.start || slowest.end < send.since)
     }
 }

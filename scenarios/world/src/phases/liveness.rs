@@ -117,7 +117,8 @@ impl<'p> Run<'p> {
         let mut caught_up_by = healed + expected.group_within;
         let bound = bound.max(expected.group_within) + self.outboxes_within();
         let stored = self.faults.brokers.iter().map(|node| self.kernel.disk(*node).used()).max().unwrap_or(0);
-        let limit = healed + bound + FINAL_LIMIT + build::transfer_time(self.plan, stored).times(2);
+        let time_to_finish = bound + FINAL_LIMIT + build::transfer_time(self.plan, stored).times(2);
+        let (mut limit, mut backlog) = (healed + time_to_finish, self.backlog());
         let mut asked: Option<Vec<i64>> = None;
         let mut lagging = None;
         // Offsets that a real broker gave before the producers were done may be too low.
@@ -134,6 +135,11 @@ impl<'p> Run<'p> {
                 self.faults.revive_all(&mut self.kernel);
                 self.drain_outboxes();
                 self.probe_again();
+            }
+            // An overloaded producer makes progress for as long as its backlog shrinks.
+            let before = std::mem::replace(&mut backlog, self.backlog());
+            if backlog.0 < before.0 && backlog.1 > before.1 {
+                (limit, caught_up_by) = (now + time_to_finish, now + expected.group_within);
             }
             // What an outbox sends late, groups can read only then.
             if self.undrained().next().is_some() {
@@ -342,6 +348,14 @@ impl<'p> Run<'p> {
             .chain([&self.nodes.prober])
             .all(|&node| self.kernel.machine(node).is_none_or(Node::is_drained))
             && self.undrained().next().is_none()
+    }
+
+    /// The records of the workload's producers that wait for `buffer.memory`, and those that are acknowledged.
+    fn backlog(&self) -> (usize, u64) {
+        self.nodes.producers.iter().fold((0, 0), |(blocked, acked), &node| match self.kernel.machine(node) {
+            Some(Node::Producer(app)) => (blocked + app.client().0.blocked(), acked + app.counters().acked),
+            _ => (blocked, acked),
+        })
     }
 
     /// Writes again to partitions that may have lost the first probe. An unclean election may remove what was written

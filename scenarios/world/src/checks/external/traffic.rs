@@ -1,11 +1,14 @@
 //! What quotas and consumers' racks have done, as the brokers' responses show it.
 
+use std::time::Duration;
+
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_language::internal::{Action, KafkaAction};
 use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_reports::words::{count, duration, list};
 
 use super::ExternalChecks;
+use crate::findings::produce_log::{Proxied, Request};
 
 const SELECTOR: &str = "replica.selector.class";
 
@@ -38,6 +41,24 @@ impl Traffic {
 }
 
 impl ExternalChecks {
+    /// A request of a workload's client has reached a broker `at` this time of the cluster's clock, or has got this response.
+    #[doc(hidden)]
+    pub fn see_produce(
+        &mut self,
+        at: Duration,
+        link: [NodeId; 2],
+        request: &RequestBody,
+        response: Option<&ResponseBody>,
+    ) {
+        let RequestBody::Produce(request) = request else { return };
+        let response = match response {
+            Some(ResponseBody::Produce(response)) => Some(response.clone()),
+            _ => None,
+        };
+        self.produces
+            .extend(Request::new(request, &self.names).map(|request| (at, Proxied { link, request, response })));
+    }
+
     /// The notes for the verdict.
     pub(crate) fn traffic_notes(&self) -> Vec<String> {
         let (Traffic { throttled, fetched, has_redirected }, cluster) = (&self.traffic, &self.plan.cluster);

@@ -169,6 +169,7 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+        self.note_produce_event(&step, event);
         if step.is_harmed {
             self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
         }
@@ -224,6 +225,7 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn sent(&mut self, at: Time, conn: ConnId, packet: Option<&Packet>) {
+        packet.into_iter().for_each(|Packet(message)| self.note_produce_sent(at, conn, message));
         match (packet.map(|packet| &*packet.0), &mut self.records.coverage) {
             (Some(request @ Message::Request { body, .. }), _) if body.api_key() == ApiKey::OffsetCommit => {
                 self.calls.message(at, conn.initiator, request, self.checks.invariants.truth().names());
@@ -263,6 +265,7 @@ impl Judge<Node> for Observer {
         {
             self.found(broken);
         }
+        self.note_produce_step(&step);
         if self.beliefs.end_step() {
             crate::checks::feed::with_view(&step, self.checks.invariants.truth(), |view| self.beliefs.compare(view));
         }

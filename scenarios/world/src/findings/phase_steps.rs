@@ -1,0 +1,116 @@
+//! The phases of a slow send in words, with the settings that decide them.
+
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_language::internal::Producer;
+use tribunal_reports::words::{count, duration, list};
+
+use super::remedy::Setting;
+use super::send_phases::{Phase, Phases};
+use super::{Facts, Scoped};
+
+/// A phase is named if it has one of this many parts of the time.
+const PARTS: u64 = 100;
+
+impl Facts<'_> {
+    /// Such as "4.9 s in the producer's queue and 65 ms on the network".
+    pub(super) fn phase_times(&self, phases: &Phases) -> String {
+        let is_named = |time: Span| time.times(PARTS) >= phases.total && time >= Span::from_millis(1);
+        let named = phases.all.iter().enumerate().filter(|(place, (_, time))| *place == 0 || is_named(*time));
+        list(named.map(|(_, (phase, time))| format!("{} {}", duration(time.as_secs_f64()), self.phase_name(*phase))))
+    }
+
+    fn phase_name(&self, phase: Phase) -> String {
+        match phase {
+            Phase::Transaction => "for its transaction to begin",
+            Phase::Metadata => "for metadata",
+            Phase::Buffer => "for buffer memory",
+            Phase::Linger => "for its batch to fill",
+            Phase::Queue => "in the producer's queue",
+            Phase::Leader => "for a leader",
+            Phase::Unsent => "in the producer with no request under way",
+            Phase::Quota => "for a quota",
+            Phase::Network => "on the network",
+            Phase::Broker(node) => return format!("at {}", self.names.of_node(node)),
+            Phase::Coordinator => "for the transaction coordinator",
+            Phase::Disk(_) => "for the leader's disk",
+            Phase::Replication => "for replication",
+            Phase::NoResponse(node) => return format!("without a response from {}", self.names.of_node(node)),
+            Phase::Retries => "in retries",
+        }
+        .to_owned()
+    }
+
+    /// Why a send has waited in its producer, and the producer's settings that decide that.
+    pub(super) fn producer_limits(&self, phases: &Phases, one: &Scoped<'_>) -> (Vec<String>, Vec<Setting>) {
+        let (mut reasons, mut settings) = (Vec::new(), Vec::new());
+        let producer = self.producer(phases.producer);
+        match (phases.longest(), producer) {
+            (Phase::Buffer, _) => {
+                let limits = self.events.produces.limits.get(&phases.producer);
+                reasons.extend(limits.map(|(bytes, _)| format!("buffer.memory={bytes} is full")));
+                settings.push(Setting::BufferMemory);
+            }
+            (Phase::Linger, Some(producer)) => {
+                reasons.push(format!("a batch that is not full waits for {}", Setting::Linger.millis(producer.linger)));
+                settings.push(Setting::Linger);
+            }
+            (Phase::Retries, Some(producer)) if producer.retry_backoff > Producer::default().retry_backoff => {
+                reasons.push(format!("a retry waits for {}", Setting::RetryBackoff.millis(producer.retry_backoff)));
+                settings.push(Setting::RetryBackoff);
+            }
+            _ => {}
+        }
+        let Some(earlier) = &phases.earlier else { return (reasons, settings) };
+        let held_up = self.phase_name(earlier.phase);
+        // Larger batches send no more bytes through a link that is full, or past a quota.
+        let is_saturated = self.saturations.iter().any(|own| own.since <= one.to && one.from <= own.until);
+        let is_bound_by_rounds =
+            !is_saturated && !matches!(earlier.phase, Phase::Quota | Phase::Leader | Phase::Retries);
+        match earlier.round_trip.zip(producer).filter(|_| is_bound_by_rounds) {
+            Some((round_trip, producer)) => {
+                let (time, in_flight, size) =
+                    (duration(round_trip.as_secs_f64()), producer.max_in_flight, producer.batch_size);
+                reasons.push(format!(
+                    "a request takes {time}, mostly {held_up}, and max.in.flight.requests.per.connection={in_flight} \
+                     with batch.size={size} carries fewer records than are sent"
+                ));
+                settings.extend([Setting::BatchSize, Setting::InFlight]);
+            }
+            None => reasons.push(format!("earlier records wait {held_up}")),
+        }
+        (reasons, settings)
+    }
+
+    /// Why a send has failed at this time before its record entered a batch, and whether the buffer was full.
+    pub(super) fn block_timeout(&self, node: NodeId, at: Time) -> Option<(String, bool)> {
+        let mut own = self.events.produces.blocked.range((node, 0)..=(node, u64::MAX));
+        let (_, failed) = own.find(|(_, send)| send.has_timed_out && send.until == at)?;
+        Some((self.block_reason(node, failed.lacked_memory)?, failed.lacked_memory))
+    }
+
+    fn block_reason(&self, node: NodeId, lacked_memory: bool) -> Option<String> {
+        let (bytes, longest) = self.events.produces.limits.get(&node)?;
+        Some(match lacked_memory {
+            true => format!("buffer.memory={bytes} is still full after max.block.ms={}", longest.as_millis()),
+            false => format!(
+                "no broker can be reached within max.block.ms={}, whatever buffer.memory is",
+                longest.as_millis()
+            ),
+        })
+    }
+
+    /// Notes on the sends that have failed for those reasons. Their error is that of any other timeout.
+    pub(crate) fn block_notes(&self) -> Vec<String> {
+        let mut counts = SortedMap::<String, u64>::new();
+        for ((node, _), send) in self.events.produces.blocked.iter().filter(|(_, send)| send.has_timed_out) {
+            self.block_reason(*node, send.lacked_memory)
+                .into_iter()
+                .for_each(|why| *counts.entry(why).or_default() += 1);
+        }
+        Vec::from_iter(
+            counts
+                .into_iter()
+                .map(|(why, sends)| format!("{} failed with REQUEST_TIMED_OUT: {why}", count(sends, "send"))),
+        )
+    }
+}
