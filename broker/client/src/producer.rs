@@ -379,6 +379,8 @@ impl Producer {
             value: record.value.clone(),
         }));
         let room = if rare!(io, MinimalBatch) { 0 } else { batch_size };
+        // A batch that is not charged for each record must not outgrow the buffer.
+        let room = u64::from(room).min(self.config.buffer_memory) as u32;
         self.push_or_block(Placed { id, slot, timestamp, room, memory }, record, io);
         true
     }

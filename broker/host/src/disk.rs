@@ -14,6 +14,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
@@ -28,6 +29,8 @@ use crate::sync::{Job, Syncer};
 const SMALL: usize = 8 << 10;
 /// The most bytes that are held for all files together.
 const MOST_HELD: usize = 256 << 10;
+/// The time after which Linux writes a dirty file back without a sync.
+const DIRTY_FOR: Duration = Duration::from_secs(30);
 
 /// The files of one broker, below its folder.
 #[derive(Debug)]
@@ -52,8 +55,10 @@ struct Open {
     handle: Arc<Handle>,
     /// The length of the file. Only this process writes to it, so the system need not be asked.
     len: u64,
-    /// The length that a power loss leaves at least: that of the last sync, or that at the opening.
+    /// The length that a power loss leaves at least: that of the last sync or write-back, or that at the opening.
     synced: Arc<AtomicU64>,
+    /// The time of the first append after that.
+    dirtied: Option<Instant>,
     /// The turn of the last append.
     turn: Option<u64>,
     /// The end of the file, which `len` includes and the system does not have yet.
@@ -64,6 +69,17 @@ impl Open {
     /// The length of the file in the system.
     fn written(&self) -> u64 {
         self.len - self.held.len() as u64
+    }
+
+    /// Counts the file as synced if Linux has written it back by `now`.
+    fn write_back(&mut self, now: Instant) {
+        if self
+            .dirtied
+            .take_if(|since| *since + DIRTY_FOR <= now || self.synced.load(Ordering::Relaxed) >= self.len)
+            .is_some()
+        {
+            self.synced.fetch_max(self.len, Ordering::Relaxed);
+        }
     }
 
     fn file(&self) -> Result<Arc<File>, DiskError> {
@@ -133,11 +149,12 @@ impl Files {
         self.host.check(operation, bytes)
     }
 
-    /// Cuts off what no sync has covered, as a power loss may. It is kinder than a real one: names and truncations stay,
-    /// and so does what an earlier process has written.
+    /// Cuts off what no sync or write-back has covered, as a power loss may. It is kinder than a real one: names and
+    /// truncations stay, and so does what an earlier process has written.
     pub fn lose_power(&mut self) {
         let _ = self.write_held();
-        for open in self.open.iter().flatten() {
+        for open in self.open.iter_mut().flatten() {
+            open.write_back(Instant::now());
             let synced = open.synced.load(Ordering::Relaxed);
             if synced < open.len
                 && let Err(error) = open.handle.file().and_then(|file| file.set_len(synced))
@@ -157,6 +174,7 @@ impl Files {
             handle: self.descriptors.add(path, file),
             len,
             synced: Arc::new(AtomicU64::new(len)),
+            dirtied: None,
             turn: None,
             held: Vec::new(),
         });
@@ -230,7 +248,9 @@ impl Disk for Files {
             return Ok(position);
         }
         self.write_held()?;
-        let open = self.get(file)?;
+        let (open, now) = (self.get(file)?, Instant::now());
+        open.write_back(now);
+        open.dirtied.get_or_insert(now);
         let file = open.file()?;
         match file.write_all_at(&data, position) {
             Ok(()) => {

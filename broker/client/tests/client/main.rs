@@ -1,6 +1,7 @@
 //! The promises of the clients, against scripted brokers.
 
 mod assignors;
+mod blocking;
 mod consumer;
 mod faults;
 mod member;

@@ -52,6 +52,18 @@ fn no_other_operation_overtakes_held_appends() {
 }
 
 #[test]
+fn a_power_loss_spares_what_linux_has_written_back() {
+    let (folder, mut files, file) = files();
+    append(&mut files, file, &["1"]);
+    files.end_turn().unwrap();
+    files.get(file).unwrap().write_back(Instant::now() + DIRTY_FOR);
+    append(&mut files, file, &["2"]);
+    files.lose_power();
+    drop(files);
+    assert_eq!(in_system(&folder), b"1");
+}
+
+#[test]
 fn a_power_loss_takes_held_appends() {
     let (folder, mut files, file) = files();
     append(&mut files, file, &["1", "2"]);

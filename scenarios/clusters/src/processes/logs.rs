@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::{SortedMap, StableSort, Time};
-use tribunal_hosts::at;
+use tribunal_hosts::{at, clock};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_model::final_logs::{Log, difference, lacks};
@@ -26,6 +27,35 @@ const METADATA: &str = "__cluster_metadata-0";
 /// What a lost data disk leaves: the broker's identity, and the metadata log with its votes.
 const KEPT: [&str; 3] = [METADATA, "bootstrap.checkpoint", "meta.properties"];
 
+/// Linux looks for dirty files at this interval, and writes back those that have been dirty for the second time.
+const WRITE_BACK: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)];
+
+/// What a power loss leaves of a broker's segments in real time.
+#[derive(Debug, Default)]
+pub(super) struct Synced {
+    lengths: SortedMap<PathBuf, u64>,
+    /// When each segment was first seen to be longer than that.
+    dirtied: SortedMap<PathBuf, Instant>,
+    last_round: Option<Instant>,
+}
+
+impl Synced {
+    /// Takes the present length of each active segment.
+    fn write_back(&mut self, now: Instant, segments: impl Iterator<Item = (PathBuf, u64)>) {
+        if self.last_round.is_some_and(|last| now < last + WRITE_BACK[0]) {
+            return;
+        }
+        self.last_round = Some(now);
+        for (path, length) in segments {
+            let synced = self.lengths.entry(path.clone()).or_default();
+            if length <= *synced || *self.dirtied.entry(path.clone()).or_insert(now) + WRITE_BACK[1] <= now {
+                *synced = length;
+                self.dirtied.remove(&path);
+            }
+        }
+    }
+}
+
 /// The entries of a folder in order. A missing folder has none.
 pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut entries: Vec<_> = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
@@ -35,6 +65,11 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
 
 fn segments(partition: &Path) -> impl DoubleEndedIterator<Item = PathBuf> + use<> {
     entries(partition).into_iter().filter(|path| path.extension().is_some_and(|end| end == "log"))
+}
+
+fn with_length(path: PathBuf) -> Option<(PathBuf, u64)> {
+    let length = path.metadata().ok()?.len();
+    Some((path, length))
 }
 
 /// The offset in the name of a log's last segment, or 0 without one.
@@ -52,15 +87,25 @@ impl Node {
 
     pub(super) fn note_synced(&self) {
         let all = self.on_data_disk().flat_map(|partition| segments(&partition));
-        self.synced.replace(all.filter_map(|path| Some((path.clone(), path.metadata().ok()?.len()))).collect());
+        self.synced.replace(Synced { lengths: all.filter_map(with_length).collect(), ..Synced::default() });
     }
 
-    /// Cuts what was appended to active segments since the process started. A broker syncs a segment when it rolls it, and
+    /// Notes what Linux has written back. The disk of a simulated host does that itself.
+    pub(super) fn write_back(&self) {
+        if !self.is_simulated() {
+            let partitions = std::iter::once(self).flat_map(Node::on_data_disk);
+            let active = partitions.filter_map(|partition| with_length(segments(&partition).next_back()?));
+            self.synced.borrow_mut().write_back(clock::now(), active);
+        }
+    }
+
+    /// Cuts what was appended to active segments since the process started or Linux wrote them back. A broker syncs a segment when it rolls it, and
     /// whenever `flush.messages` records are unsynced.
     pub(super) fn lose_tails(&self, plan: &Plan) -> io::Result<()> {
         if log_dirs::find(&self.data(), ".kafka_cleanshutdown").exists() {
             return Ok(());
         }
+        self.write_back();
         for partition in self.on_data_disk() {
             let name = partition.file_name().and_then(|name| Some(name.to_str()?.rsplit_once('-')?.0));
             let topic = plan.topics.iter().find(|topic| Some(&*topic.name) == name);
@@ -71,7 +116,8 @@ impl Node {
             if flush.unwrap_or(plan.cluster.flush) != FlushPolicy::EveryWrite
                 && let Some(active) = segments(&partition).next_back()
             {
-                let kept = self.synced.borrow().get(&active).copied().unwrap_or(0).min(active.metadata()?.len());
+                let kept =
+                    self.synced.borrow().lengths.get(&active).copied().unwrap_or(0).min(active.metadata()?.len());
                 let kept = messages.map_or(Ok(kept), |messages| flushed_length(&active, kept, messages))?;
                 File::options().write(true).open(active)?.set_len(kept)?;
             }

@@ -128,6 +128,7 @@ impl Cluster {
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
             node.started().filter(|now| *now == started)?;
             self.view.borrow_mut().polled.insert(node.id, clock::now());
+            node.write_back();
             self.see_brokers(node, &metadata);
             self.checks.borrow_mut().see_metadata(node.id, &metadata);
             let before = std::mem::replace(&mut listed, metadata.topics.iter().map(|topic| topic.topic_id).collect());

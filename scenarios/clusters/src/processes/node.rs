@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use tokio::net::{TcpListener, TcpSocket};
 use tribunal_common::SaferPath;
-use tribunal_contract::{NodeId, SortedMap};
+use tribunal_contract::NodeId;
 use tribunal_host::Versions;
 use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_hosts::{Programs, at};
@@ -39,8 +39,8 @@ pub(super) struct Node {
     pub(super) running: RefCell<Option<Running>>,
     /// The API versions of the last process that has served.
     pub(super) versions: RefCell<Option<Versions>>,
-    /// The length of each active segment at the last start. Recovery may have synced that much.
-    pub(super) synced: RefCell<SortedMap<PathBuf, u64>>,
+    /// The length of each active segment at the last start, when recovery may have synced it, or at its last write-back.
+    pub(super) synced: RefCell<super::logs::Synced>,
 }
 
 struct Port {

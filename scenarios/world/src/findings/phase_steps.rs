@@ -43,10 +43,9 @@ impl Facts<'_> {
     /// Why a send has waited in its producer, and the producer's settings that decide that.
     pub(super) fn producer_limits(&self, phases: &Phases, one: &Scoped<'_>) -> (Vec<String>, Vec<Setting>) {
         let (mut reasons, mut settings) = (Vec::new(), Vec::new());
-        let producer = self.producer(phases.producer);
+        let (producer, limits) = (self.producer(phases.producer), self.events.produces.limits.get(&phases.producer));
         match (phases.longest(), producer) {
             (Phase::Buffer, _) => {
-                let limits = self.events.produces.limits.get(&phases.producer);
                 reasons.extend(limits.map(|(bytes, _)| format!("buffer.memory={bytes} is full")));
                 settings.push(Setting::BufferMemory);
             }
@@ -67,6 +66,15 @@ impl Facts<'_> {
         let is_bound_by_rounds =
             !is_saturated && !matches!(earlier.phase, Phase::Quota | Phase::Leader | Phase::Retries);
         match earlier.round_trip.zip(producer).filter(|_| is_bound_by_rounds) {
+            Some((round_trip, producer))
+                if phases.longest() == Phase::Buffer
+                    && limits.is_some_and(|(bytes, _)| {
+                        *bytes <= producer.batch_size * u64::from(producer.max_in_flight)
+                    }) =>
+            {
+                reasons
+                    .push(format!("a batch stays in it for {}, mostly {held_up}", duration(round_trip.as_secs_f64())));
+            }
             Some((round_trip, producer)) => {
                 let (time, in_flight, size) =
                     (duration(round_trip.as_secs_f64()), producer.max_in_flight, producer.batch_size);

@@ -28,10 +28,12 @@ fn change(own: &mut Producer, setting: Setting, factor: u64) -> Option<String> {
             format!("{key} = \"{usual:?}\"")
         })
     };
+    let buffer =
+        own.settings.get(Setting::BufferMemory.name()).unwrap_or(ProducerConfig::new(Vec::new()).buffer_memory);
     match setting {
         Setting::BatchSize => {
-            // Half of a request leaves a batch below the default of `max.message.bytes`.
-            let size = (own.batch_size.max(usual.batch_size / 4) * factor).min(own.max_request_size / 2);
+            // Half of a request leaves a batch below the default of `max.message.bytes`. Java refuses one above the buffer.
+            let size = (own.batch_size.max(usual.batch_size / 4) * factor).min(own.max_request_size / 2).min(buffer);
             (size > own.batch_size).then(|| {
                 own.batch_size = size;
                 format!("batch_size = {size}")
@@ -42,8 +44,7 @@ fn change(own: &mut Producer, setting: Setting, factor: u64) -> Option<String> {
             format!("max_in_flight = {}", own.max_in_flight)
         }),
         Setting::BufferMemory => {
-            let present = own.settings.get(setting.name()).unwrap_or(ProducerConfig::new(Vec::new()).buffer_memory);
-            let bytes = present.saturating_mul(factor);
+            let bytes = buffer.saturating_mul(factor);
             own.settings.set(setting.name(), bytes);
             Some(format!("\"{}\" = {bytes} in `settings`", setting.name()))
         }
