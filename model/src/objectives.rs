@@ -277,6 +277,7 @@ impl Objectives {
         if self.is_slow(at.since(since)) {
             self.slow.push(SlowSend { node: send.0, id: send.1, partition: id, since, sent, until: at, offset });
         }
+        let sent = if since < sent && self.sends_when_due(send.0) { since } else { sent };
         let partition = self.partitions.entry(id).or_default();
         partition.waiting -= 1;
         // A record that the client refuses has no partition.

@@ -45,10 +45,19 @@ def full_buffer(draw: Random) -> Scenario:
     return Scenario(seconds + 10, 2, small_buffer(draw, 5), [stop(2, 3, seconds)], draw.choice([1, 3]), {"min_insync": 2})
 
 
+def offline_partition(draw: Random) -> Scenario:
+    """The records of one partition fill the buffer, and hold up those of the other."""
+    seconds = draw.randint(25, 40)
+    cluster = {"assignment": {"t": [[1], [2]]}}
+    producer = small_buffer(draw, 4) | {"request_timeout": "1s"}
+    return Scenario(seconds + 10, 2, producer, [stop(2, 3, seconds)], 2, {"replication": 1}, cluster)
+
+
 def no_broker(draw: Random) -> Scenario:
     seconds = draw.choice([20, 70, 140])
     producer = small_buffer(draw, 2) if draw.random() < 0.5 else {"rate": "2/s"}
-    return Scenario(seconds + 15, 1, producer, [stop(1, 4, seconds, draw.choice(["shutdown", "crash"]))])
+    reader = [{"kind": "consumer", "topic": "t"}] * draw.randint(0, 1)
+    return Scenario(seconds + 15, 1, producer, [stop(1, 4, seconds, draw.choice(["shutdown", "crash"]))], others=reader)
 
 
 def delivery_timeout(draw: Random) -> Scenario:
@@ -101,7 +110,7 @@ def slow_consumers(draw: Random) -> Scenario:
 
 KINDS: list[Callable[[Random], Scenario]] = [
     *(power_loss, full_buffer, no_broker, delivery_timeout, distant_producer),
-    *(slow_replica, slow_disk, silent_leader, slow_consumers),
+    *(slow_replica, slow_disk, silent_leader, slow_consumers, offline_partition),
 ]
 
 

@@ -372,22 +372,26 @@ impl Producer {
         };
         let Some(slot) = partition.and_then(|partition| self.metadata.slot_of(topic, partition)) else { return false };
         let timestamp = record.timestamp.or_else(|| Some(self.timestamp_lag?.stamp(io))).unwrap_or(io.now.as_millis());
-        io.fx.observe(Obs::Client(ClientObs::Send {
-            id: id.0,
-            partition: self.metadata.id_partition(slot),
-            key: record.key.clone(),
-            value: record.value.clone(),
-        }));
-        let room = if rare!(io, MinimalBatch) { 0 } else { batch_size };
         // A batch that is not charged for each record must not outgrow the buffer.
-        let room = u64::from(room).min(self.config.buffer_memory) as u32;
+        let room = u64::from(batch_size).min(self.config.buffer_memory) as u32;
         self.push_or_block(Placed { id, slot, timestamp, room, memory }, record, io);
         true
     }
 
     /// Puts a record into its partition's queue. `charge` is the number of bytes of the buffer that it has taken.
-    fn push(&mut self, placed: Placed, record: &ProducerRecord, charge: u64, io: &mut DynClientIo<'_>) {
+    ///
+    /// Only now does the history have the record. Until then it may wait for another partition, which is no fault of its own.
+    fn push(&mut self, mut placed: Placed, record: &ProducerRecord, charge: u64, io: &mut DynClientIo<'_>) {
         let (slot, timeout, batch_size) = (placed.slot, self.config.delivery_timeout, self.config.batch_size);
+        io.fx.observe(Obs::Client(ClientObs::Send {
+            id: placed.id.0,
+            partition: self.metadata.id_partition(slot),
+            key: record.key.clone(),
+            value: record.value.clone(),
+        }));
+        if rare!(io, MinimalBatch) {
+            placed.room = 0;
+        }
         let queue = &mut self.queues[slot as usize];
         let ticked = *queue.ticked.get_or_insert_with(|| {
             set_tick(timeout, slot, io);
@@ -468,7 +472,7 @@ impl Producer {
     }
 }
 
-/// Reports a record that never got a partition to the history, with partition -1.
+/// Reports a record that never entered a batch to the history, with partition -1.
 fn observe_unplaced(id: RecordId, record: &ProducerRecord, topic: Uuid, io: &mut DynClientIo<'_>) {
     io.fx.observe(Obs::Client(ClientObs::Send {
         id: id.0,

@@ -91,6 +91,8 @@ struct Application {
     /// Since when its records have waited for a partition, if all since then have failed without one.
     unplaced_since: Option<Time>,
     has_failed: bool,
+    /// Whether it makes calls that wait, as a transactional producer does.
+    has_calls: bool,
 }
 
 impl Application {
@@ -109,6 +111,7 @@ impl Objectives {
         let app = self.applications.all.entry(node).or_insert_with(first);
         match event {
             AppEvent::WaitsIn(call) => {
+                app.has_calls = true;
                 if call == Some(AppCall::Open) {
                     app.has_failed = false;
                 } else {
@@ -196,6 +199,11 @@ impl Objectives {
             self.add_outage(id, began, at);
         }
         since
+    }
+
+    /// Whether a client passes each record to its library when it is due. Its readers then wait from that time on.
+    pub(super) fn sends_when_due(&self, node: NodeId) -> bool {
+        self.applications.all.get(&node).is_some_and(|app| !app.has_calls)
     }
 
     /// Counts what an application still waits for when it stops.

@@ -43,7 +43,7 @@ pub struct SlowSend {
     pub partition: TopicIdPartition,
     /// When its wait began.
     pub since: Time,
-    /// When it got its partition.
+    /// When its record entered a batch, or failed without one.
     pub sent: Time,
     /// When it got its outcome.
     pub until: Time,
@@ -173,7 +173,7 @@ impl Objectives {
         took > PROMPT || self.objectives.iter().any(|one| is_time(one.measure) && took.0 > one.allowed / 2)
     }
 
-    /// When the oldest send without an outcome got its partition.
+    /// When the oldest record without an outcome entered a batch.
     pub fn oldest_send(&self) -> Option<Time> {
         self.sends.values().map(|(sent, _)| *sent).min()
     }

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{Fx, timers};
-use tribunal_contract::{Effects, Time, TimerId};
+use tribunal_contract::{Effects, Span, Time, TimerId};
 use tribunal_protocol::ErrorCode;
 
-use super::{DeliveryError, Placed, Producer, SendError};
+use super::{DeliveryError, Placed, Producer, SendError, observe_unplaced};
 use crate::io::DynClientIo;
 use crate::{ClientIo, ProducerRecord, RecordId};
 
@@ -27,6 +27,8 @@ pub enum Sender {
 pub struct Unblocked {
     /// The number of the record.
     pub id: RecordId,
+    /// The time since its send.
+    pub waited: Span,
     /// Whether it has waited for `buffer.memory`, and not for metadata.
     pub lacked_memory: bool,
     /// Whether it has failed, because `max.block.ms` has passed.
@@ -138,7 +140,7 @@ impl Producer {
                 self.blocked.records.push_front((placed, record));
                 break;
             }
-            self.note_unblocked(placed.id, false);
+            self.note_unblocked(placed, false, io.now);
         }
         let first = self.blocked.records.front().map(|(placed, _)| *placed);
         let id = first.map(|placed| placed.id);
@@ -163,28 +165,31 @@ impl Producer {
     /// `max.block.ms` has passed for the first record.
     pub(super) fn block_timer_fired(&mut self, io: &mut DynClientIo<'_>) {
         let timed = self.blocked.timed.take();
-        if let Some((placed, _)) = self.blocked.records.pop_front_if(|(placed, _)| Some(placed.id) == timed) {
-            self.note_unblocked(placed.id, true);
-            self.fail_blocked(placed.id, ErrorCode::RequestTimedOut, io);
+        if let Some((placed, record)) = self.blocked.records.pop_front_if(|(placed, _)| Some(placed.id) == timed) {
+            self.note_unblocked(placed, true, io.now);
+            self.fail_blocked(placed.id, &record, ErrorCode::RequestTimedOut, io);
         }
     }
 
     /// Fails all records that wait, because their transaction will not commit or their producer is closed.
     pub(super) fn give_up_blocked(&mut self, io: &mut DynClientIo<'_>) {
-        for (placed, _) in std::mem::take(&mut self.blocked.records) {
-            self.note_unblocked(placed.id, false);
-            self.fail_blocked(placed.id, ErrorCode::TransactionAbortable, io);
+        for (placed, record) in std::mem::take(&mut self.blocked.records) {
+            self.note_unblocked(placed, false, io.now);
+            self.fail_blocked(placed.id, &record, ErrorCode::TransactionAbortable, io);
         }
     }
 
-    fn note_unblocked(&mut self, id: RecordId, has_timed_out: bool) {
-        self.blocked.ended.push(Unblocked { id, lacked_memory: self.blocked.lacks_memory, has_timed_out });
+    fn note_unblocked(&mut self, placed: Placed, has_timed_out: bool, now: Time) {
+        let Memory::ByBatch(_, sent) = placed.memory else { return };
+        let (id, waited) = (placed.id, now.since(sent.min(now)));
+        self.blocked.ended.push(Unblocked { id, waited, lacked_memory: self.blocked.lacks_memory, has_timed_out });
     }
 
-    fn fail_blocked(&mut self, id: RecordId, code: ErrorCode, io: &mut DynClientIo<'_>) {
+    fn fail_blocked(&mut self, id: RecordId, record: &ProducerRecord, code: ErrorCode, io: &mut DynClientIo<'_>) {
         if let Some(transactor) = &mut self.transactor {
             transactor.fail_transaction(code);
         }
+        observe_unplaced(id, record, self.metadata.id_of(&record.topic), io);
         self.report_failure(id, DeliveryError { code, definite: true }, io);
         self.release(0);
     }

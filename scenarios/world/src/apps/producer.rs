@@ -278,7 +278,7 @@ impl ProducerApp {
         let id = calls::send(&mut self.producer, record, &mut self.calls, io);
         if self.config.transactions.is_some() {
             self.waiting.events.push(AppEvent::Passed(id));
-        } else if !self.has_written {
+        } else if !self.has_written || self.producer.blocked() > 0 {
             self.waiting.events.extend([AppEvent::Due(Span::ZERO), AppEvent::Passed(id)]);
         }
         match id.is_some() {

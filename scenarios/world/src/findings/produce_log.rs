@@ -101,6 +101,7 @@ pub(crate) struct Proxied {
 /// A send of the built-in client that has waited before its record entered a batch.
 #[derive(Clone, Copy)]
 pub(super) struct Blocked {
+    pub(super) waited: Span,
     pub(super) until: Time,
     pub(super) lacked_memory: bool,
     pub(super) has_timed_out: bool,
@@ -209,8 +210,12 @@ impl ProduceLog {
     #[inline]
     pub(crate) fn stepped(&mut self, at: Time, node: NodeId, producer: &Producer, config: &ProducerConfig) {
         for record in producer.unblocked() {
-            let blocked =
-                Blocked { until: at, lacked_memory: record.lacked_memory, has_timed_out: record.has_timed_out };
+            let blocked = Blocked {
+                waited: record.waited,
+                until: at,
+                lacked_memory: record.lacked_memory,
+                has_timed_out: record.has_timed_out,
+            };
             self.blocked.insert((node, record.id.0), blocked);
             self.limits.insert(node, (config.buffer_memory, config.max_block));
         }

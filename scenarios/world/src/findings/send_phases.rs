@@ -11,6 +11,9 @@ use tribunal_sim::Lifecycle;
 use super::Facts;
 use super::produce_log::{Batch, Request};
 
+/// The most requests of a partition that an idempotent producer has under way.
+const MOST_IN_FLIGHT: usize = 5;
+
 /// What a send waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
@@ -86,6 +89,10 @@ impl Attempt<'_> {
         self.batch.is_some_and(|batch| batch.base_offset.is_none())
     }
 
+    fn throttle(&self) -> (Phase, Range<Time>) {
+        (Phase::Quota, self.time.end..self.time.end + self.request.throttle)
+    }
+
     fn at_broker(&self) -> Option<Range<Time>> {
         Some(self.request.arrived?..self.request.responded.unwrap_or(self.time.end).min(self.time.end))
     }
@@ -111,19 +118,16 @@ impl<'r> Facts<'r> {
         if attempts.is_empty() && self.producer(send.node).is_none_or(|producer| producer.client.is_some()) {
             return None;
         }
-        let (in_producer, queued) = self.before_queue(send);
-        let own = own_attempts(&attempts, send, queued);
+        let own = own_attempts(&attempts, send);
         let to_leader = |one: &&Attempt<'_>| match own.first() {
             Some(first) => one.broker == first.broker,
             None => one.batch.is_some(),
         };
         let others = Vec::from_iter(attempts.iter().filter(to_leader));
-        let throttles = others.iter().map(|one| (Phase::Quota, one.time.end..one.time.end + one.request.throttle));
-        let mut standstills = Vec::from_iter(self.without_leader(id).map(|time| (Phase::Leader, time)));
-        standstills.extend(retries(&attempts, send.until).map(|time| (Phase::Retries, time)));
-        let (throttles, service) = (Vec::from_iter(throttles), self.service(&attempts));
+        let throttles = Layers::from_iter(others.iter().map(|one| one.throttle()));
+        let (standstills, service) = (self.standstills(id, &attempts, send.until), self.service(&attempts));
 
-        let mut layers = in_producer;
+        let mut layers = self.before_queue(send);
         layers.extend(
             self.under(send.node, |action| matches!(action, Action::Pause { .. })).map(|time| (Phase::Unsent, time)),
         );
@@ -132,44 +136,71 @@ impl<'r> Facts<'r> {
         layers.extend(standstills.iter().cloned());
         layers.extend(own.first().map(|first| (Phase::Retries, first.time.start..send.until)));
         let linger = self.producer(send.node).map_or(Span::ZERO, |producer| producer.linger);
-        layers.push((Phase::Linger, queued..queued + linger));
+        layers.push((Phase::Linger, send.sent..send.sent + linger));
         layers.extend(others.iter().map(|one| (Phase::Queue, one.time.clone())));
         layers.push((Phase::Unsent, window.clone()));
         let pieces = flatten(&layers, &window);
         let all = totals(&pieces);
 
         let (longest, _) = *all.first()?;
-        let earlier = matches!(longest, Phase::Buffer | Phase::Queue).then(|| {
-            let mut own = pieces.iter().filter(|(phase, _)| *phase == longest).map(|(_, time)| time);
-            let first = own.next()?;
-            let behind = first.start..own.next_back().unwrap_or(first).end;
+        let mut times = pieces.iter().filter(|(phase, _)| *phase == longest).map(|(_, time)| time);
+        let first = times.next()?;
+        let behind = first.start..times.next_back().unwrap_or(first).end;
+        let earlier = match longest {
+            Phase::Queue => self.earlier(send, &others, &[throttles, standstills].concat(), behind, &service),
             // All partitions share the buffer.
-            let is_shared = longest == Phase::Buffer;
-            let busy = if is_shared { Vec::from_iter(&attempts) } else { others };
-            let busy = Vec::from_iter(busy.into_iter().filter(|one| !overlap(&one.time, &behind).is_empty()));
-            let mut ways = Layers::from_iter(busy.iter().flat_map(|one| self.way(one, &service)));
-            // Requests overlap, so each counts with its own time. A standstill counts once for each that it could hold up.
-            let most = self.producer(send.node).map_or(5, |producer| producer.max_in_flight as usize).min(5);
-            let standstills = flatten(&[throttles, standstills].concat(), &behind);
-            (0..most).for_each(|_| ways.extend(standstills.iter().cloned()));
-            ways.iter_mut().for_each(|(_, time)| *time = overlap(time, &behind));
-            let served = Vec::from_iter(busy.iter().filter(|one| one.request.is_answered && !one.has_failed()));
-            let round_trip = (served.len() > 2 * most)
-                .then(|| Span(served.iter().map(|one| length(&one.time).0).sum::<u64>() / served.len() as u64));
-            Some(Earlier { phase: totals(&ways).first()?.0, round_trip })
-        });
-        Some(Phases { producer: send.node, total: length(&window), all, earlier: earlier.flatten() })
+            Phase::Buffer => {
+                let of_topic = self.partitions.keys().filter(|own| own.topic == id.topic);
+                let mut standstills = Layers::from_iter(attempts.iter().map(Attempt::throttle));
+                standstills.extend(of_topic.flat_map(|id| self.standstills(*id, &attempts, send.until)));
+                self.earlier(send, &Vec::from_iter(&attempts), &standstills, behind, &service)
+            }
+            _ => None,
+        };
+        Some(Phases { producer: send.node, total: length(&window), all, earlier })
     }
 
-    /// The phases before a record enters a batch, and the time at which it does.
-    fn before_queue(&self, send: &SlowSend) -> (Layers, Time) {
+    /// The phases before a record enters a batch.
+    fn before_queue(&self, send: &SlowSend) -> Layers {
+        let blocked = self.events.produces.blocked.get(&(send.node, send.id)).map(|blocked| {
+            let phase = if blocked.lacked_memory { Phase::Buffer } else { Phase::Metadata };
+            (phase, Time(blocked.until.0.saturating_sub(blocked.waited.0))..blocked.until)
+        });
         let is_transactional = self.producer(send.node).is_none_or(|producer| producer.transactional_id.is_some());
-        let mut layers =
-            vec![(if is_transactional { Phase::Transaction } else { Phase::Metadata }, send.since..send.sent)];
-        let blocked = self.events.produces.blocked.get(&(send.node, send.id));
-        let phase = |lacked_memory| if lacked_memory { Phase::Buffer } else { Phase::Metadata };
-        layers.extend(blocked.map(|blocked| (phase(blocked.lacked_memory), send.sent..blocked.until)));
-        (layers, blocked.map_or(send.sent, |blocked| blocked.until))
+        let earlier = if is_transactional { Phase::Transaction } else { Phase::Metadata };
+        blocked.into_iter().chain([(earlier, send.since..send.sent)]).collect()
+    }
+
+    /// The times in which no request for a partition can succeed.
+    fn standstills(&self, id: TopicIdPartition, attempts: &[Attempt<'_>], end: Time) -> Layers {
+        let leaderless = self.without_leader(id).map(|time| (Phase::Leader, time));
+        leaderless.chain(retries(attempts, id, end).map(|time| (Phase::Retries, time))).collect()
+    }
+
+    /// What has held up the records before a send, while it waited `behind` them in a queue or for the buffer.
+    fn earlier(
+        &self,
+        send: &SlowSend,
+        busy: &[&Attempt<'_>],
+        standstills: &Layers,
+        behind: Range<Time>,
+        service: &SortedMap<NodeId, Layers>,
+    ) -> Option<Earlier> {
+        let busy = Vec::from_iter(busy.iter().filter(|one| !overlap(&one.time, &behind).is_empty()));
+        let ways = busy.iter().flat_map(|one| self.way(one, service));
+        let mut ways = Layers::from_iter(ways.map(|(phase, time)| (phase, overlap(&time, &behind))));
+        // Requests overlap, so each counts with its own time. A standstill counts once for each that it could hold up.
+        let most = self
+            .producer(send.node)
+            .map_or(MOST_IN_FLIGHT, |producer| producer.max_in_flight as usize)
+            .min(MOST_IN_FLIGHT);
+        let standstills = flatten(standstills, &behind);
+        (0..most).for_each(|_| ways.extend(standstills.iter().cloned()));
+        let served = Vec::from_iter(busy.iter().filter(|one| one.request.is_answered && !one.has_failed()));
+        let round_trip = (served.len() > 2 * most)
+            .then(|| Span(served.iter().map(|one| length(&one.time).0).sum::<u64>() / served.len() as u64));
+        let (phase, _) = *totals(&ways).first().filter(|(_, time)| time.times(4) > length(&behind))?;
+        Some(Earlier { phase, round_trip })
     }
 
     /// The requests of a send's producer that can have held it up, in the order in which they began.
@@ -193,7 +224,9 @@ impl<'r> Facts<'r> {
             }
         }
         // A failure before the send may still make its partition back off.
-        let last_before = attempts.iter().rposition(|one| one.batch.is_some() && one.time.end < send.since);
+        let last_before = attempts
+            .iter()
+            .rposition(|one| (one.batch.is_some() || send.partition.partition < 0) && one.time.end < send.since);
         let mut place = 0;
         attempts.retain(|one| {
             place += 1;
@@ -291,7 +324,8 @@ impl<'r> Facts<'r> {
 }
 
 /// The requests that have carried a send's record.
-fn own_attempts<'a, 'r>(attempts: &'a [Attempt<'r>], send: &SlowSend, queued: Time) -> Vec<&'a Attempt<'r>> {
+fn own_attempts<'a, 'r>(attempts: &'a [Attempt<'r>], send: &SlowSend) -> Vec<&'a Attempt<'r>> {
+    let queued = send.sent;
     let crc = |one: &Attempt<'_>| one.batch.map(|batch| batch.crc);
     let later = || attempts.iter().filter(|one| one.batch.is_some() && queued <= one.time.end);
     let known = match send.offset {
@@ -304,13 +338,14 @@ fn own_attempts<'a, 'r>(attempts: &'a [Attempt<'r>], send: &SlowSend, queued: Ti
 }
 
 /// The times from a failed request for a partition until the next one that succeeds.
-fn retries<'a>(attempts: &'a [Attempt<'_>], end: Time) -> impl Iterator<Item = Range<Time>> + 'a {
+fn retries<'a>(attempts: &'a [Attempt<'_>], id: TopicIdPartition, end: Time) -> impl Iterator<Item = Range<Time>> + 'a {
     let mut next_success = end;
-    attempts.iter().rev().filter(|one| one.batch.is_some()).filter_map(move |one| {
-        if !one.has_failed() {
+    attempts.iter().rev().filter_map(move |one| {
+        let has_failed = one.request.batch(id)?.base_offset.is_none();
+        if !has_failed {
             next_success = one.time.start;
         }
-        one.has_failed().then_some(one.time.end..next_success)
+        has_failed.then_some(one.time.end..next_success)
     })
 }
 

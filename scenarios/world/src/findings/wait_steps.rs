@@ -16,10 +16,12 @@ impl Facts<'_> {
     pub(super) fn wait(&self, one: &Scoped<'_>) -> Vec<Candidate> {
         let Some((missed, onset)) = self.missed(one.found) else { return Vec::new() };
         let place = one.partition.map(|id| self.place(id));
+        let phases = one.partition.and_then(|id| self.phases(id, one.from..one.to));
+        let lacks_memory = phases.as_ref().is_some_and(|phases| phases.longest() == Phase::Buffer);
         let (mut begins, ends) = match (missed.objective.measure, place) {
             (Measure::Lag, None) => ("the lag begins to grow".to_owned(), Some("the lag is at its peak".to_owned())),
             (_, None) => ("a partition loses its consumer".to_owned(), None),
-            (_, Some(place)) if one.partition.is_some_and(|id| id.partition < 0) => {
+            (_, Some(place)) if one.partition.is_some_and(|id| id.partition < 0) && !lacks_memory => {
                 (format!("sends to {place} get no partition"), None)
             }
             (_, Some(place)) if one.class == Class::ReadWait => {
@@ -35,7 +37,6 @@ impl Facts<'_> {
             }
             (_, Some(place)) => (format!("sends to {place} begin to wait"), Some("the wait ends".to_owned())),
         };
-        let phases = one.partition.and_then(|id| self.phases(id, one.from..one.to));
         let (mut reasons, settings) =
             phases.as_ref().map(|phases| self.producer_limits(phases, one)).unwrap_or_default();
         // Without a slow send, a commit or a consumer has waited for the high watermark, if for anything.
