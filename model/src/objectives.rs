@@ -210,11 +210,12 @@ impl Objectives {
         match client {
             ClientObs::Send { id, partition, .. } => {
                 self.sends.insert((node, *id), (at, *partition));
+                let awaited = self.awaited_since((node, *id), at);
                 let partition = self.partitions.entry(*partition).or_default();
                 partition.waiting += 1;
                 // A send that is read off a request is reported late.
                 partition.silent_since.get_or_insert(at.max(partition.acknowledged));
-                partition.readers.values_mut().for_each(|reading| _ = reading.next_send.get_or_insert(at));
+                partition.readers.values_mut().for_each(|reading| _ = reading.next_send.get_or_insert(awaited));
             }
             ClientObs::Acknowledged { id, partition, offset } => {
                 self.complete(at, (node, *id), Some(*offset));
@@ -272,12 +273,12 @@ impl Objectives {
 
     fn complete(&mut self, at: Time, send: (NodeId, u64), offset: Option<i64>) {
         let Some((sent, id)) = self.sends.remove(&send) else { return };
+        let awaited = self.awaited_since(send, sent);
         let since = self.waited_since(at, send, (sent, id));
         self.add_write(id, since, at, offset.is_some());
         if self.is_slow(at.since(since)) {
             self.slow.push(SlowSend { node: send.0, id: send.1, partition: id, since, sent, until: at, offset });
         }
-        let sent = if since < sent && self.sends_when_due(send.0) { since } else { sent };
         let partition = self.partitions.entry(id).or_default();
         partition.waiting -= 1;
         // A record that the client refuses has no partition.
@@ -291,7 +292,7 @@ impl Objectives {
             }
             partition.silent_since = (partition.waiting > 0).then_some(at);
             partition.acknowledged = at;
-            partition.sent.insert(offset, sent);
+            partition.sent.insert(offset, awaited);
         }
     }
 

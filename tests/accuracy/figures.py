@@ -9,6 +9,7 @@ import argparse
 import json
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -19,6 +20,8 @@ LOSSES = ["lost-write", "unseen", "inconsistent-offsets"]
 WRITE_BACK_S = 35
 # The notes of docs/reference/kafka-compatibility.md, with the figures that they explain.
 LISTED = {"Kafka would not have recognised the duplicate": {"duplicated", "verdict"}}
+# With this note, the figures must be Kafka's once a sync takes three times as long.
+THREE_SYNCS, SYNC_MS = "Kafka syncs a segment and its two indexes in turn", 3
 
 
 def stop(broker: int, at: int, seconds: int, how: str = "shutdown") -> Table:
@@ -49,7 +52,7 @@ def offline_partition(draw: Random) -> Scenario:
     """The records of one partition fill the buffer, and hold up those of the other."""
     seconds = draw.randint(25, 40)
     cluster = {"assignment": {"t": [[1], [2]]}}
-    producer = small_buffer(draw, 4) | {"request_timeout": "1s"}
+    producer = small_buffer(draw, 4) | {"request_timeout": "1s", "partitioner": "key", "keys": 8}
     return Scenario(seconds + 10, 2, producer, [stop(2, 3, seconds)], 2, {"replication": 1}, cluster)
 
 
@@ -86,7 +89,7 @@ def slow_replica(draw: Random) -> Scenario:
 def slow_disk(draw: Random) -> Scenario:
     slow = {"at": "2s", "slow_disk": {"broker": "broker 1", "factor": draw.choice([30, 100])}, "for": "10s"}
     producer = {"rate": f"{draw.choice([5, 20])}/s", "value_size": draw.choice([100, 9000])}
-    return Scenario(14, 1, producer, [slow], topic={"flush": "every-write"}, cluster={"sync_latency": "3ms"})
+    return Scenario(14, 1, producer, [slow], topic={"flush": "every-write"}, cluster={"sync_latency": f"{SYNC_MS}ms"})
 
 
 def silent_leader(draw: Random) -> Scenario:
@@ -131,7 +134,8 @@ def tolerance(name: str, scenario: Scenario, greater: float) -> float:
         "lost": WRITE_BACK_S * rate if greater else 0,
         "acknowledged": max(seconds * rate, 0.1 * greater),
         "failed": max(seconds * rate, 0.2 * greater),
-        "peak_lag": max(rate, 0.2 * greater),
+        # After an outage the lag depends on whether the producer or the consumer reconnects first.
+        "peak_lag": greater if scenario.faults else max(rate, 0.2 * greater),
         "availability": 0.05 + 2 * seconds / scenario.seconds,
     }.get(name, max(seconds, 0.2 * greater))
 
@@ -152,6 +156,9 @@ def main() -> int:
             kept.unlink(missing_ok=True)
             kept.write_text(json.dumps(run(args.reference or args.tribunal, scenario, file, ON_KAFKA + WITH_JAVA[:2])))
         verdict = run(args.tribunal, scenario, file, [])
+        if any(THREE_SYNCS in note for note in verdict["notes"]):
+            slower = replace(scenario, cluster=scenario.cluster | {"sync_latency": f"{3 * SYNC_MS}ms"})
+            verdict = run(args.tribunal, slower, file.with_stem(f"{seed}-three-syncs"), [])
         ours, theirs = figures(verdict), figures(json.loads(kept.read_text()))
         listed = {name for words, names in LISTED.items() if any(words in note for note in verdict["notes"]) for name in names}
         far = [name for name in ours if abs(ours[name] - theirs[name]) > tolerance(name, scenario, max(ours[name], theirs[name]))]

@@ -91,7 +91,7 @@ struct Application {
     /// Since when its records have waited for a partition, if all since then have failed without one.
     unplaced_since: Option<Time>,
     has_failed: bool,
-    /// Whether it makes calls that wait, as a transactional producer does.
+    /// Whether it makes calls that wait, as a transactional producer does. Otherwise it passes on each record when it is due.
     has_calls: bool,
 }
 
@@ -201,9 +201,13 @@ impl Objectives {
         since
     }
 
-    /// Whether a client passes each record to its library when it is due. Its readers then wait from that time on.
-    pub(super) fn sends_when_due(&self, node: NodeId) -> bool {
-        self.applications.all.get(&node).is_some_and(|app| !app.has_calls)
+    /// Since when readers have waited for a record that has entered a batch at `sent`. That is earlier if its send has blocked.
+    #[inline]
+    pub(super) fn awaited_since(&self, (node, send): (NodeId, u64), sent: Time) -> Time {
+        let app = self.applications.all.get(&node).filter(|app| !app.has_calls);
+        let due = app
+            .and_then(|app| Some(app.measured_from(sent, self.applications.first_fault).max(*app.passed.get(&send)?)));
+        due.map_or(sent, |due| due.min(sent))
     }
 
     /// Counts what an application still waits for when it stops.

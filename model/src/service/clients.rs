@@ -16,27 +16,37 @@ use crate::{Case, Property, Violation};
 struct Open {
     /// The number of the first record in `records`.
     first: u64,
-    /// The partition of each record; none if its outcome is known.
-    records: VecDeque<Option<TopicIdPartition>>,
+    /// The partition and the size of each record; none if its outcome is known.
+    records: VecDeque<Option<(TopicIdPartition, u64)>>,
+    /// The sum of those sizes.
+    bytes: u64,
     /// For each partition: the number of open records, and the time since which none got an outcome.
     partitions: SortedMap<TopicIdPartition, (u32, Time)>,
 }
 
 impl Open {
-    fn send(&mut self, at: Time, id: u64, partition: TopicIdPartition) {
+    fn send(&mut self, at: Time, id: u64, partition: TopicIdPartition, bytes: u64) {
         if id != self.first + self.records.len() as u64 {
             // A producer that restarts numbers its records anew.
             *self = Open { first: id, ..Open::default() };
         }
-        self.records.push_back((partition.partition >= 0).then_some(partition));
+        self.records.push_back((partition.partition >= 0).then_some((partition, bytes)));
         if partition.partition >= 0 {
+            self.bytes += bytes;
             self.partitions.entry(partition).or_insert((0, at)).0 += 1;
         }
     }
 
+    /// Whether the records can fill a buffer of this size, so that those of any partition wait for all others. A batch may be
+    /// half empty, and each partition has one that is still open.
+    fn may_fill(&self, buffer: Option<[u64; 2]>) -> bool {
+        buffer.is_some_and(|[memory, batch]| 2 * self.bytes + self.partitions.len() as u64 * batch >= memory)
+    }
+
     /// Notes the outcome of a record. Returns its partition, if the record was open.
     fn end(&mut self, at: Time, id: u64) -> Option<TopicIdPartition> {
-        let partition = self.records.get_mut(id.checked_sub(self.first)? as usize)?.take()?;
+        let (partition, bytes) = self.records.get_mut(id.checked_sub(self.first)? as usize)?.take()?;
+        self.bytes -= bytes;
         while self.records.front().is_some_and(Option::is_none) {
             self.records.pop_front();
             self.first += 1;
@@ -74,13 +84,18 @@ pub(super) struct Clients {
     /// When a leader last refused a sequence number of each producer.
     refused: SortedMap<NodeId, Time>,
     pub(super) backoff: Span,
+    /// The least `buffer.memory` and the greatest `batch.size` of the client libraries. `None` without one.
+    pub(super) buffer: Option<[u64; 2]>,
 }
 
 impl Clients {
     #[inline]
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
         match *obs {
-            ClientObs::Send { id, partition, .. } => self.open.entry(node).or_default().send(at, id, partition),
+            ClientObs::Send { id, partition, ref value, .. } => {
+                let bytes = value.as_ref().map_or(0, |value| value.len() as u64);
+                self.open.entry(node).or_default().send(at, id, partition, bytes);
+            }
             ClientObs::Retried { error, .. } if error == ErrorCode::OutOfOrderSequenceNumber.code() => {
                 self.refused.insert(node, at);
             }
@@ -103,9 +118,12 @@ impl Clients {
                 }
             }
             ClientObs::Failed { id, error, .. } => {
+                let is_full =
+                    self.open.get(&node).is_some_and(|open| open.partitions.len() > 1 && open.may_fill(self.buffer));
                 let partition = self.open.get_mut(&node).and_then(|open| open.end(at, id));
                 // The records of a transaction fail when it is aborted, which the application may want.
-                let counts = !INVALID.contains(&ErrorCode::from_code(error)) && !self.transactional.contains(&node);
+                let counts =
+                    !INVALID.contains(&ErrorCode::from_code(error)) && !self.transactional.contains(&node) && !is_full;
                 if let Some(partition) = partition.filter(|_| counts) {
                     let failures =
                         self.failures.entry((partition, node)).or_insert(Failures { first: at, last: at, error });
@@ -150,7 +168,7 @@ impl Clients {
                 (look.now.since(*since) > limits.acknowledge).then_some(*since)
             };
             for (&producer, since) in self.open.iter().filter_map(|(node, open)| Some((node, waits(open)?))) {
-                let ready = if self.transactional.contains(&producer) {
+                let ready = if self.transactional.contains(&producer) || self.open[&producer].may_fill(self.buffer) {
                     all_writable(look, topics, producer)
                 } else {
                     Some(since)

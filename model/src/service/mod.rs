@@ -191,6 +191,12 @@ impl Service {
         self.clients.backoff = backoff;
     }
 
+    /// Tells of a client library's `buffer.memory` and `batch.size`. Its sends count from before their wait for that buffer.
+    pub fn add_library_buffer(&mut self, memory: u64, batch: u64) {
+        let [least, greatest] = self.clients.buffer.unwrap_or([memory, batch]);
+        self.clients.buffer = Some([least.min(memory), greatest.max(batch)]);
+    }
+
     /// Sets the time that the excuse `polled-bound` adds.
     pub fn set_allowance(&mut self, allowance: Span) {
         self.allowance = allowance;

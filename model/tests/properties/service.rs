@@ -7,7 +7,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Excuse, Kept, Limits, Property, RunEvent, Scene, Service, TopicFacts, Violation};
 use tribunal_protocol::{ErrorCode, Str};
 
-use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes};
+use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes, with};
 
 /// A world in which every node is undisturbed from the start, except for what a test says.
 #[derive(Default)]
@@ -417,6 +417,22 @@ fn what_is_sent_to_a_healthy_partition_is_acknowledged() {
     below_min_insync.silences(2);
     below_min_insync.silences(3);
     assert!(below_min_insync.looks(20).iter().all(|violation| violation.property != Property::ServedInTime));
+}
+
+#[test]
+fn a_library_with_a_full_buffer_waits_for_every_partition() {
+    let is_late = |memory: u64| {
+        let (mut cluster, other) = (Cluster::new(), TopicIdPartition { partition: 1, ..ORDERS });
+        cluster.service.add_library_buffer(memory, 1_000);
+        let state = committed(2, -1, 1, &[]);
+        cluster.tells(1, with(state, |state| state.partition = other));
+        for (id, partition) in [(0, other), (1, ORDERS)] {
+            cluster.tells(PRODUCER, Obs::Client(ClientObs::Send { id, partition, key: None, value: None }));
+        }
+        let is_it = |one: &Violation| (one.property, one.partition) == (Property::ServedInTime, Some(ORDERS));
+        cluster.looks(20).iter().any(is_it)
+    };
+    assert_eq!([is_late(2_000), is_late(2_001)], [false, true]);
 }
 
 #[test]

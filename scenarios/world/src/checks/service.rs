@@ -90,11 +90,19 @@ pub(crate) fn has_preferred_elections(plan: &Plan) -> bool {
         || plan.cluster.leader_rebalance != After::Never
 }
 
+/// Tells the check what can hold up the producers of a plan.
+pub(crate) fn describe_producers(plan: &Plan, service: &mut Service) {
+    service.set_retry_backoff(greatest_backoff(plan));
+    for producer in producers(plan).filter(|producer| producer.client.is_some()) {
+        service.add_library_buffer(build::buffer_memory(producer), producer.batch_size);
+    }
+}
+
 /// The check of a plan's service.
 pub(crate) fn of_plan(plan: &Plan) -> Service {
     let mut service = Service::new(limits(plan));
     service.set_preferred_elections(has_preferred_elections(plan));
-    service.set_retry_backoff(greatest_backoff(plan));
+    describe_producers(plan, &mut service);
     // Lists of the scenario are not the controller's choice.
     if plan.cluster.assignment.is_none() {
         service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));

@@ -61,6 +61,10 @@ impl Facts<'_> {
         }
         let ends = ends.map(|ends| match (&phases, one.class) {
             (Some(phases), Class::ReadWait) => format!("{ends}; its send has waited {}", self.phase_times(phases)),
+            // Sends may fail before an outage ends.
+            (Some(phases), _) if phases.total.times(20) < one.to.since(one.from).times(19) => {
+                format!("{ends}; a send has waited {}", self.phase_times(phases))
+            }
             (Some(phases), _) => format!("{ends}, after {}", self.phase_times(phases)),
             (None, _) => ends,
         });

@@ -75,7 +75,7 @@ impl Bounds {
         let limits = crate::checks::service::limits(plan);
         let (mut service, (brokers, fetched)) = (Service::new(limits), Default::default());
         service.set_allowance(more);
-        service.set_retry_backoff(crate::checks::service::greatest_backoff(plan));
+        crate::checks::service::describe_producers(plan, &mut service);
         Bounds { service, rejoins_within: limits.in_sync + more, brokers, fetched, fetches: 0, blank: None }
     }
 

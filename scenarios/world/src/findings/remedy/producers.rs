@@ -1,6 +1,5 @@
 //! Changes of the producer's settings that decide a phase of a slow send.
 
-use tribunal_client::ProducerConfig;
 use tribunal_contract::Span;
 use tribunal_language::internal::{Plan, Producer, Workload};
 
@@ -28,8 +27,7 @@ fn change(own: &mut Producer, setting: Setting, factor: u64) -> Option<String> {
             format!("{key} = \"{usual:?}\"")
         })
     };
-    let buffer =
-        own.settings.get(Setting::BufferMemory.name()).unwrap_or(ProducerConfig::new(Vec::new()).buffer_memory);
+    let buffer = crate::build::buffer_memory(own);
     match setting {
         Setting::BatchSize => {
             // Half of a request leaves a batch below the default of `max.message.bytes`. Java refuses one above the buffer.
