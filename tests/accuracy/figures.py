@@ -124,6 +124,10 @@ def figures(verdict: Table) -> dict[str, float]:
     return {"verdict": verdict["verdict"] == "held"} | waits | {name: given.get(name) or 0 for name in others}
 
 
+def notes(verdict: Table) -> list[str]:
+    return [*verdict.get("notes", []), *verdict.get("cautions", [])]
+
+
 def tolerance(name: str, scenario: Scenario, greater: float) -> float:
     """A stop or a start takes the two kinds of broker up to 3 s more or less, and each second has its records."""
     rate = int(scenario.producer["rate"].removesuffix("/s"))
@@ -156,11 +160,11 @@ def main() -> int:
             kept.unlink(missing_ok=True)
             kept.write_text(json.dumps(run(args.reference or args.tribunal, scenario, file, ON_KAFKA + WITH_JAVA[:2])))
         verdict = run(args.tribunal, scenario, file, [])
-        if any(THREE_SYNCS in note for note in verdict["notes"]):
+        if any(THREE_SYNCS in note for note in notes(verdict)):
             slower = replace(scenario, cluster=scenario.cluster | {"sync_latency": f"{3 * SYNC_MS}ms"})
             verdict = run(args.tribunal, slower, file.with_stem(f"{seed}-three-syncs"), [])
         ours, theirs = figures(verdict), figures(json.loads(kept.read_text()))
-        listed = {name for words, names in LISTED.items() if any(words in note for note in verdict["notes"]) for name in names}
+        listed = {name for words, names in LISTED.items() if any(words in note for note in notes(verdict)) for name in names}
         far = [name for name in ours if abs(ours[name] - theirs[name]) > tolerance(name, scenario, max(ours[name], theirs[name]))]
         shown = [f"{name} {ours[name]:.4g}/{theirs[name]:.4g}" for name in ours if ours[name] or theirs[name]]
         far = [name for name in far if name not in listed]
