@@ -1,8 +1,8 @@
 //! The phases of a slow send in words, with the settings that decide them.
 
-use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::internal::Producer;
-use tribunal_reports::words::{count, duration, list};
+use tribunal_reports::words::{duration, list};
 
 use super::remedy::Setting;
 use super::send_phases::{Phase, Phases};
@@ -109,16 +109,9 @@ impl Facts<'_> {
 
     /// Notes on the sends that have failed for those reasons. Their error is that of any other timeout.
     pub(crate) fn block_notes(&self) -> Vec<String> {
-        let mut counts = SortedMap::<String, u64>::new();
-        for ((node, _), send) in self.events.produces.blocked.iter().filter(|(_, send)| send.has_timed_out) {
-            self.block_reason(*node, send.lacked_memory)
-                .into_iter()
-                .for_each(|why| *counts.entry(why).or_default() += 1);
-        }
-        Vec::from_iter(
-            counts
-                .into_iter()
-                .map(|(why, sends)| format!("{} failed with REQUEST_TIMED_OUT: {why}", count(sends, "send"))),
-        )
+        let failed = self.events.produces.blocked.iter().filter(|(_, send)| send.has_timed_out);
+        let reasons: SortedSet<String> =
+            failed.filter_map(|((node, _), send)| self.block_reason(*node, send.lacked_memory)).collect();
+        Vec::from_iter(reasons.iter().map(|why| format!("sends failed with REQUEST_TIMED_OUT: {why}")))
     }
 }
