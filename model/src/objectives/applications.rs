@@ -91,6 +91,8 @@ struct Application {
     /// Since when its records have waited for a partition, if all since then have failed without one.
     unplaced_since: Option<Time>,
     has_failed: bool,
+    /// Whether it makes calls that wait, as a transactional producer does. Otherwise it passes on each record when it is due.
+    has_calls: bool,
 }
 
 impl Application {
@@ -109,6 +111,7 @@ impl Objectives {
         let app = self.applications.all.entry(node).or_insert_with(first);
         match event {
             AppEvent::WaitsIn(call) => {
+                app.has_calls = true;
                 if call == Some(AppCall::Open) {
                     app.has_failed = false;
                 } else {
@@ -196,6 +199,15 @@ impl Objectives {
             self.add_outage(id, began, at);
         }
         since
+    }
+
+    /// Since when readers have waited for a record that has entered a batch at `sent`. That is earlier if its send has blocked.
+    #[inline]
+    pub(super) fn awaited_since(&self, (node, send): (NodeId, u64), sent: Time) -> Time {
+        let app = self.applications.all.get(&node).filter(|app| !app.has_calls);
+        let due = app
+            .and_then(|app| Some(app.measured_from(sent, self.applications.first_fault).max(*app.passed.get(&send)?)));
+        due.map_or(sent, |due| due.min(sent))
     }
 
     /// Counts what an application still waits for when it stops.

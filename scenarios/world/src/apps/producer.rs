@@ -56,7 +56,7 @@ pub struct ProducerCounters {
     pub acked: u64,
     /// Accepted records that failed.
     pub failed: u64,
-    /// Records that the library rejected because its buffer was full.
+    /// Records that the library refused at once, such as those that are too large.
     pub rejected: u64,
 }
 
@@ -129,6 +129,10 @@ impl ProducerApp {
     /// Prepares the next process. `first_start` is the start of the first one by the machine's present clock, which may have jumped.
     pub(crate) fn prepare_restart(&mut self, first_start: Time) {
         (self.origin, self.stopped) = (Some(first_start + self.config.start_after), false);
+    }
+
+    pub(crate) fn client(&self) -> (&Producer, &ProducerConfig) {
+        (&self.producer, &self.config.client)
     }
 
     /// The counters.
@@ -274,7 +278,7 @@ impl ProducerApp {
         let id = calls::send(&mut self.producer, record, &mut self.calls, io);
         if self.config.transactions.is_some() {
             self.waiting.events.push(AppEvent::Passed(id));
-        } else if !self.has_written {
+        } else if !self.has_written || self.producer.blocked() > 0 {
             self.waiting.events.extend([AppEvent::Due(Span::ZERO), AppEvent::Passed(id)]);
         }
         match id.is_some() {

@@ -4,6 +4,7 @@ mod elections;
 mod hooks;
 mod known_cluster;
 mod parts;
+mod produces;
 
 use std::cell::RefCell;
 use std::rc::Rc;
