@@ -56,8 +56,42 @@ findings() {
     python3 tests/deterministic/findings.py "$release" "$work/findings" "$@"
 }
 
+paths() {
+    python3 tests/deterministic/paths.py "$release" "$work/paths" "$@"
+}
+
 paths_of_records() {
-    python3 tests/deterministic/paths.py "$release" "$work/paths" mistakes
+    paths mistakes && paths databases postgres:0 && paths positions deletes diverts
+}
+
+# Compares the figures of generated scenarios with those of Kafka and Java: their seeds.
+figures() {
+    python3 tests/accuracy/figures.py "$release" "$work/figures" "$@"
+}
+
+# Checks that the longest phase of a slow send is the one that a generated scenario has slowed: their seeds.
+phases() {
+    python3 tests/accuracy/phases.py "$release" "$work/phases" "$@"
+}
+
+library_rules() {
+    python3 tests/drivers/rules.py "$release" "$work/rules" "$@"
+}
+
+# Runs the causes of excuses with and without the settings that permit them.
+switches() {
+    python3 tests/planted/switches.py "$release" "$work/switches" --python "$(realpath -m "$target/interop/python/bin")/python3" "$@"
+}
+
+# Compares generated system calls with Linux: the first seed, the number of seeds, and the parts.
+system_calls() {
+    python3 tests/fidelity/calls.py "$release" "$work/calls" "$@"
+}
+
+second_methods() {
+    figures 1..2 && phases 0..13 && switches --losses 12 --rows &&
+        library_rules --clients librdkafka --rules gives-up-send gives-up-commit gives-up-poll loses-partitions refused-OffsetCommit &&
+        system_calls 0 15 options space && on_hosts backoff
 }
 
 postgresql_and_apps() {

@@ -22,6 +22,13 @@ part_accuracy() {
     rows 1 python3 tests/accuracy/run.py "$release" "$work/accuracy"
 }
 
+# Generated scenarios have the figures that they have on Kafka with Java, and a slow send is explained by its true phase.
+part_figures() {
+    check figures "$((DAY * 10))..$((DAY * 10 + 10))"
+    check phases "$((DAY * 130))..$((DAY * 130 + 130))"
+    check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java
+}
+
 # Drills give the same answer on Apache Kafka: the deciding failure of each known cluster, and each failure of three clusters.
 part_drills() {
     local cluster
@@ -55,6 +62,8 @@ part_fidelity() {
     tests/interop/install.sh linux_tools suite_clients
     check cargo test --workspace --locked --test processes -- --ignored power_losses
     rows 30 python3 tests/fidelity/tcp.py "$release" "$work/tcp"
+    check python3 tests/fidelity/tcp.py "$release" "$work/generated-tcp" "$((DAY * 64))..$((DAY * 64 + 64))"
+    check system_calls $((DAY * 50)) 50 options space full syncs
     check "$target/interop/python/bin/python" tests/fidelity/settings.py "$release" "$work/settings"
     rows 3 "$target/interop/suites/bin/python" tests/fidelity/databases.py "$release" "$work/databases"
 }
@@ -89,4 +98,9 @@ part_library_bugs() {
 part_drivers() {
     check drivers workloads aiokafka franz-go java sarama
     rows 6 drivers catalog
+}
+
+# Each rule for client libraries is broken by a faulty driver, and holds with a sound one.
+part_library_rules() {
+    check library_rules --seed "$DAY"
 }

@@ -50,6 +50,14 @@ part_ways_to_fixes() {
     rows 1 each_of_todays findings kafka_releases client_releases
 }
 
+# The paths of generated programs agree with what each database holds, and show deletions and resets.
+part_record_paths() {
+    tests/interop/install.sh python_clients postgresql suite_clients
+    tests/interop/install.sh other_databases
+    rows 1 paths databases --seeds 3
+    check paths positions
+}
+
 # A hunt on Kafka and one in a service each end under Slurm, although a task is killed. The first run fills the cache.
 part_slurm_hunts() {
     tests/interop/install.sh python_clients slurm

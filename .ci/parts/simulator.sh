@@ -84,12 +84,13 @@ hunt_finds() {
     [[ $? -eq 100 ]]
 }
 
-# Harm is still reported when the day's causes of excuses are added.
+# Harm is still reported when the day's causes of excuses are added, and no excuse covers a cause that a setting forbids.
 part_excused_defects() {
     rows 4 despite_excuses harms --seed "$DAY" --trials 12
     rows 8 despite_excuses planted --seed "$DAY" --trials 6
     rows 1 despite_excuses kafka --seed "$DAY" --trials 2
     rows 1 despite_excuses libraries --seed "$DAY" --trials 2
+    check switches --seed "$DAY" --losses 96
 }
 
 builds[properties]=tests
