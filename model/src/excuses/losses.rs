@@ -296,6 +296,17 @@ impl Losses {
         Some(known.taker(record, |_| is_weak)?.text(record.partition, names))
     }
 
+    /// Whether no leader was elected between the send of a record and the time when a client knew its offset.
+    pub(super) fn had_one_leader(&self, record: &Record) -> bool {
+        // Polled brokers show an election later than clients feel it.
+        const SEEN_WITHIN: Span = Span::from_secs(2);
+        let (Origin::Seen { sent, known, .. }, Some(own)) = (record.origin, self.partitions.get(&record.partition))
+        else {
+            return false;
+        };
+        own.elections.iter().all(|one| !(sent..=known + SEEN_WITHIN).contains(&one.at))
+    }
+
     /// The election of this rule, or else any election outside the ISR, that has lost the record.
     pub(super) fn unclean(&self, rule: Option<Excuse>, record: &Record, names: &Names) -> Option<String> {
         let known = self.partitions.get(&record.partition)?;

@@ -175,6 +175,11 @@ impl Excuses {
         })
     }
 
+    /// Whether all these copies of a record were there before any election, which then cannot have caused them.
+    pub(crate) fn precede_elections(&self, mut copies: impl Iterator<Item = Record>) -> bool {
+        copies.all(|copy| self.losses.had_one_leader(&copy))
+    }
+
     fn accepted_for(&self, property: Property) -> impl Iterator<Item = Excuse> {
         self.accepted.iter().copied().filter(move |rule| rule.properties().contains(&property))
     }

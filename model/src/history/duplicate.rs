@@ -32,8 +32,9 @@ pub(super) fn check(
             counted += 1;
             continue;
         }
-        let excuse =
-            |offset| analysis.excuse_naming(Property::Duplicate, &analysis.record_at(partition, offset, value));
+        let copy = |offset| analysis.record_at(partition, offset, value);
+        let is_older = analysis.excuses.is_some_and(|all| all.precede_elections(same.iter().map(|one| copy(one.2))));
+        let excuse = |offset| analysis.excuse_naming(Property::Duplicate, &copy(offset)).filter(|_| !is_older);
         let left = Vec::from_iter(same.iter().map(|one| one.2).filter(|offset| excuse(*offset).is_none()));
         if left.len() <= sends.count as usize {
             excused.extend(same.iter().find_map(|one| excuse(one.2)));

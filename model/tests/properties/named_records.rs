@@ -132,6 +132,20 @@ fn a_later_duplicate_at_lost_offsets_is_reported() {
 }
 
 #[test]
+fn an_election_does_not_cover_a_duplicate_that_was_read_before_it() {
+    for (seconds_later, expected) in [(0, 0), (3, 1)] {
+        let mut run = start(Excuse::UncleanElection, true);
+        write(&mut run, STRONG, (1, 0), 0, "a");
+        run.tell(1, [append(1, 0)]);
+        run.tell(21, [polled(0, "a"), polled(1, "a")]);
+        run.1 += Span::from_secs(seconds_later);
+        elect(&mut run, 2, 1, true);
+        let promises = Promises { idempotent: [NodeId(STRONG)].into(), ..Promises::default() };
+        assert_eq!(reported(&mut run, &[], promises, Property::Duplicate), expected);
+    }
+}
+
+#[test]
 fn an_earlier_log_start_does_not_delete_a_later_record() {
     for (is_deleted_again, expected) in [(false, 1), (true, 0)] {
         let mut run = start(Excuse::UncleanElection, false);
