@@ -240,11 +240,10 @@ pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
-#[inline]
+/// Once it is inlined, the compiler knows its bounds, also where it optimises for size.
+#[inline(always)]
 fn field<const N: usize>(header: &[u8; HEADER_LEN], at: usize) -> [u8; N] {
-    let mut out = [0; N];
-    out.copy_from_slice(&header[at..at + N]);
-    out
+    *header[at..].first_chunk().expect("each field lies within the header")
 }
 
 impl core::fmt::Display for BatchError {
