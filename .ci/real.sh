@@ -80,7 +80,9 @@ library_rules() {
 
 # Runs the causes of excuses with and without the settings that permit them.
 switches() {
-    python3 tests/planted/switches.py "$release" "$work/switches" --python "$(realpath -m "$target/interop/python/bin")/python3" "$@"
+    local programs
+    programs=$(realpath -m "${CARGO_TARGET_DIR:-target}/interop/python/bin")
+    python3 tests/planted/switches.py "$release" "$work/switches" --python "$programs/python3" "$@"
 }
 
 # Compares generated system calls with Linux: the first seed, the number of seeds, and the parts.

@@ -4,18 +4,13 @@ use tribunal_contract::SortedSet;
 
 use crate::input::is_in;
 use crate::model::{Entries, Topic};
-use crate::unrolling::{self, Files};
+use crate::unrolling::{self, Files, program};
 use crate::variables::Variables;
 use crate::version::Version;
 
 /// The words of each simple command.
 #[derive(Default)]
 pub(crate) struct Script(Vec<Vec<String>>);
-
-/// A program's name without its folder and `.sh`.
-pub(crate) fn program(word: &str) -> &str {
-    word.rsplit(['/', '(']).next().unwrap_or(word).trim_end_matches(')').trim_end_matches(".sh")
-}
 
 /// The values of `--flag VALUE` and `--flag=VALUE`. Kafka's tools take one dash too.
 fn values<'w>(words: &'w [String], flag: &'w str) -> impl Iterator<Item = &'w str> {

@@ -3,7 +3,6 @@
 use tribunal_contract::{SortedMap, SortedSet};
 
 use crate::input::is_in;
-use crate::shell::program;
 use crate::variables::{self, Variables};
 
 /// The most calls and loops around a command.
@@ -34,6 +33,11 @@ pub(crate) fn commands<'v>(text: &str, variables: &'v mut Variables, files: File
     let mut all = Unrolling { functions, variables, files, room, depth: 0, commands };
     all.block(&Vec::from_iter(text.split(['\n', ';', '&', '|']).filter(|command| !command.trim().is_empty())));
     all.commands
+}
+
+/// A program's name without its folder and `.sh`.
+pub(crate) fn program(word: &str) -> &str {
+    word.rsplit(['/', '(']).next().unwrap_or(word).trim_end_matches(')').trim_end_matches(".sh")
 }
 
 fn words(command: &str) -> impl Iterator<Item = &str> {

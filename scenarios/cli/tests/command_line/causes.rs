@@ -12,10 +12,10 @@ fn said(folder: &Path, line: &str, code: i32) -> String {
     out(&ran) + &err(&ran)
 }
 
-/// An app appends a line each second, and its disk is full for the third. Returns what the run prints.
+/// An app appends a line each second, and its disk is full for the third, which needs a new block. Returns what the run prints.
 fn full_disk(test: &str) -> (PathBuf, String) {
     let folder = scratch(test);
-    let script = "for n in 1 2 3 4; do sleep 1; { echo $n >> $TMPDIR/ledger; } 2>/dev/null || echo ERROR skipped in /home/someone/shop/app.sh; done
+    let script = "for n in 1 2 3 4; do sleep 1; { printf %$((n == 3 ? 5000 : 1))d\\\\n $n >> $TMPDIR/ledger; } 2>/dev/null || echo ERROR skipped in /home/someone/shop/app.sh; done
 echo WARN always near the end; sleep 99";
     fs::write(folder.join("app.sh"), script).unwrap();
     let scenario = "name = 's'\napp = [{ name = 'a', command = ['sh', 'app.sh'], ready = ['true'], env = { DB_PASSWORD = 'Tr0ub4dor-3' } }]

@@ -516,7 +516,8 @@ impl Run {
     }
 
     fn is_slow(&self, during: Range<f64>) -> bool {
-        self.fastest(during).is_some_and(|latency| latency >= SLOW)
+        // While no broker can be reached, sends block, and the history has none. The control run shows that some were due.
+        self.fastest(during).is_none_or(|latency| latency >= SLOW)
     }
 
     fn is_fast(&self, during: Range<f64>) -> bool {

@@ -7,8 +7,8 @@ use tribunal_service::diagnosis::Absence;
 
 use crate::fault::{Fault, Generator};
 use crate::options::Options;
-use crate::requests::{ARRIVES_WITHIN, Selector, subject_as_met};
-use crate::trial::Trial;
+use crate::requests::Selector;
+use crate::trial::{ARRIVES_WITHIN, Trial, subject_as_met};
 
 /// The most places that a name has. Only a trial that could not be shrunk has more.
 const NAMED: usize = 6;

@@ -389,9 +389,8 @@ mod tests {
 
     #[test]
     fn each_instant_has_the_phase_of_the_first_layer() {
-        let layers = [(Phase::Quota, 4..6), (Phase::Network, 0..5), (Phase::Retries, 9..3), (Phase::Queue, 0..20)];
-        let pieces =
-            flatten(&layers.map(|(phase, time)| (phase, Time(time.start)..Time(time.end))), &(Time(1)..Time(10)));
+        let layers = [(Phase::Quota, 4, 6), (Phase::Network, 0, 5), (Phase::Retries, 9, 3), (Phase::Queue, 0, 20)];
+        let pieces = flatten(&layers.map(|(phase, from, to)| (phase, Time(from)..Time(to))), &(Time(1)..Time(10)));
         assert_eq!(totals(&pieces), [(Phase::Queue, Span(4)), (Phase::Network, Span(3)), (Phase::Quota, Span(2))]);
     }
 }

@@ -23,9 +23,9 @@ use super::steps::consequences;
 use crate::fault::{Class, Fault, Position, requests_of};
 use crate::mistake::Mistake;
 use crate::options::Problem;
-use crate::requests::{Effect, described_as_met};
+use crate::requests::Effect;
 use crate::runner::Runner;
-use crate::trial::Trial;
+use crate::trial::{Trial, described_as_met};
 
 /// The exit code of a run with a violation.
 const VIOLATED: i32 = 100;

@@ -3,11 +3,9 @@
 
 use tribunal_service::run::observed::Request;
 
-use super::below::Below;
-use super::effect::Effect;
-use super::targets::{AT_USUAL_TIME, Injection, Selector};
+use super::Trial;
 use crate::fault::Fault;
-use crate::trial::Trial;
+use crate::requests::{AT_USUAL_TIME, Below, Effect, Injection, Selector};
 
 /// The seconds after a fault's end in which a request that it has held up arrives. Clients back off for less.
 pub(crate) const ARRIVES_WITHIN: f64 = 10.0;

@@ -1,5 +1,6 @@
 //! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
 
+mod met;
 mod scenario;
 mod send_errors;
 mod starts;
@@ -16,6 +17,7 @@ use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::Observed;
 
+pub(crate) use self::met::{ARRIVES_WITHIN, described_as_met, subject_as_met};
 pub(crate) use self::scenario::scenario;
 pub(crate) use self::send_errors::send_errors;
 pub(crate) use self::starts::Starts;
