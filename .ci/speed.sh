@@ -4,8 +4,8 @@
 
 # Instructions per event of the standard scenario, in the test profile for x86-64 Linux. Lower it after a gain.
 # `run` is counted, so about 4% of them compute the key figures, which a hunt does not. About 950 compare the brokers' beliefs
-# with the ground truth.
-readonly INSTRUCTIONS=19750
+# with the ground truth, and about 250 note the way of each Produce request, from which a finding splits a slow send.
+readonly INSTRUCTIONS=20000
 
 instruction_count() {
     local line
