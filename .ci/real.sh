@@ -87,7 +87,7 @@ switches() {
 
 # Compares generated system calls with Linux: the first seed, the number of seeds, and the parts.
 system_calls() {
-    python3 tests/fidelity/calls.py "$release" "$work/calls" "$@"
+    tests/interop/install.sh linux_tools && python3 tests/fidelity/calls.py "$release" "$work/calls" "$@"
 }
 
 second_methods() {
