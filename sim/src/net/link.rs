@@ -28,7 +28,7 @@ pub(super) fn next_timeout(first: u64, since: u64, now: u64) -> u64 {
     at
 }
 
-/// The same for data. Its first repetition is a tail loss probe, after which the timer begins again (RFC 8985, 7.3).
+/// When unacknowledged data is next sent. Its first repetition is a tail loss probe, after which the timer begins again (RFC 8985, 7.3).
 pub(super) fn next_retransmission(first: u64, since: u64, now: u64) -> u64 {
     next_timeout(first, since.saturating_add(first), now)
 }

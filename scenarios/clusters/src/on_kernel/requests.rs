@@ -40,7 +40,7 @@ struct Caller {
     session: Session,
     /// The requests whose responses the program has not got.
     entries: VecDeque<Option<Entry>>,
-    /// The same for a driver.
+    /// The requests whose responses a driver has not got.
     awaited: VecDeque<ApiKey>,
     /// The requests to which the broker has not responded, as far as their responses are of interest.
     served: VecDeque<Option<RequestBody>>,

@@ -21,7 +21,7 @@ const FIRST_WINDOW: usize = 64 << 10;
 const SYN_RETRIES: u32 = 6;
 /// The time of all retransmissions with `tcp_retries2` = 15.
 const RETRANSMITS_FOR: u64 = Span::from_millis(924_600).0;
-/// The same for a socket that is closed, which gets 8.
+/// The time of all retransmissions of a closed socket, which gets 8 of them.
 const ORPHAN_RETRANSMITS_FOR: u64 = Span::from_millis(102_200).0;
 const LONGEST_BACKOFF: u64 = Span::from_secs(120).0;
 /// A program may connect again at once, so an attempt takes this long even on a link without latency.

@@ -149,7 +149,7 @@ impl Session<'_> {
         self.statements.settle(self.calls, fate, by);
     }
 
-    /// The same for the statements before the last one, which is no part of their transaction.
+    /// Gives this fate to the unsettled statements before the last one, which is no part of their transaction.
     pub(super) fn settle_before(&mut self, fate: Fate, by: usize) {
         let last = self.statements.unsettled.pop();
         self.settle(fate, Some(by));
