@@ -111,6 +111,24 @@ def test_a_container_answers_at_its_own_address(start):
     assert redis.Redis(container.attrs["NetworkSettings"]["IPAddress"], password="w").ping()
 
 
+def test_databases_report_their_own_ports(start):
+    for container, db in [postgres(start), postgres(start)]:
+        address = container.attrs["NetworkSettings"]["IPAddress"]
+        assert db.execute("SELECT current_setting('port'), inet_server_port(), host(inet_server_addr())").fetchone() == ("5432", 5432, address)
+        for options in ["", "-h localhost", "-h 127.0.0.1 -p 5432"]:
+            assert container.exec_run(f"psql -U postgres {options} -Atc 'SHOW port'").output == b"5432\n"
+    cache, port = start("redis:7", 7000, "redis-server --port 7000")
+    cache.restart()
+    assert redis.Redis(port=port).info()["tcp_port"] == 7000
+
+
+def test_a_broker_of_its_own_has_its_node_id(start):
+    start(KAFKA, 9092)
+    _, port = start(KAFKA, 9092, environment={"KAFKA_NODE_ID": "0"})
+    assert list(AdminClient({"bootstrap.servers": f"localhost:{port}"}).list_topics(timeout=10).brokers) == [0]
+    assert is_written(f"localhost:{port}", "own")
+
+
 def test_a_command_runs_and_ends(start):
     _, port = start(KAFKA, 9092, name="kafka")
     create = "/opt/kafka/bin/kafka-topics.sh --bootstrap-server kafka:9092 --create --partitions 2 --topic"

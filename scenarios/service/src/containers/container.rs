@@ -156,6 +156,11 @@ impl Container {
         self.state.set(state);
     }
 
+    /// Returns when the ports are free, so that a new start can open them.
+    pub(super) async fn close_ports(&self) {
+        self.relays.take().shutdown().await;
+    }
+
     /// Its state follows its process.
     pub(super) fn state(&self) -> State {
         let mut started = self.started.borrow_mut();
@@ -166,7 +171,7 @@ impl Container {
                 .extend([Output::Standard, Output::Error].into_iter().flat_map(|output| own.take(output)));
             if let Some(status) = status {
                 self.state.set(State::Exited(status.code().unwrap_or(137)));
-                self.relays.take();
+                self.relays.borrow_mut().abort_all();
                 *started = None;
             }
         }

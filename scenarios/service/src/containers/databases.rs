@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 
 use tribunal_hosts::excerpt::headline;
@@ -53,6 +54,11 @@ pub(super) fn data_in(source: &str) -> String {
     files::volume(source) + "-data"
 }
 
+/// The folder in which PostgreSQL's clients find the server's socket by its mapped port.
+fn socket_folder(container: &Container, mapped: &str) -> String {
+    format!("{}-{mapped}", container.folder)
+}
+
 /// The server for a container.
 pub(super) fn installed(container: &Container, kind: ImageKind) -> Result<InstalledServer, String> {
     let mut app = App::default();
@@ -83,8 +89,8 @@ impl Engine {
                 let [user, password, database] = Accounts(&variables(&container.config)).of_postgres();
                 vec![
                     ("LANG", container.variable(&["LANG"]).unwrap_or_else(|| "en_US.utf8".to_owned())),
-                    ("PGDATA", data.clone()),
-                    ("PGHOST", data),
+                    ("PGDATA", data),
+                    ("PGHOST", format!("{}/{}", self.folder.1, socket_folder(container, &port))),
                     ("PGPASSWORD", password),
                     ("PGPORT", port),
                     ("PGUSER", user.clone()),
@@ -114,22 +120,28 @@ impl Engine {
             self.make_data(container, &server).inspect_err(|_| _ = self.databases.borrow_mut().remove(&name))?;
         }
         let mut words = Vec::from_iter(server.app().command.iter().map(|word| word.replace(TEMPORARY, &self.folder.1)));
+        let listens = match kind {
+            ImageKind::Registry => SocketAddrV4::new(Ipv4Addr::LOCALHOST, port),
+            _ => self.listening_address(container, self.own_port(container, kind), port),
+        };
+        let (ip, own) = (listens.ip(), listens.port());
         let (address, ready) = match kind.server() {
             Some(Server::MariaDb) => {
                 let files = ["ca", "cert", "key"].into_iter().filter(|_| kind == ImageKind::MySql);
                 words.extend(files.map(|file| format!("--ssl-{file}={data}/{file}.pem")));
-                (format!("--port={port} --bind-address=127.0.0.1"), "mariadb-admin --silent ping".to_owned())
+                (format!("--port={own} --bind-address={ip}"), "mariadb-admin --silent ping".to_owned())
             }
             Some(Server::Postgres) => {
                 // That is the server's default. As an argument, it would override what an init script sets.
                 words.retain(|word| !word.starts_with("--wal_level=") || is_logical(container.image()));
                 words.push(format!("--unix_socket_directories={data}"));
-                (format!("--port={port} --listen_addresses=127.0.0.1"), "pg_isready -q -U postgres".to_owned())
+                self.link_socket(container, own, port)?;
+                (format!("--port={own} --listen_addresses={ip}"), "pg_isready -q -U postgres".to_owned())
             }
             Some(Server::Redis) => {
                 // It has its data in the container's working folder.
                 words.iter_mut().filter(|word| **word == data).for_each(|word| *word = ".".to_owned());
-                (format!("--port {port} --bind 127.0.0.1"), "[[ $(redis-cli ping) =~ PONG|NOAUTH ]]".to_owned())
+                (format!("--port {own} --bind {ip}"), "[[ $(redis-cli ping) =~ PONG|NOAUTH ]]".to_owned())
             }
             _ => {
                 words.truncate(1);
@@ -152,7 +164,7 @@ impl Engine {
         }
         match container.has_brokers() {
             true => _ = container.ports.borrow_mut().insert(kind.port(), port),
-            false => self.connect(container, |_| port)?,
+            false => self.connect_database(container, listens, port)?,
         }
         self.await_ready(container, &ready).await?;
         if is_new {
@@ -161,12 +173,35 @@ impl Engine {
         // The image starts its server again, which then has the settings that the scripts have changed.
         if is_new && kind == ImageKind::Postgres && !self.files_at(container, Path::new(INIT_SCRIPTS)).is_empty() {
             Engine::end_process(container, STOPS_WITHIN).await;
+            container.close_ports().await;
             container.set_state(State::Created);
             self.launch_database(container, &words, &server)?;
-            self.connect(container, |_| port)?;
+            self.connect_database(container, listens, port)?;
             self.await_ready(container, &ready).await?;
         }
         Ok(server.description())
+    }
+
+    /// The exposed port that the container's arguments or variables give to its database, or else that of the image.
+    fn own_port(&self, container: &Container, kind: ImageKind) -> u16 {
+        let mut given = self.server_arguments(container).unwrap_or_default();
+        given.splice(..0, container.variable(&["PGPORT", "MYSQL_TCP_PORT"]).map(|port| format!("port={port}")));
+        let given = given.join(" ").replace("port=", "port ");
+        let named = ["port ", "-p ", "-P "].iter().filter_map(|before| given.rsplit_once(before)?.1.split(' ').next());
+        let mut named = named.filter_map(|port| port.parse().ok());
+        named.find(|port| container.wanted_ports().contains_key(port)).unwrap_or(kind.port())
+    }
+
+    /// PostgreSQL names its socket after its own port. Its clients get the mapped port, because at `localhost` the own one may be
+    /// that of another server of this computer.
+    fn link_socket(&self, container: &Container, own: u16, mapped: u16) -> Result<(), String> {
+        let socket = format!("../{}/.s.PGSQL.{own}", data_name(container));
+        let made = self.make(&socket_folder(container, &mapped.to_string()), own.into(), move |folder| {
+            let link = folder.join(format!(".s.PGSQL.{mapped}"));
+            _ = fs::remove_file(&link);
+            fs::create_dir_all(folder).and_then(|()| std::os::unix::fs::symlink(socket, link)).map_err(at(folder))
+        });
+        made.map(drop)
     }
 
     fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), NotStarted> {

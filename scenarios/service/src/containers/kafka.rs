@@ -131,6 +131,21 @@ fn cluster_of(container: &Container) -> Option<(String, usize)> {
     (size > 1 || !is_local && !is_voter).then(|| (shared.clone(), size))
 }
 
+fn node_id(container: &Container) -> Option<u32> {
+    let own = named_settings(container);
+    own.get("node.id").or(own.get("broker.id"))?.parse().ok()
+}
+
+/// The ids of the brokers of a container's cluster, which has so many.
+fn node_ids(container: &Container, brokers: usize) -> Vec<u32> {
+    let voters = cluster_of(container).unwrap_or_default().0;
+    let given = match brokers {
+        1 => Vec::from_iter(node_id(container)),
+        _ => voters.split(',').filter_map(|voter| voter.trim().split_once('@')?.0.parse().ok()).collect(),
+    };
+    if given.len() == brokers { given } else { (1..).take(brokers).collect() }
+}
+
 impl Engine {
     fn admin(&self) -> Admin<'_> {
         Admin::OfRun(self.run.as_ref(), &self.environment)
@@ -177,7 +192,7 @@ impl Engine {
             .get(&ImageKind::Registry.port())
             .copied()
             .filter(|_| container.kind() == Kind::Known(ImageKind::Redpanda));
-        self.connect(container, |own| registry.filter(|_| own == ImageKind::Registry.port()).unwrap_or(port))
+        self.connect(container, |own| registry.filter(|_| own == ImageKind::Registry.port()).unwrap_or(port), None)
     }
 
     /// Refuses or names what the container asks for and does not get.
@@ -208,11 +223,6 @@ impl Engine {
             self.note(format!(
                 "the listener {names} of {image} has no TLS or SASL: all its ports lead to one plain listener"
             ));
-        }
-        if let Some(id) =
-            own.get("node.id").or(own.get("broker.id")).filter(|id| *id != "1" && cluster_of(container).is_none())
-        {
-            self.note(format!("the container's node id {id} is not used: the ids of the run's brokers count from 1"));
         }
         if let [_, unused] = broker_settings(container)
             && !unused.is_empty()
@@ -249,19 +259,27 @@ impl Engine {
         let fixed = container.wanted_ports().into_values().flatten().next();
         let needs_run = !self.brokers.are_plain.get() || brokers.iter().any(|broker| Some(broker.port()) == fixed);
         let size = cluster.as_ref().map_or(1, |own| own.1);
+        let place = |brokers| node_ids(container, brokers).iter().position(|id| Some(*id) == node_id(container));
+        let free_place = |brokers| {
+            let is_free =
+                |place: &usize| !members.iter().any(|one| matches!(one, Backing::Own(_, own) if own == place));
+            place(brokers).into_iter().chain(0..brokers).find(is_free).unwrap_or_default()
+        };
         Ok(match members.first() {
             Some(Backing::Run(_)) if members.len() < brokers.len() => Backing::Run(members.len() as u32 + 1),
             Some(Backing::Run(first)) => {
                 shares(&format!("give --brokers {}", members.len() + 1));
                 Backing::Run(*first)
             }
-            Some(Backing::Own(ports, _)) if members.len() < ports.len() => Backing::Own(ports.clone(), members.len()),
+            Some(Backing::Own(ports, _)) if members.len() < ports.len() => {
+                Backing::Own(ports.clone(), free_place(ports.len()))
+            }
             Some(Backing::Own(ports, _)) => {
                 shares("give --brokers with their number");
                 Backing::Shared(ports[0])
             }
             _ if is_free && is_alike && needs_run && size <= brokers.len() => Backing::Run(1),
-            _ => Backing::Own((0..size).map(|_| self.free_port()).collect::<Result<_, _>>()?, 0),
+            _ => Backing::Own((0..size).map(|_| self.free_port()).collect::<Result<_, _>>()?, free_place(size)),
         })
     }
 
@@ -275,6 +293,11 @@ impl Engine {
             .iter()
             .any(|one| !one.is_removed.get() && matches!(*one.backing.borrow(), Some(Backing::Run(_))));
         container.backing.replace(Some(backing.clone()));
+        if let (Backing::Run(broker), Some(id)) = (&backing, node_id(container))
+            && id != *broker
+        {
+            self.note(format!("the container with node id {id} is the run's broker {broker}: the ids of brokers that get faults count from 1"));
+        }
         let has_registry = container.kind() == Kind::Known(ImageKind::Redpanda)
             && container.wanted_ports().contains_key(&ImageKind::Registry.port());
         let mut what = "the run's brokers, with their own listeners and internal topics".to_owned();
@@ -338,9 +361,10 @@ impl Engine {
             container.ports.borrow_mut().insert(ImageKind::Registry.port(), awaited);
             words.push(format!("--registry=127.0.0.1:{awaited}"));
         }
-        if ports.len() > 1 {
-            let peers = Vec::from_iter((1..).zip(ports).map(|(id, port): (u32, _)| format!("{id}@127.0.0.1:{port}")));
-            words.extend([format!("--node-id={}", place + 1), format!("--peers={}", peers.join(","))]);
+        let ids = node_ids(container, ports.len());
+        if ids != [1] {
+            let peers = Vec::from_iter(ids.iter().zip(ports).map(|(id, port)| format!("{id}@127.0.0.1:{port}")));
+            words.extend([format!("--node-id={}", ids[place]), format!("--peers={}", peers.join(","))]);
         }
         container
             .started

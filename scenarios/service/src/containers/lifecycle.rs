@@ -43,6 +43,7 @@ impl From<String> for NotStarted {
 impl Engine {
     pub(super) async fn start(&self, container: &Rc<Container>) -> Result<(), String> {
         let is_first = container.state() == State::Created;
+        container.close_ports().await;
         container.set_state(State::Created);
         if let Kind::Known(kind) = container.kind()
             && !self.starts_server(container, kind)
@@ -62,7 +63,7 @@ impl Engine {
         if let Err(NotStarted::Refused(why) | NotStarted::Exited(why)) = &started {
             container.print(why);
             container.started.take();
-            container.relays.take();
+            container.close_ports().await;
             container.set_state(State::Exited(1));
         }
         let what = match started {
@@ -186,7 +187,7 @@ impl Engine {
         if container.is_running() {
             container.set_state(State::Exited(if container.started.take().is_some() || kills { 137 } else { 0 }));
         }
-        container.relays.take();
+        container.close_ports().await;
         self.follow_kafka_containers().await
     }
 

@@ -1,4 +1,4 @@
-//! The ports and addresses of containers. Each server listens at one port of `localhost`, and all its other addresses lead there.
+//! The ports and addresses of containers. Each server listens at one address, and all its other addresses lead there.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -14,9 +14,12 @@ use super::container::Container;
 /// Simulated containers get the ports after this one.
 const FIRST_PORT: u16 = 24_000;
 
-/// Passes the connections to an address on to a port of `localhost`, for as long as the container runs.
-fn lead(container: &Container, from: SocketAddrV4, to: u16) -> io::Result<()> {
-    let to = SocketAddrV4::new(Ipv4Addr::LOCALHOST, to);
+fn local(port: u16) -> SocketAddrV4 {
+    SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)
+}
+
+/// Passes the connections to an address on to another, for as long as the container runs.
+fn lead(container: &Container, from: SocketAddrV4, to: SocketAddrV4) -> io::Result<()> {
     if let Some(programs) = Programs::current() {
         programs.change(|processes| processes.add_alias(from, to));
         return Ok(());
@@ -44,25 +47,61 @@ impl Engine {
         bound.map(|address| address.port()).map_err(|error| format!("there is no free port: {error}"))
     }
 
-    /// Gives the container its own address, and opens the ports that its client insists on. `server` says where each port leads.
-    pub(super) fn connect(&self, container: &Container, server: impl Fn(u16) -> u16) -> Result<(), String> {
+    fn address_of(&self, container: &Container) -> Ipv4Addr {
         let [high, low] = (container.number + 1).to_be_bytes();
         // In real time other runs have containers too.
         let [.., second, third, last] = stable_hash(&(&self.folder.0, container.number)).to_be_bytes();
-        let address = match clock::is_simulated() {
+        match clock::is_simulated() {
             true => Ipv4Addr::new(172, 17, high, low),
             false => Ipv4Addr::new(127, second | 16, third, last.clamp(1, 254)),
+        }
+    }
+
+    /// Where a database must listen to report the port `own`, as it does in its image. If another server of this computer has that
+    /// port at all addresses, it is the `mapped` port of `localhost`.
+    pub(super) fn listening_address(&self, container: &Container, own: u16, mapped: u16) -> SocketAddrV4 {
+        let inner = SocketAddrV4::new(self.address_of(container), own);
+        let is_open = match clock::is_simulated() {
+            true => lead(container, inner, local(mapped)).is_ok(),
+            false => std::net::TcpListener::bind(inner).is_ok(),
         };
+        if is_open { inner } else { local(mapped) }
+    }
+
+    /// Lets all ports of the container lead to its database, which listens at `server`.
+    pub(super) fn connect_database(
+        &self,
+        container: &Container,
+        server: SocketAddrV4,
+        mapped: u16,
+    ) -> Result<(), String> {
+        if server != local(mapped) && !clock::is_simulated() {
+            lead(container, local(mapped), server)
+                .map_err(|error| format!("its port {mapped} cannot be opened: {error}"))?;
+        }
+        self.connect(container, |_| mapped, Some(server))
+    }
+
+    /// Gives the container its own address, and opens the ports that its client insists on. `server` says to which port of `localhost`
+    /// each port leads, and `open` is an address at which the container listens already.
+    pub(super) fn connect(
+        &self,
+        container: &Container,
+        server: impl Fn(u16) -> u16,
+        open: Option<SocketAddrV4>,
+    ) -> Result<(), String> {
+        let address = self.address_of(container);
         container.address.set(Some(address));
         for (own, fixed) in container.wanted_ports() {
-            let to = server(own);
+            let (from, to) = (SocketAddrV4::new(address, own), server(own));
             if let Some(fixed) = fixed.filter(|fixed| *fixed != to) {
-                lead(container, SocketAddrV4::new(Ipv4Addr::LOCALHOST, fixed), to)
+                lead(container, local(fixed), local(to))
                     .map_err(|error| format!("its fixed port {fixed} cannot be opened: {error}"))?;
             }
             container.ports.borrow_mut().insert(own, fixed.unwrap_or(to));
             if own != to
-                && let Err(error) = lead(container, SocketAddrV4::new(address, own), to)
+                && open != Some(from)
+                && let Err(error) = lead(container, from, local(to))
             {
                 container.address.set(None);
                 self.note(format!("a container of {} answers only at its mapped ports, because its own port {own} cannot be opened: {error}", container.image()));

@@ -18,6 +18,8 @@ pub(super) struct Routes {
     pub(super) listened: SortedMap<u16, Option<Host>>,
     /// The addresses that stand for others, such as a container's own for the port of `localhost` that it has.
     aliases: SortedMap<SocketAddrV4, SocketAddrV4>,
+    /// For the ports that a server has bound through an alias: that alias, which the server takes for its address.
+    bound_as: SortedMap<u16, SocketAddrV4>,
     pub(super) embedded: super::embedded_kafka::EmbeddedKafka,
 }
 
@@ -44,6 +46,24 @@ impl Processes {
 
     pub(super) fn without_alias(&self, to: SocketAddrV4) -> SocketAddrV4 {
         self.routes.aliases.get(&to).copied().unwrap_or(to)
+    }
+
+    /// The address that a socket gets when its program binds it to this one.
+    pub(super) fn bound_through_alias(&mut self, asked: SocketAddrV4) -> SocketAddrV4 {
+        // An alias at `localhost` is a published port. A program that binds it means its own host.
+        let Some(target) = self.routes.aliases.get(&asked).copied().filter(|_| !asked.ip().is_loopback()) else {
+            return asked;
+        };
+        self.routes.bound_as.insert(target.port(), asked);
+        target
+    }
+
+    /// A socket's own address, as its program knows it.
+    pub(super) fn as_bound(&self, own: Address) -> Address {
+        match own {
+            Address::Inet(own) if let Some(asked) = self.routes.bound_as.get(&own.port()) => Address::Inet(*asked),
+            own => own,
+        }
     }
 
     pub(super) fn name_of_address(&self, address: Ipv4Addr) -> String {

@@ -171,6 +171,7 @@ impl Processes {
         }
         let address = match self.load_address(address)?.ok_or(Fails(EINVAL))? {
             Address::Unix(name) if name.is_empty() => Address::Unix(format!("\0{:05x}", self.next_port()).into_bytes()),
+            Address::Inet(asked) => Address::Inet(self.bound_through_alias(asked)),
             given => given,
         };
         if let Address::Unix(path) = &address
@@ -341,6 +342,7 @@ impl Processes {
             _ => &endpoint.remote,
         };
         let address = address.clone().unwrap_or(endpoint.unnamed());
+        let address = if of_peer { address } else { self.as_bound(address) };
         self.store_address(to, Some(&address))
     }
 }
