@@ -9,7 +9,6 @@ import argparse
 import json
 import sys
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -20,8 +19,6 @@ LOSSES = ["lost-write", "unseen", "inconsistent-offsets"]
 WRITE_BACK_S = 35
 # The notes of docs/reference/kafka-compatibility.md, with the figures that they explain.
 LISTED = {"Kafka would not have recognised the duplicate": {"duplicated", "verdict"}}
-# With this note, the figures must be Kafka's once a sync takes three times as long.
-THREE_SYNCS, SYNC_MS = "Kafka syncs a segment and its two indexes in turn", 3
 
 
 def stop(broker: int, at: int, seconds: int, how: str = "shutdown") -> Table:
@@ -89,7 +86,7 @@ def slow_replica(draw: Random) -> Scenario:
 def slow_disk(draw: Random) -> Scenario:
     slow = {"at": "2s", "slow_disk": {"broker": "broker 1", "factor": draw.choice([30, 100])}, "for": "10s"}
     producer = {"rate": f"{draw.choice([5, 20])}/s", "value_size": draw.choice([100, 9000])}
-    return Scenario(14, 1, producer, [slow], topic={"flush": "every-write"}, cluster={"sync_latency": f"{SYNC_MS}ms"})
+    return Scenario(14, draw.choice([1, 2]), producer, [slow], topic={"flush": "every-write"}, cluster={"sync_latency": "3ms"})
 
 
 def silent_leader(draw: Random) -> Scenario:
@@ -160,9 +157,6 @@ def main() -> int:
             kept.unlink(missing_ok=True)
             kept.write_text(json.dumps(run(args.reference or args.tribunal, scenario, file, ON_KAFKA + WITH_JAVA[:2])))
         verdict = run(args.tribunal, scenario, file, [])
-        if any(THREE_SYNCS in note for note in notes(verdict)):
-            slower = replace(scenario, cluster=scenario.cluster | {"sync_latency": f"{3 * SYNC_MS}ms"})
-            verdict = run(args.tribunal, slower, file.with_stem(f"{seed}-three-syncs"), [])
         ours, theirs = figures(verdict), figures(json.loads(kept.read_text()))
         listed = {name for words, names in LISTED.items() if any(words in note for note in notes(verdict)) for name in names}
         far = [name for name in ours if abs(ours[name] - theirs[name]) > tolerance(name, scenario, max(ours[name], theirs[name]))]

@@ -22,7 +22,20 @@ impl FlushIntervals {
     }
 }
 
+const FLUSH_INDEXES: &str = "internal.log.flush.indexes";
+
 impl BrokerConfig {
+    /// Lets a write that waits for a flush also wait for the syncs of both indexes, and the followers for all three, as on Kafka.
+    #[doc(hidden)]
+    pub fn flush_indexes(&mut self) {
+        self.give(FLUSH_INDEXES, "true");
+    }
+
+    #[doc(hidden)]
+    pub fn flushes_indexes(&self) -> bool {
+        self.given(FLUSH_INDEXES).is_some()
+    }
+
     /// `log.flush.scheduler.interval.ms`. `None` is Kafka's default, with which `flush.ms` is never checked.
     pub fn flush_scheduler_interval(&self) -> Option<Span> {
         self.given("log.flush.scheduler.interval.ms").and_then(span).filter(|interval| *interval > Span::ZERO)

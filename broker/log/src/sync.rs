@@ -43,6 +43,8 @@ struct Round {
     op: SyncOp,
     /// The number of syncs that are not complete.
     pending: u32,
+    /// How many of the active segment's two indexes are still to be synced, each after all earlier syncs. `None` if none ever was.
+    indexes: Option<u8>,
     /// The flushed offset after the round.
     covers: i64,
     /// The start of the log when the round began.
@@ -194,7 +196,18 @@ impl Log {
         let mut snapshots = self.snapshots.start_sync(op, disk);
         snapshots.append(&mut self.aborted.start_sync(op, disk));
         let pending = snapshots.len() as u32;
-        let mut round = Round { op, pending, covers, start, cut, epochs: None, beside, snapshots, doomed: Vec::new() };
+        let mut round = Round {
+            op,
+            pending,
+            indexes: None,
+            covers,
+            start,
+            cut,
+            epochs: None,
+            beside,
+            snapshots,
+            doomed: Vec::new(),
+        };
         if let Some(file) = beside {
             disk.sync(file, op);
             round.pending += 1;
@@ -234,6 +247,19 @@ impl Log {
         Ok(true)
     }
 
+    /// Lets the round in flight end with syncs of the active segment's two indexes, one after the other, as Kafka's flush does.
+    /// Recovery does not need them, so they only cost time.
+    #[doc(hidden)]
+    pub fn sync_indexes_in_turn(&mut self) {
+        self.sync.round.iter_mut().for_each(|round| round.indexes = Some(2));
+    }
+
+    /// Whether such a round is in flight.
+    #[doc(hidden)]
+    pub fn syncs_in_turn(&self) -> bool {
+        self.sync.round.as_ref().is_some_and(|round| round.indexes.is_some())
+    }
+
     /// Handles a completion. Returns `Ok(Some(offset))` once the round is complete and everything below `offset` is
     /// durable. Completions of other rounds are ignored.
     pub fn synced<D: Disk>(
@@ -259,6 +285,10 @@ impl Log {
             let renamed = disk.rename(&format!("{path}.{TMP}"), &path);
             self.wrote("rename the epoch checkpoint", renamed)?;
             self.sync_names(&mut round, disk);
+        }
+        if let (0, Some(left @ 1..), Some(active)) = (round.pending, round.indexes, self.segments.last()) {
+            disk.sync(if left == 2 { active.files.index } else { active.files.time_index }, op);
+            (round.pending, round.indexes) = (1, Some(left - 1));
         }
         if round.pending > 0 {
             self.sync.round = Some(round);

@@ -362,7 +362,8 @@ fn serve(
             if leading.follower(broker).is_none() {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            partition.log.end_offset()
+            // Kafka flushes within the append, and only then wakes the followers' fetches.
+            if partition.log.syncs_in_turn() { partition.own_end() } else { partition.log.end_offset() }
         }
         Fetcher::Consumer { committed: false } => partition.high_watermark,
         Fetcher::Consumer { committed: true } => partition.last_stable_offset(),

@@ -233,6 +233,9 @@ impl Replicas {
                 if partition.log.synced_start() != start {
                     self.log_start_kept(at, io);
                 }
+                if io.cfg.flushes_indexes() {
+                    self.recheck_append(at, io);
+                }
                 self.flushed(at, io);
                 self.clean_on(at, io);
                 self.close_log(at, io);
@@ -310,6 +313,9 @@ pub(crate) fn start_sync(partition: &mut Partition, at: u32, io: &mut DynIo<'_>)
     if !partition.log.is_syncing() && partition.log.unsynced() {
         partition.since_sync = Span::ZERO;
         partition.log.start_sync(SyncOp { class: syncs::PARTITION_LOG, index: at }, io.disk)?;
+        if partition.must_flush() && io.cfg.flushes_indexes() {
+            partition.log.sync_indexes_in_turn();
+        }
     }
     Ok(())
 }

@@ -23,6 +23,9 @@ pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
         }
         cfg.give(&name, &value);
     }
+    if plan.cluster.defaults == Some(Defaults::Kafka) {
+        cfg.flush_indexes();
+    }
     let transactions = &mut cfg.transactions;
     transactions.topic_min_isr = transactions.topic_min_isr.min(transactions.topic_replication_factor.into());
 }

@@ -1,7 +1,6 @@
 //! Why a verdict may promise less than it seems to.
 
-use tribunal_common::FlushPolicy;
-use tribunal_contract::{SortedSet, Span};
+use tribunal_contract::SortedSet;
 use tribunal_language::internal::{Acks, Action, Cluster, Commit, Defaults, Group, Plan, Producer, Protocol, Workload};
 use tribunal_model::{Basis, ExcuseUse, PropertyKind};
 use tribunal_reports::KeyFigures;
@@ -73,20 +72,6 @@ pub(crate) fn of_long_commit(plan: &Plan, figures: &KeyFigures) -> Option<String
         "the built-in client retries a commit without limit, whereas Java's throws after 60 s by default, \
          so a stall this long also depends on your application's error handling"
             .to_owned()
-    })
-}
-
-/// For a run of our brokers in which every write waits for a slow sync: that Kafka's would wait longer.
-pub(crate) fn of_slow_flushes(plan: &Plan) -> Option<String> {
-    const SLOW: Span = Span::from_millis(20);
-    let cluster = &plan.cluster;
-    let flushes = plan.topics.iter().any(|topic| topic.flush.unwrap_or(cluster.flush) == FlushPolicy::EveryWrite);
-    let slows_broker = |action: &Action| {
-        matches!(action, Action::SlowDisk { .. }) && action.targets().iter().any(|target| target.is_broker())
-    };
-    let is_slow = cluster.sync_latency.max >= SLOW || plan.faults.iter().any(|fault| slows_broker(&fault.action));
-    (flushes && is_slow && cluster.defaults == Some(Defaults::Kafka)).then(|| {
-        "with flush.messages=1 Kafka syncs a segment and its two indexes in turn, so a write can take it three times as long".to_owned()
     })
 }
 

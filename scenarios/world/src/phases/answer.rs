@@ -138,7 +138,6 @@ impl<'p> Run<'p> {
         answer.cautions.extend(cautions::of_excuses(&observer.checks.excused()));
         answer.cautions.extend(figures.as_ref().and_then(cautions::of_failed_sends));
         answer.cautions.extend(facts.block_notes());
-        answer.cautions.extend(cautions::of_slow_flushes(plan).filter(|_| facts.has_truth));
         answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));
         answer.cautions.extend(facts.untold_causes(&answer.findings));
