@@ -127,7 +127,7 @@ SYNCS = ["fsync", "fdatasync", "syncfs", "MS_SYNC", "MS_ASYNC", "sync_file_range
 def sync_case(seed: int) -> tuple[str, str, str, str]:
     """The fault, the flags of the file, the way by which the caller gets its descriptor, and the call."""
     draws = Random(seed)
-    fault, route = draws.choice(["fail", "slow", "stall"]), draws.choice(["open", "dup", "fork", "exec", "SCM_RIGHTS", "F_SETFL"])
+    fault, route = draws.choice(["fail", "slow", "stall"]), draws.choice(["open", "dup", "fork", "exec", "SCM_RIGHTS", "F_SETFL", "/dev/fd"])
     if draws.random() < 0.35:
         return fault, "none", route.replace("exec", "fork"), draws.choice(SYNCS)
     flags, call = draws.choice(list(FLAGS)), draws.choice(list(writes(0, 0, memoryview(b""), 0)))
@@ -139,10 +139,12 @@ def syncs(seed: int, begin: Begin) -> Iterator[str]:
     fault, flags, route, call = sync_case(seed)
     for name in ("source", "file"):
         Path(name).write_bytes(b"s" * 4 * BLOCK)
-    source, fd = os.open("source", os.O_RDONLY), os.open("file", os.O_RDWR | (0 if route == "F_SETFL" else FLAGS[flags]))
+    source, fd = os.open("source", os.O_RDONLY), os.open("file", os.O_RDWR | (0 if route in ("F_SETFL", "/dev/fd") else FLAGS[flags]))
     c_call("syncfs", fd)
     if route == "dup":
         fd = os.dup(fd)
+    elif route == "/dev/fd":
+        fd = os.open(f"/dev/fd/{fd}", os.O_RDWR | FLAGS[flags])
     elif route == "F_SETFL":
         fcntl.fcntl(fd, fcntl.F_SETFL, FLAGS[flags])
     elif route == "SCM_RIGHTS":
@@ -177,14 +179,15 @@ def syncs(seed: int, begin: Begin) -> Iterator[str]:
     yield f"{fault}, flags {flags}, {route}, {call}: {got}, {'waits' if time.monotonic() - began > WAITED else 'at once'}, {state(fd)}"
 
 
+SO_PEEK_OFF = 42
 NUMBERS = [-1, 0, 1, 2, 100, 127, 128, 5000, 32_767, 32_768, 100_000]
 NAMES = """SO_ACCEPTCONN SO_BROADCAST SO_DOMAIN SO_DONTROUTE SO_ERROR SO_KEEPALIVE SO_LINGER SO_OOBINLINE SO_PROTOCOL SO_RCVBUF SO_RCVLOWAT
-    SO_RCVTIMEO SO_REUSEADDR SO_SNDBUF SO_SNDLOWAT SO_SNDTIMEO SO_TYPE TCP_CORK TCP_KEEPCNT TCP_KEEPIDLE TCP_KEEPINTVL TCP_NODELAY TCP_SYNCNT
+    SO_RCVTIMEO SO_REUSEADDR SO_SNDBUF SO_SNDLOWAT SO_SNDTIMEO SO_TYPE TCP_CORK TCP_DEFER_ACCEPT TCP_KEEPCNT TCP_KEEPIDLE TCP_KEEPINTVL TCP_NODELAY TCP_SYNCNT
     TCP_USER_TIMEOUT IP_TTL SO_UNKNOWN TCP_UNKNOWN IP_UNKNOWN""".split()
 
 
 def options(seed: int, _: Begin) -> Iterator[str]:
-    """Sets and reads options, also through a listener, and then reads with a low-water mark."""
+    """Sets and reads options, also through a listener, and then tries a low-water mark, an offset for peeks or a lingering close."""
     draws = Random(seed)
     kind = draws.choice(["tcp", "tcp", "udp", "unix"])
     own = socket.socket(socket.AF_UNIX if kind == "unix" else socket.AF_INET, socket.SOCK_DGRAM if kind == "udp" else socket.SOCK_STREAM)
@@ -196,6 +199,8 @@ def options(seed: int, _: Begin) -> Iterator[str]:
             own.bind(("127.0.0.1", 0))
             own.listen()
             client = socket.create_connection(own.getsockname())
+            yield f"a connection without bytes can be accepted: {bool(select.select([own], [], [], 0.05)[0])}"
+            client.send(b"x")
             own = own.accept()[0]
         name, number = draws.choice(NAMES), draws.choice(NUMBERS)
         option = {"SO": socket.SOL_SOCKET, "TCP": socket.SOL_TCP, "IP": socket.SOL_IP}[name.split("_")[0]], getattr(socket, name, 999)
@@ -217,6 +222,20 @@ def options(seed: int, _: Begin) -> Iterator[str]:
         own.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, mark := draws.randrange(1, 200))
         sent = client.send(bytes(draws.randrange(1, 200)))
         yield f"{sent} bytes with a mark of {mark}: readable {bool(select.select([own], [], [], 0.05)[0])}, {len(own.recv(999))} read"
+    if kind == "unix":
+        sender, own = socket.socketpair()
+        own.setsockopt(socket.SOL_SOCKET, SO_PEEK_OFF, draws.randrange(4))
+        sender.send(bytes(range(20)))
+        for flags in draws.choices([0, socket.MSG_PEEK], k=8):
+            yield f"read with flags {flags} and SO_PEEK_OFF: {result(own.recv, draws.randint(1, 5), flags | socket.MSG_DONTWAIT)!r}"
+    if kind == "udp":
+        listener = socket.create_server(("127.0.0.1", 0))
+        own, fills = socket.create_connection(listener.getsockname()), draws.random() < 0.3
+        own.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 1))
+        own.send(bytes(1 << 24 if fills else 99), socket.MSG_DONTWAIT)
+        began = time.monotonic()
+        own.close()
+        yield f"a close with SO_LINGER on the same host, {'with' if fills else 'without'} unsent bytes, waits: {time.monotonic() - began > 0.5}"
 
 
 def main() -> None:

@@ -52,6 +52,8 @@ pub struct TcpTimeouts {
     pub send_buffer: Option<usize>,
     /// The bytes that `SO_RCVBUF` lets wait for their reader.
     pub receive_buffer: Option<usize>,
+    /// `TCP_NOTSENT_LOWAT`.
+    pub most_unsent: Option<usize>,
     /// Whether a `close` waits because of `SO_LINGER`. Acknowledgements then put the end into the news.
     pub lingers: bool,
     /// Whether [`NetConfig::retransmit`] applies in place of Linux's timer, which both ends must ask for.

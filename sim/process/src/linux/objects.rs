@@ -114,6 +114,8 @@ pub(super) struct Endpoint {
     pub(super) corked: Option<(Vec<u8>, u64)>,
     /// Whether a `close` waits for the acknowledgement of its bytes.
     pub(super) lingers: bool,
+    /// The listener whose `TCP_DEFER_ACCEPT` keeps it from being accepted, and the time at which that ends without any bytes.
+    pub(super) deferred: Option<(u64, u64)>,
     /// The values of `setsockopt`, by level and name.
     pub(super) options: SortedMap<(i32, i32), Vec<u8>>,
 }
@@ -184,6 +186,7 @@ impl Endpoint {
             error: 0,
             corked: None,
             lingers: false,
+            deferred: None,
             send_buffer: if matches!(family, Family::Pipe { .. }) { PIPE_BUFFER } else { SOCKET_BUFFER },
             options: SortedMap::new(),
         }
@@ -273,6 +276,11 @@ impl Objects {
         self.all.values().any(|object| matches!(object.kind, Kind::File { on_disk, .. } if on_disk == Some(file)))
     }
 
+    /// The place of the first connection in a backlog that `accept` can return.
+    pub(super) fn acceptable(&self, backlog: &VecDeque<u64>) -> Option<usize> {
+        backlog.iter().position(|id| matches!(&self[*id].kind, Kind::Endpoint(one) if one.deferred.is_none()))
+    }
+
     /// The bytes that an endpoint can send without waiting.
     pub(super) fn space(&self, endpoint: &Endpoint) -> usize {
         let waiting = match &endpoint.peer {
@@ -301,7 +309,7 @@ impl Objects {
         // A pipe is writable only if it has space for an atomic write.
         let has_space = self.space(endpoint) >= if endpoint.family == Family::Inet { 1 } else { libc::PIPE_BUF };
         match (endpoint.family, &endpoint.peer) {
-            _ if let Some(backlog) = &endpoint.backlog => when(!backlog.is_empty(), POLLIN),
+            _ if let Some(backlog) = &endpoint.backlog => when(self.acceptable(backlog).is_some(), POLLIN),
             _ if let Some(datagrams) = &endpoint.datagrams => {
                 when(!datagrams.is_empty(), POLLIN) | when(endpoint.error != 0, POLLERR) | POLLOUT
             }
@@ -348,6 +356,12 @@ impl Processes {
     pub(super) fn changed(&mut self, id: u64) {
         let Some(object) = self.objects.get(id) else { return };
         let (waiters, watchers) = (std::mem::take(&mut object.waiters), object.watchers.clone());
+        if let Kind::Endpoint(one) = &mut object.kind
+            && let Some((listener, _)) =
+                one.deferred.take_if(|(_, until)| *until <= self.now || one.has_ended || !one.received.is_empty())
+        {
+            self.changed(listener);
+        }
         for thread in waiters {
             self.wake(thread);
         }

@@ -63,6 +63,8 @@ pub(super) enum Timer {
     Outside,
     /// A look for old dirty pages.
     WriteBack,
+    /// The end of a connection's wait for its first bytes, with `TCP_DEFER_ACCEPT`.
+    Deferral(u64),
 }
 
 /// A thread that is yet to be delayed.
@@ -200,6 +202,7 @@ impl Processes {
                 Timer::Signal(process, number) => self.fire_signal_timer(process, number, at),
                 Timer::Object(socket) if self.objects.endpoint(socket).is_some() => self.uncork(socket),
                 Timer::Object(object) => self.fire_timer_object(object, at),
+                Timer::Deferral(socket) => self.changed(socket),
                 Timer::Outside => self.look_outside(),
                 Timer::WriteBack => self.write_back(),
             }

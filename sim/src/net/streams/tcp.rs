@@ -154,6 +154,7 @@ impl End {
     pub(super) fn has_space(&self, peer: &End) -> bool {
         let waiting = self.in_flight + peer.inbox.len();
         match self.timeouts.send_buffer {
+            _ if self.timeouts.most_unsent.is_some_and(|most| peer.inbox.len() >= peer.window() + most) => false,
             Some(buffer) => self.in_flight < buffer && waiting < buffer + peer.window(),
             None => waiting < WINDOW,
         }

@@ -153,6 +153,15 @@ impl Files {
     }
 }
 
+/// The descriptor that a path such as `/dev/stderr` names.
+fn named_descriptor(given: &[u8]) -> Option<i32> {
+    let given = str::from_utf8(given).ok()?;
+    let standard = ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|name| *name == given);
+    let numbered =
+        ["/dev/fd/", "/proc/self/fd/", "/proc/thread-self/fd/"].iter().find_map(|start| given.strip_prefix(start));
+    standard.map(|fd| fd as i32).or_else(|| numbered?.parse().ok())
+}
+
 impl Processes {
     pub(super) fn load_path(&mut self, address: u64) -> Result<Vec<u8>, Halt> {
         let given = self.thread().tracee.read_string(address).ok_or(Fails(libc::EFAULT))?;
@@ -253,10 +262,14 @@ impl Processes {
 
     /// The simulated object that a path such as `/dev/stderr` names.
     pub(super) fn named_object(&mut self, given: &[u8]) -> Option<u64> {
-        let given = str::from_utf8(given).ok()?;
-        let standard = ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|name| *name == given);
-        let numbered = || given.strip_prefix("/dev/fd/").or(given.strip_prefix("/proc/self/fd/"))?.parse().ok();
-        self.simulated(standard.map(|fd| fd as i32).or_else(numbered)?)
+        self.simulated(named_descriptor(given)?)
+    }
+
+    /// The present name of the file that a path such as `/dev/fd/3` opens again.
+    fn reopened(&mut self, given: &[u8]) -> Option<Vec<u8>> {
+        let fd = named_descriptor(given).filter(|fd| self.file_on_disk(*fd).is_some())?;
+        let name = fs::read_link(self.seen_from_here(fd as u64, &[])).ok().filter(|name| name.exists())?;
+        Some(name.as_os_str().as_bytes().to_vec())
     }
 
     pub(in crate::linux) fn open(&mut self, folder: u64, address: u64, flags: i32, mode: u64) -> Reply {
@@ -299,7 +312,8 @@ impl Processes {
         if flags & (libc::O_ACCMODE | O_CREAT | libc::O_TRUNC) != 0 && flags & O_TMPFILE != O_TMPFILE {
             self.before_change(folder, &real, true)?;
         }
-        let whole = self.path_on_disk(folder, &real);
+        let reopened = self.reopened(&given);
+        let whole = self.path_on_disk(folder, reopened.as_ref().unwrap_or(&real));
         let (fd, on_disk) =
             self.open_on_disk(whole, flags, (libc::SYS_openat, [folder, address, flags as u64, mode, 0, 0]))?;
         let written = self.note_opened(fd, &real, flags, is_new);

@@ -229,11 +229,13 @@ impl Processes {
             return Ok(if flags & libc::MSG_TRUNC != 0 { bytes.len() as u64 } else { stored });
         }
         let wanted = total(buffers);
-        let least = wanted.min(match () {
-            () if endpoint.keeps_messages => 1,
-            () if flags & libc::MSG_WAITALL != 0 => endpoint.receive_buffer(),
-            () => endpoint.low_water_mark(),
-        });
+        let skipped = endpoint.peek_offset().filter(|_| peeks && !endpoint.keeps_messages).unwrap_or(0);
+        let least = skipped
+            + wanted.min(match () {
+                () if endpoint.keeps_messages => 1,
+                () if flags & libc::MSG_WAITALL != 0 => endpoint.receive_buffer(),
+                () => endpoint.low_water_mark(),
+            });
         match &endpoint.peer {
             _ if family == (Family::Pipe { is_writer: true }) => return Err(Fails(EBADF)),
             // A FIFO that has had no writer yet.
@@ -244,7 +246,7 @@ impl Processes {
             }
             _ if endpoint.received.len() < least && !endpoint.has_ended => {
                 // A call that may wait no longer takes what there is.
-                let (has_bytes, reply) = (!endpoint.received.is_empty(), self.wait_on(id, flags, timeout));
+                let (has_bytes, reply) = (endpoint.received.len() > skipped, self.wait_on(id, flags, timeout));
                 if !has_bytes || reply != Err(Fails(libc::EAGAIN)) {
                     return reply;
                 }
@@ -255,13 +257,15 @@ impl Processes {
         // One call receives at most one group of descriptors.
         let waiting = endpoint.received.len();
         let whole = endpoint.passed.get(1).map_or(waiting, |(place, _)| *place);
-        let length = if endpoint.keeps_messages { whole } else { whole.min(wanted) };
-        let bytes = endpoint.received.make_contiguous()[..length].to_vec();
+        let length = if endpoint.keeps_messages { whole } else { whole.saturating_sub(skipped).min(wanted) };
+        let bytes = endpoint.received.make_contiguous()[skipped.min(whole)..][..length].to_vec();
+        endpoint.move_peek_offset(length, peeks);
         let passed = if peeks { Vec::new() } else { endpoint.consume(length) };
         // Only a writer that may have found no space is told, because each change wakes an edge-triggered epoll.
         if let Peer::Local(peer) = endpoint.peer {
-            let is_told =
-                |writer: &Endpoint| writer.keeps_messages || self.objects.space(writer) < length + libc::PIPE_BUF;
+            let is_told = |writer: &Endpoint| {
+                writer.keeps_messages || writer.lingers || self.objects.space(writer) < length + libc::PIPE_BUF
+            };
             if matches!(&self.objects[peer].kind, Kind::Endpoint(writer) if is_told(writer)) {
                 self.changed(peer);
             }

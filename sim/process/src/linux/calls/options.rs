@@ -9,7 +9,7 @@ use tribunal_sim::streams::TcpTimeouts;
 use super::Halt::{self, Fails};
 use super::{Buffer, Reply, Timeout, int, word};
 use crate::linux::Processes;
-use crate::linux::objects::{Endpoint, Family, Peer, SOCKET_BUFFER};
+use crate::linux::objects::{Endpoint, Family, Kind, Peer, SOCKET_BUFFER};
 use crate::{Event, Socket};
 
 pub(super) const CREDENTIALS: (i32, i32) = (SOL_SOCKET, SO_PEERCRED);
@@ -68,7 +68,7 @@ options! {
     SOL_SOCKET: SO_BROADCAST SO_DONTROUTE SO_OOBINLINE => Flag, Hint;
     SOL_SOCKET: SO_BUSY_POLL SO_MARK SO_PRIORITY => Number(ANY, 0), Hint;
     SOL_SOCKET: SO_PASSCRED SO_TIMESTAMP SO_TIMESTAMPNS => Flag, Missing;
-    SOL_SOCKET: SO_PEEK_OFF => Number(ANY, -1), Missing;
+    SOL_SOCKET: SO_PEEK_OFF => Number(ANY, -1), Acts;
     SOL_SOCKET: SO_BINDTODEVICE => Unchecked, Missing;
     SOL_TCP: TCP_CORK => Flag, Acts;
     SOL_TCP: TCP_KEEPCNT => Number(1..=127, 9), Acts;
@@ -76,13 +76,14 @@ options! {
     SOL_TCP: TCP_KEEPINTVL => Number(1..=32_767, 75), Acts;
     SOL_TCP: TCP_SYNCNT => Number(1..=127, 6), Acts;
     SOL_TCP: TCP_USER_TIMEOUT => Number(0..=i32::MAX, 0), Acts;
+    SOL_TCP: TCP_DEFER_ACCEPT TCP_NOTSENT_LOWAT => Number(ANY, 0), Acts;
     SOL_TCP: TCP_INFO => ReadOnly, Acts;
     SOL_TCP: TCP_NODELAY => Flag, Hint;
     SOL_TCP: TCP_FASTOPEN => Number(0..=i32::MAX, 0), Hint;
     SOL_TCP: TCP_MAXSEG => Number(0..=32_767, 536), Hint;
     SOL_TCP: TCP_QUICKACK => Number(ANY, 1), Hint;
     SOL_TCP: TCP_CONGESTION => Unchecked, Hint;
-    SOL_TCP: TCP_DEFER_ACCEPT TCP_NOTSENT_LOWAT TCP_WINDOW_CLAMP => Number(ANY, 0), Missing;
+    SOL_TCP: TCP_WINDOW_CLAMP => Number(ANY, 0), Missing;
     SOL_TCP: TCP_LINGER2 => Number(ANY, 60), Missing;
     SOL_IP: IP_TTL => Number(-1..=255, 64), Hint;
     SOL_IP: IP_BIND_ADDRESS_NO_PORT IP_FREEBIND IP_MTU_DISCOVER IP_MULTICAST_ALL IP_OPTIONS IP_RECVERR IP_TOS => Unchecked, Hint;
@@ -136,7 +137,12 @@ impl Endpoint {
 
     pub(in crate::linux) fn usual_send_buffer(&self) -> usize {
         let factor = if self.is_tcp() { 1 } else { 2 };
-        self.half_of(SO_SNDBUF).map_or(SOCKET_BUFFER, |half| half * factor)
+        let buffer = self.half_of(SO_SNDBUF).map_or(SOCKET_BUFFER, |half| half * factor);
+        self.most_unsent().map_or(buffer, |most| buffer.min(most.max(SEGMENT)))
+    }
+
+    fn most_unsent(&self) -> Option<usize> {
+        self.number(SOL_TCP, TCP_NOTSENT_LOWAT).map(|bytes| bytes as usize)
     }
 
     /// The unread bytes from which it takes no more. Linux lets the buffer grow to the low-water mark.
@@ -147,9 +153,33 @@ impl Endpoint {
     /// The bytes that can wait between it and a peer on the same host.
     pub(in crate::linux) fn capacity_to(&self, peer: &Endpoint) -> usize {
         match self.half_of(SO_SNDBUF) {
-            Some(half) if self.is_tcp() => 2 * half + peer.receive_buffer(),
+            Some(half) if self.is_tcp() => {
+                (2 * half).min(self.most_unsent().unwrap_or(usize::MAX)) + peer.receive_buffer()
+            }
+            None if self.most_unsent().is_some() => self.send_buffer + self.window_of(peer),
             _ => self.send_buffer.max(peer.low_water_mark()),
         }
+    }
+
+    /// The bytes that a peer on the same host acknowledges without reading them.
+    fn window_of(&self, peer: &Endpoint) -> usize {
+        peer.receive_buffer().min(if self.half_of(SO_SNDBUF).is_some() { usize::MAX } else { SOCKET_BUFFER / 2 })
+    }
+
+    pub(in crate::linux) fn has_unsent_for(&self, peer: &Endpoint) -> bool {
+        self.is_tcp() && peer.received.len() > self.window_of(peer)
+    }
+
+    /// Where `SO_PEEK_OFF` lets the next peek begin.
+    pub(super) fn peek_offset(&self) -> Option<usize> {
+        usize::try_from(int(self.options.get(&(SOL_SOCKET, SO_PEEK_OFF))?, 0)).ok()
+    }
+
+    /// A peek moves that offset on, and a read moves it back.
+    pub(super) fn move_peek_offset(&mut self, length: usize, peeks: bool) {
+        let Some(offset) = self.peek_offset() else { return };
+        let moved = if peeks { offset + length } else { offset.saturating_sub(length) };
+        self.options.insert((SOL_SOCKET, SO_PEEK_OFF), (moved as i32).to_ne_bytes().to_vec());
     }
 
     /// The bytes for which a read waits.
@@ -169,6 +199,7 @@ impl Endpoint {
         options.user = given(TCP_USER_TIMEOUT).map(|millis| Span::from_millis(millis.into()));
         (options.syn_retries, options.lingers) = (given(TCP_SYNCNT), self.lingers);
         (options.send_buffer, options.receive_buffer) = (self.half_of(SO_SNDBUF), self.half_of(SO_RCVBUF));
+        options.most_unsent = self.most_unsent();
         options
     }
 
@@ -219,6 +250,15 @@ fn checked(option: (i32, i32), value: Value, mut given: Vec<u8>) -> Result<Vec<u
             ((SOL_IP, IP_TTL), 0) | ((SOL_TCP, TCP_MAXSEG), 1..88) => return Err(Fails(EINVAL)),
             ((SOL_IP, IP_TTL), -1) | ((SOL_SOCKET, SO_RCVLOWAT) | (SOL_TCP, TCP_MAXSEG), 0) => usual,
             ((SOL_SOCKET, SO_RCVLOWAT), ..0) => i32::MAX,
+            // Linux counts the retransmissions of the SYN-ACK, which come after 1, 3, 7… s.
+            ((SOL_TCP, TCP_DEFER_ACCEPT), seconds) => {
+                let mut times = (0..=255).scan(0, |sum, nth: u32| {
+                    let before = *sum;
+                    *sum += (1 << nth.min(7)).min(120);
+                    Some(before)
+                });
+                times.by_ref().take(255).find(|time| *time >= seconds).or(times.next()).unwrap_or_default()
+            }
             (_, number) => number,
         },
     };
@@ -241,8 +281,14 @@ impl Processes {
         let (is_on, is_watched) = (kept.iter().any(|byte| *byte != 0), endpoint.is_watched);
         endpoint.options.insert(option, kept);
         match option {
-            (SOL_SOCKET, SO_SNDBUF) => endpoint.send_buffer = endpoint.usual_send_buffer(),
+            (SOL_SOCKET, SO_SNDBUF) | (SOL_TCP, TCP_NOTSENT_LOWAT) => {
+                endpoint.send_buffer = endpoint.usual_send_buffer()
+            }
             (SOL_SOCKET, SO_RCVLOWAT) => self.changed(id),
+            (SOL_SOCKET, SO_PEEK_OFF) if endpoint.datagrams.is_some() || endpoint.keeps_messages => {
+                self.notes
+                    .insert("the socket option SO_PEEK_OFF has no effect on datagrams in simulated time".to_owned());
+            }
             (SOL_TCP, TCP_CORK) if !is_on => self.uncork(id),
             (SOL_TCP, TCP_NODELAY) if is_on => self.uncork(id),
             (level, number) if is_on && treatment == Treatment::Missing => {
@@ -295,8 +341,15 @@ impl Processes {
 
     /// With `SO_LINGER`, the last `close` of a connection waits until the peer has acknowledged its bytes.
     pub(super) fn linger(&mut self, fd: i32) -> Result<(), Halt> {
-        let Ok((id, endpoint)) = self.endpoint_of(fd) else { return Ok(()) };
-        let is_open = endpoint.is_watched && matches!(endpoint.peer, Peer::Remote(_));
+        let Ok((id, _)) = self.endpoint_of(fd) else { return Ok(()) };
+        let Kind::Endpoint(endpoint) = &self.objects[id].kind else { return Ok(()) };
+        let is_open = match endpoint.peer {
+            Peer::Local(peer) => {
+                matches!(&self.objects[peer].kind, Kind::Endpoint(peer) if endpoint.has_unsent_for(peer))
+            }
+            Peer::Remote(_) => endpoint.is_watched,
+            _ => false,
+        };
         let Some(seconds @ 1..) = endpoint.linger().filter(|_| is_open && endpoint.received.is_empty()) else {
             return Ok(());
         };

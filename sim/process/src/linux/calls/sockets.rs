@@ -3,12 +3,14 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use libc::{AF_INET, AF_UNIX, EINVAL, ENOTCONN};
+use tribunal_contract::Span;
 
 use super::Halt::{self, Fails};
 use super::options::CREDENTIALS;
 use super::{Buffer, Reply, int};
 use crate::linux::Processes;
 use crate::linux::objects::{Address, Endpoint, Family, Kind, Peer};
+use crate::linux::schedule::Timer;
 use crate::{Event, Socket};
 
 const FIRST_PORT: u32 = 32_768;
@@ -202,7 +204,9 @@ impl Processes {
     pub(in crate::linux) fn accept(&mut self, fd: i32, address: (u64, u64), flags: i32) -> Reply {
         let (id, listener) = self.endpoint_of(fd)?;
         let timeout = listener.timeout(libc::SO_RCVTIMEO);
-        let Some(accepted) = listener.backlog.as_mut().ok_or(Fails(EINVAL))?.pop_front() else {
+        let Kind::Endpoint(listener) = &self.objects[id].kind else { return Err(Fails(EINVAL)) };
+        let place = self.objects.acceptable(listener.backlog.as_ref().ok_or(Fails(EINVAL))?);
+        let Some(accepted) = place.and_then(|place| self.objects.endpoint(id)?.backlog.as_mut()?.remove(place)) else {
             return self.wait_on(id, 0, timeout);
         };
         let peer =
@@ -308,7 +312,12 @@ impl Processes {
         if family == Family::Inet {
             (accepted.options, accepted.send_buffer) = (options.clone(), send_buffer);
         }
+        let deferral = accepted.number(libc::SOL_TCP, libc::TCP_DEFER_ACCEPT);
+        accepted.options.remove(&(libc::SOL_TCP, libc::TCP_DEFER_ACCEPT));
+        let until = deferral.map(|seconds| self.now + Span::from_secs(seconds.into()).0);
+        accepted.deferred = until.map(|until| (listener, until));
         let accepted = self.objects.add_endpoint(accepted);
+        self.scheduler.timers.extend(until.map(|until| (until, Timer::Deferral(accepted))));
         self.objects.endpoint(listener)?.backlog.as_mut()?.push_back(accepted);
         self.changed(listener);
         Some(accepted)
