@@ -11,7 +11,7 @@ use tribunal_protocol::ErrorCode;
 
 use super::identity::Forms;
 use super::kafka::{BrokerConnection, Lookups};
-use super::servers::ServerConnection;
+use super::servers::{ServerConnection, settle_prepared};
 
 /// Every fault at a call stops its process for a moment. A stop of fewer seconds is no pause.
 const SHORTEST_PAUSE: f64 = 0.01;
@@ -147,6 +147,10 @@ pub(super) struct Request {
     pub(super) fate: Fate,
     /// The number of the request that has committed it, undone it, or kept it from running.
     pub(super) decided_by: Option<u32>,
+    /// The name of the transaction that it prepares, or of the prepared one that it ends.
+    pub(super) prepared: Option<Vec<u8>>,
+    /// The connection and the number of the request that has prepared the transaction which this one ends.
+    pub(super) ends: Option<(Option<u64>, u32)>,
     /// Whether it names any of the followed records. That is looked up only for a refusal and a DELETE.
     pub(super) names_record: bool,
 }
@@ -326,6 +330,7 @@ pub(super) fn decode(activities: Vec<Activity>, events: &HostEvents, until: f64)
         }
     }
     servers.values_mut().for_each(|connection| connection.finish(&mut calls));
+    settle_prepared(&mut calls);
     calls.retain(|call| !matches!(call.kind, Kind::OfBroker(_)) || call.has_failed());
     calls.stable_sort_by(|a, b| a.at.total_cmp(&b.at));
     calls

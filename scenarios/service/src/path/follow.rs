@@ -187,7 +187,11 @@ pub(super) fn own_calls(calls: &[Call], record: &FollowedRecord, forms: &Forms) 
         path.keys().map(|at| &calls[*at]).filter_map(|call| Some((call.connection, call.request()?.decided_by?)));
     let deciding = SortedSet::from_iter(deciding);
     for (at, call) in calls.iter().enumerate() {
-        if call.request().is_some_and(|request| deciding.contains(&(call.connection, request.number))) {
+        let decides = |request: &Request| {
+            deciding.contains(&(call.connection, request.number))
+                || request.ends.is_some_and(|own| deciding.contains(&own))
+        };
+        if call.request().is_some_and(decides) {
             path.entry(at).or_insert(Role::Follows);
         }
     }

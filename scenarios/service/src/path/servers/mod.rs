@@ -9,6 +9,7 @@
 mod mysql;
 mod other;
 mod postgres;
+mod prepared;
 mod redis;
 mod session;
 mod sql;
@@ -17,6 +18,7 @@ mod tests;
 
 use tribunal_process::Transfer;
 
+pub(super) use self::prepared::settle_prepared;
 use self::session::{Session, Statements};
 use super::calls::{Call, Fate, Outcome, break_of};
 

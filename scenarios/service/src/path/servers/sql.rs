@@ -107,7 +107,7 @@ fn statement(text: &[u8], code: &[u8]) -> Option<Statement> {
         _ => ["DELETE", "INSERT", "MERGE", "UPDATE"].contains(&two[1]),
     };
     let purpose = match words[..] {
-        ["BEGIN", "NOT", ..] | ["COMMIT" | "ROLLBACK", "PREPARED", ..] => Purpose::Change,
+        ["BEGIN", "NOT", ..] => Purpose::Change,
         ["BEGIN", ..] | ["START", "TRANSACTION", ..] | ["XA", "BEGIN" | "START", ..] => Purpose::Begin,
         ["COMMIT" | "END", ..] | ["XA", "COMMIT", ..] => Purpose::Commit,
         ["ROLLBACK", ..] if words.contains(&"TO") => Purpose::RollbackTo(last),
@@ -119,6 +119,15 @@ fn statement(text: &[u8], code: &[u8]) -> Option<Statement> {
         _ if OF_SESSION.contains(&words[0]) || tribunal_hosts::is_read(words[0]) => Purpose::Other,
         _ => Purpose::Change,
     };
-    let request = Request { name: tribunal_hosts::statement_name(code), purpose, ..Request::default() };
+    let mut request = Request { name: tribunal_hosts::statement_name(code), purpose, ..Request::default() };
+    if let ["PREPARE", "TRANSACTION", ..]
+    | ["COMMIT" | "ROLLBACK", "PREPARED", ..]
+    | ["XA", "COMMIT" | "PREPARE" | "ROLLBACK", ..] = words[..]
+    {
+        let quotes = memchr::memchr(b'\'', text).zip(memchr::memrchr(b'\'', text));
+        // MySQL's drivers also write the name as hexadecimal numbers.
+        let name = quotes.map_or_else(|| words[2..].concat().into_bytes(), |(first, last)| text[first..last].to_vec());
+        (request.name, request.prepared) = (words[..2].join(" "), Some(name));
+    }
     Some(Statement { text: text.to_vec(), request, placeholders: memchr::memchr_iter(b'?', code).count() })
 }

@@ -19,6 +19,7 @@ fn decoded(exchange: &[(char, Vec<u8>)], piece: usize) -> Vec<(String, Outcome, 
         }
     }
     server.finish(&mut calls);
+    super::settle_prepared(&mut calls);
     calls
         .iter()
         .filter_map(|call| call.request().map(|own| (own.name.clone(), call.outcome.clone(), own.fate)))
@@ -84,6 +85,25 @@ fn a_failed_parse_of_postgres_is_a_call() {
             ("UPDATE b", Outcome::Failed("no table".into()), Fate::Refused),
         ],
     );
+}
+
+#[test]
+fn a_prepared_transaction_has_the_fate_of_its_end() {
+    let message = |kind: u8, body: &str| [&[kind, 0, 0, 0, body.len() as u8 + 4], body.as_bytes()].concat();
+    let mut exchange = vec![('>', b"\0\0\0\x10\0\x03\0\0user\0a\0\0".to_vec()), ('<', message(b'Z', "I"))];
+    let mut run = |sql: &str, tag: &str, status: &str| {
+        exchange.push(('>', message(b'Q', &format!("{sql}\0"))));
+        exchange.push(('<', [message(b'C', &format!("{tag}\0")), message(b'Z', status)].concat()));
+    };
+    for table in ["a", "b", "c"] {
+        run("BEGIN", "BEGIN", "T");
+        run(&format!("INSERT INTO {table} VALUES (1)"), "INSERT 0 1", "T");
+        run(&format!("PREPARE TRANSACTION '{table}'"), "PREPARE TRANSACTION", "I");
+    }
+    run("ROLLBACK PREPARED 'b'", "ROLLBACK PREPARED", "I");
+    run("COMMIT PREPARED 'a';", "COMMIT PREPARED", "I");
+    let inserts = decoded(&exchange, 7).into_iter().filter(|(name, ..)| name.starts_with("INSERT"));
+    assert_eq!(Vec::from_iter(inserts.map(|(.., fate)| fate)), [Fate::Stored, Fate::RolledBack, Fate::Uncommitted]);
 }
 
 #[test]
