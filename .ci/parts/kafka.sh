@@ -25,7 +25,7 @@ part_accuracy() {
 # Generated scenarios have the figures that they have on Kafka with Java, and a slow send is explained by its true phase.
 part_figures() {
     check figures "$((DAY * 10))..$((DAY * 10 + 10))"
-    check phases "$((DAY * 130))..$((DAY * 130 + 130))"
+    check phases "$((DAY * 140))..$((DAY * 140 + 140))"
     check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java
 }
 

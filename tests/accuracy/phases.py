@@ -39,7 +39,7 @@ def scenario(draw: Random, producer: Table, faults: list[Table], flushes: bool =
     expect = draw.choice([{"latency": {"p99": "300ms"}}, {"latency": {"max": "300ms"}}])
     topic = {"min_insync": 2} | ({"flush": "every-write"} if flushes or draw.random() < 0.3 else {})
     faults = faults + draw.sample(harmless, draw.randint(0, 2))
-    return Scenario(7, 3, {"rate": "0.5/s"} | producer, faults, topic=topic, cluster={"sync_latency": "2ms"}, expect=expect)
+    return Scenario(7, 3, {"rate": "0.5/s"} | producer, faults, topic=topic, cluster={"sync_latency": "700us"}, expect=expect)
 
 
 def overloaded(draw: Random) -> Table:
@@ -107,6 +107,13 @@ def late_metadata(draw: Random) -> Case:
     return Case(scenario(draw, {"start": "1s"}, [fault]), "for metadata")
 
 
+def late_partition_of_transaction(draw: Random) -> Case:
+    fault = {"at": "1s", "request": {"api": "AddPartitionsToTxn", "delay": f"{draw.randint(800, 1500)}ms"}}
+    own = scenario(draw, {"transactional_id": "t", "transaction_records": 1}, [fault])
+    own.cluster |= {"transaction_version": 0}
+    return Case(own, "for its AddPartitionsToTxn request")
+
+
 def crashed_leader(draw: Random) -> Case:
     return Case(scenario(draw, {}, [{"at": "1s", "crash": {"broker": "broker 1"}, "restart_after": "20s"}]), "for a leader")
 
@@ -117,7 +124,7 @@ def paused_leader(draw: Random) -> Case:
 
 KINDS: list[Callable[[Random], Case]] = [
     *(distant, distant_and_overloaded, slow_follower, slow_follower_and_overloaded, slow_disk, lingering, throttled),
-    *(refused, long_backoff, small_buffer, late_metadata, crashed_leader, paused_leader),
+    *(refused, long_backoff, small_buffer, late_metadata, crashed_leader, paused_leader, late_partition_of_transaction),
 ]
 # Requests do not show what a client library waits for before it sends them.
 OF_THE_BUILT_IN_CLIENT = [small_buffer, late_metadata]

@@ -63,6 +63,8 @@ pub(super) struct Wire {
     commits: BTreeMap<TopicIdPartition, Vec<i64>>,
     /// The hash of the first value of each batch, by which a retry is known.
     sent: BTreeSet<(TopicIdPartition, u64)>,
+    /// For each partition: the error of its last Produce responses, and how many of those batches were not sent again yet.
+    refused: BTreeMap<TopicIdPartition, (i16, usize)>,
     sent_by_sequence: BTreeMap<(TopicIdPartition, Sequence), u64>,
     /// The values that a broker has stored, by their hashes, and the reverse.
     stored: BTreeMap<(TopicIdPartition, u64), Sequence>,
@@ -147,6 +149,14 @@ impl Driver {
         let wire = &mut *self.wire.borrow_mut();
         wire.errors.see_response(response);
         wire.membership.see_response(response);
+        let ResponseBody::Produce(response) = response else { return };
+        for topic in &response.responses {
+            for one in &topic.partition_responses {
+                let Some(id) = self.cluster().partition(&topic.name, topic.topic_id, one.index) else { continue };
+                let (error, batches) = wire.refused.entry(id).or_default();
+                (*error, *batches) = (one.error_code, if one.error_code == 0 { 0 } else { *batches + 1 });
+            }
+        }
     }
 
     /// A broker or a fault has ended the connection of a request before its response.
@@ -268,7 +278,12 @@ impl Driver {
             });
         }
         if !wire.sent.insert((partition, hash)) {
-            self.cluster().observe(self.driven.node, Obs::Client(ClientObs::Retried { partition, error: 0 }));
+            let refused = wire.refused.get_mut(&partition).filter(|(_, batches)| *batches > 0);
+            let error = refused.map_or(0, |(error, batches)| {
+                *batches -= 1;
+                *error
+            });
+            self.cluster().observe(self.driven.node, Obs::Client(ClientObs::Retried { partition, error }));
         }
     }
 

@@ -208,7 +208,7 @@ impl Relay<'_> {
 
     /// Tells the run that a workload's request has arrived this long `ago`, or has got its response.
     fn see_produce(&self, ago: Duration, request: &RequestBody, response: Option<&ResponseBody>) {
-        if self.port.is_none() && request.api_key() == ApiKey::Produce {
+        if self.port.is_none() {
             let at = self.cluster.now().saturating_sub(ago);
             self.cluster.checks.borrow_mut().see_produce(at, [self.sender, self.broker], request, response);
         }

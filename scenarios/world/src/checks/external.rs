@@ -110,6 +110,8 @@ pub struct ExternalChecks {
     traffic: traffic::Traffic,
     /// What the proxy has seen of Produce since the run last asked, each with its time by the cluster's clock.
     pub(crate) produces: Vec<(Duration, Proxied)>,
+    /// The same for the requests that come before a Produce, each with its client and whether this is its response.
+    pub(crate) prerequisites: Vec<(Duration, (NodeId, tribunal_protocol::ApiKey), bool)>,
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
     /// The log end offsets of replicas whose final files have no batch.
@@ -154,6 +156,7 @@ impl ExternalChecks {
             frames: Default::default(),
             traffic: Default::default(),
             produces: Vec::new(),
+            prerequisites: Vec::new(),
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
             emptied_logs: SortedMap::new(),

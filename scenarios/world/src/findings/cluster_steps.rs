@@ -258,6 +258,12 @@ impl Facts<'_> {
                     error == ErrorCode::RequestTimedOut
                         || error == ErrorCode::None && one.class.is_wait() && at >= one.from + producer.request_timeout
                 };
+                // A library's retry is seen when it is sent, which is after its back-off.
+                if producer.is_some_and(|producer| producer.client.is_some())
+                    && !producer.as_ref().is_some_and(has_timed_out)
+                {
+                    return Some(step(format!("retries after {got}")));
+                }
                 Some(match producer.filter(has_timed_out) {
                     Some(producer) => {
                         let timeout = Setting::RequestTimeout.millis(producer.request_timeout);
@@ -268,7 +274,7 @@ impl Facts<'_> {
             }
             ClientObs::Failed { error, .. } if self.involves(one, node) => {
                 let fails = format!("fails sends with {}", self.errors.name("send", error));
-                Some(match self.block_timeout(node, at) {
+                Some(match self.block_timeout(node, at).filter(|_| error == ErrorCode::RequestTimedOut.code()) {
                     Some((why, true)) => step(format!("{fails}: {why}")).decided_by(Setting::BufferMemory),
                     Some((why, false)) => step(format!("{fails}: {why}")),
                     None => step(fails),

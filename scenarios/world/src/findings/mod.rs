@@ -12,6 +12,7 @@ mod harm;
 mod log_steps;
 mod outage;
 mod phase_steps;
+pub(crate) mod prerequisites;
 pub(crate) mod produce_log;
 pub(crate) mod remedy;
 mod send_phases;

@@ -28,6 +28,7 @@ impl Facts<'_> {
             Phase::Queue => "in the producer's queue",
             Phase::Leader => "for a leader",
             Phase::Unsent => "in the producer with no request under way",
+            Phase::Request(api) => return format!("for its {} request", api.name()),
             Phase::Quota => "for a quota",
             Phase::Network => "on the network",
             Phase::Broker(node) => return format!("at {}", self.names.of_node(node)),
@@ -111,7 +112,13 @@ impl Facts<'_> {
     pub(crate) fn block_notes(&self) -> Vec<String> {
         let failed = self.events.produces.blocked.iter().filter(|(_, send)| send.has_timed_out);
         let reasons: SortedSet<String> =
-            failed.filter_map(|((node, _), send)| self.block_reason(*node, send.lacked_memory)).collect();
-        Vec::from_iter(reasons.iter().map(|why| format!("sends failed with REQUEST_TIMED_OUT: {why}")))
+            failed.clone().filter_map(|((node, _), send)| self.block_reason(*node, send.lacked_memory)).collect();
+        let is_transactional = |node| self.producer(node).is_some_and(|producer| producer.transactional_id.is_some());
+        let of_java = failed.clone().any(|((node, _), send)| send.lacked_memory && is_transactional(*node)).then(|| {
+            "the Java client can wait for max.block.ms again at each later send of such a transaction, so its outage can be much longer; \
+             --client java shows it"
+                .to_owned()
+        });
+        reasons.iter().map(|why| format!("sends failed with REQUEST_TIMED_OUT: {why}")).chain(of_java).collect()
     }
 }

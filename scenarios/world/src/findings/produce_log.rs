@@ -10,6 +10,8 @@ use tribunal_model::{Names, Objectives};
 use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
 use tribunal_records::BatchHeader;
 
+use super::prerequisites::Prerequisites;
+
 /// The number of ended requests after which those without a slow send are dropped.
 const UNSORTED: usize = 4_096;
 
@@ -117,6 +119,7 @@ pub(crate) struct ProduceLog {
     /// The number of requests that `ended` had after the last ones were dropped, and the time of that.
     sorted: (usize, Time),
     has_transactions: bool,
+    pub(crate) prerequisites: Prerequisites,
     /// Whether the present step handles the end of a sync.
     pub(crate) is_after_sync: bool,
     /// By client and record.

@@ -6,6 +6,7 @@ use tribunal_common::{FlushPolicy, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
 use tribunal_language::internal::{Action, Producer};
 use tribunal_model::SlowSend;
+use tribunal_protocol::ApiKey;
 use tribunal_sim::Lifecycle;
 
 use super::Facts;
@@ -28,6 +29,8 @@ pub(super) enum Phase {
     Leader,
     /// The producer has the record and sends nothing, as while it is paused or connects.
     Unsent,
+    /// Another request must succeed before the producer can send the record.
+    Request(ApiKey),
     Quota,
     Network,
     /// The broker has the request, and waits neither for its disk nor for others.
@@ -138,6 +141,8 @@ impl<'r> Facts<'r> {
         let linger = self.producer(send.node).map_or(Span::ZERO, |producer| producer.linger);
         layers.push((Phase::Linger, send.sent..send.sent + linger));
         layers.extend(others.iter().map(|one| (Phase::Queue, one.time.clone())));
+        let prerequisites = self.events.produces.prerequisites.of_client(send.node, self.end);
+        layers.extend(prerequisites.map(|(api, time)| (Phase::Request(api), time)));
         layers.push((Phase::Unsent, window.clone()));
         let pieces = flatten(&layers, &window);
         let all = totals(&pieces);

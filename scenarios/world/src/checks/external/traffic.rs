@@ -8,6 +8,7 @@ use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_reports::words::{count, duration, list};
 
 use super::ExternalChecks;
+use crate::findings::prerequisites::Prerequisites;
 use crate::findings::produce_log::{Proxied, Request};
 
 const SELECTOR: &str = "replica.selector.class";
@@ -50,6 +51,9 @@ impl ExternalChecks {
         request: &RequestBody,
         response: Option<&ResponseBody>,
     ) {
+        if Prerequisites::has(request.api_key()) {
+            self.prerequisites.push((at, (link[0], request.api_key()), response.is_some()));
+        }
         let RequestBody::Produce(request) = request else { return };
         let response = match response {
             Some(ResponseBody::Produce(response)) => Some(response.clone()),

@@ -5,6 +5,7 @@ use tribunal_protocol::{Message, RequestBody, ResponseBody};
 use tribunal_sim::Step;
 
 use super::Observer;
+use crate::findings::prerequisites::Prerequisites;
 use crate::findings::produce_log::Request;
 use crate::node::{Node, NodeInput, Packet};
 
@@ -18,6 +19,9 @@ impl Observer {
                 request.into_iter().for_each(|request| events.produces.sent(at, conn, request));
             }
             Message::Response { body: ResponseBody::Produce(_), .. } => events.produces.responded(at, conn),
+            Message::Request { body, .. } if Prerequisites::has(body.api_key()) => {
+                events.produces.prerequisites.note(at, (conn.initiator, body.api_key()), false);
+            }
             _ => {}
         }
     }
@@ -36,6 +40,9 @@ impl Observer {
                 Message::Response { body: ResponseBody::Produce(response), .. } => {
                     log.received(step.at, *conn, response, self.checks.invariants.truth().names());
                     self.checks.objectives.iter().for_each(|objectives| log.forget(step.at, objectives));
+                }
+                Message::Response { body, .. } if Prerequisites::has(body.api_key()) => {
+                    log.prerequisites.note(step.at, (conn.initiator, body.api_key()), true);
                 }
                 _ => {}
             },
@@ -59,11 +66,15 @@ impl Observer {
 
     #[cold]
     fn note_proxied(&mut self, now: Time) {
-        let seen = self.outside.external.as_ref().map(|checks| std::mem::take(&mut checks.borrow_mut().produces));
+        let Some(mut checks) = self.outside.external.as_ref().map(|checks| checks.borrow_mut()) else { return };
+        let (seen, others) = (std::mem::take(&mut checks.produces), std::mem::take(&mut checks.prerequisites));
         let (Some(events), Some(real)) = (&mut self.records.events, &self.outside.real) else { return };
-        for (at, proxied) in seen.into_iter().flatten() {
-            let ago = real.now().saturating_sub(at).as_nanos() as u64;
-            events.produces.proxied(Time(now.0.saturating_sub(ago)), proxied, self.checks.invariants.truth().names());
+        let time = |at| Time(now.0.saturating_sub(real.now().saturating_sub(at).as_nanos() as u64));
+        for (at, key, is_response) in others {
+            events.produces.prerequisites.note(time(at), key, is_response);
+        }
+        for (at, proxied) in seen {
+            events.produces.proxied(time(at), proxied, self.checks.invariants.truth().names());
             self.checks.objectives.iter().for_each(|objectives| events.produces.forget(now, objectives));
         }
     }
