@@ -308,6 +308,21 @@ impl RunFolder {
         crate::data::lines(&self.path.join("observations.jsonl"), Vec::push)
     }
 
+    /// Reads `faults.jsonl`.
+    #[doc(hidden)]
+    pub fn read_faults(&self) -> Result<Vec<crate::FaultRecord>, ReportError> {
+        crate::data::lines(&self.path.join("faults.jsonl"), Vec::push)
+    }
+
+    /// Reads `trace.bin`.
+    #[doc(hidden)]
+    pub fn read_trace(&self) -> Result<tribunal_sim::trace::Trace, ReportError> {
+        let path = self.path.join("trace.bin");
+        let bytes = crate::stored::read(&path).map_err(ReportError::io(&path))?;
+        tribunal_sim::trace::Trace::decode(&bytes)
+            .map_err(|error| ReportError::Corrupt { path, why: error.to_string() })
+    }
+
     /// Writes `output.jsonl`, in the order of `lines`.
     ///
     /// # Errors

@@ -462,7 +462,7 @@ impl DeterministicWorld {
             crate::processes::set_library_signatures(&plan, &mut trial);
         }
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
-        explanation::print_log(&lines, &self.options.shown.logs, how.until);
+        explanation::print_log(&lines, &self.options.shown, how).map_err(|error| error.to_string())?;
         answer.versions = known_bugs::versions(&plan, programs);
         answer
             .versions

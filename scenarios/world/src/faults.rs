@@ -301,6 +301,7 @@ impl Faults {
                 if let Task::Stop { node, stop, down, .. } = *turn
                     && self.is_producer_or_member(node) =>
             {
+                self.log.turn(kernel.now(), node, stop, down);
                 self.stop_client(kernel, node, stop);
                 self.keep_down(kernel, node, kernel.now() + down);
             }
@@ -324,6 +325,7 @@ impl Faults {
             }
             Task::Turn(turn) => self.perform(plan, kernel, *turn),
             Task::Stop { node, stop, down, truncation } => {
+                self.log.turn(kernel.now(), node, stop, down);
                 if let Some(truncation) = truncation {
                     self.upgrades.borrow_mut().entry(node).or_default().truncation = Some(truncation);
                 }

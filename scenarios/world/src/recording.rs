@@ -1,5 +1,6 @@
 //! Writes a run folder, and explains violations from the recorded observations.
 
+pub(crate) mod broker_log;
 pub(crate) mod explain;
 pub(crate) mod group_records;
 pub(crate) mod observation_log;

@@ -8,6 +8,7 @@ use tribunal_checker::PlantedBug;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
+use tribunal_world::internal::LoggedBroker;
 use tribunal_world::run::RunOptions;
 
 use super::clients::ClientArgs;
@@ -162,13 +163,13 @@ pub(crate) struct ReplayArgs {
     #[arg(long = "drop-fault", value_name = "N", value_parser = parse_count, help_heading = "Selection")]
     pub(crate) drop_faults: Vec<NonZeroUsize>,
     /// End the run at a time after the workload starts, such as 4.2s, or at the number of an event, as `diff` prints it;
-    /// a recording counts times from its start, and events as --log prints them
+    /// a recording counts times from its start, and events as --events prints them
     #[arg(long, value_name = "T|EVENT", value_parser = parse_until, help_heading = "Running")]
     pub(crate) until: Option<Until>,
-    /// Print what a broker did, event by event: broker2, or broker2=trace; may be given several times. For Kafka with
-    /// --deterministic, these are its log lines
+    /// Print what a broker did, at the times of a finding's steps: broker2, or broker2=trace with its messages and timers;
+    /// may be given several times. For Kafka with --deterministic, its log lines are among them
     #[arg(long = "log", value_name = "BROKER", value_parser = parse_log, help_heading = "Output")]
-    pub(crate) logs: Vec<u32>,
+    pub(crate) logs: Vec<LoggedBroker>,
     /// With --deterministic, print the stacks of all brokers, apps and client libraries at the time of --until
     #[arg(long, requires = "until", help_heading = "Output")]
     pub(crate) stacks: bool,
@@ -224,16 +225,17 @@ fn parse_until(text: &str) -> Result<Until, String> {
     }
 }
 
-fn parse_log(text: &str) -> Result<u32, String> {
-    let (who, level) = text.split_once('=').unwrap_or((text, "trace"));
-    if level != "trace" {
+fn parse_log(text: &str) -> Result<LoggedBroker, String> {
+    let (who, level) = text.split_once('=').map_or((text, None), |(who, level)| (who, Some(level)));
+    if let Some(level) = level.filter(|level| *level != "trace") {
         return Err(format!(
-            "there is no log `{level}`: the log of Tribunal's brokers is their trace, and Kafka cannot log more without changing the run. \
+            "there is no log `{level}`: `trace` is the only level, and Kafka cannot log more without changing the run. \
              For another run with more, set TRIBUNAL_JAVA_OPTS=-Dtribunal.log=DEBUG"
         ));
     }
-    let id = who.strip_prefix("broker").map_or(who, str::trim_start).parse();
-    id.map_err(|_| "a broker by its id, such as broker2".to_owned())
+    let id = who.strip_prefix("broker").or(who.strip_prefix('b')).map_or(who, str::trim_start).parse();
+    id.map(|id| LoggedBroker::new(id, level.is_some()))
+        .map_err(|_| "a broker or a controller by its node id, such as broker2".to_owned())
 }
 
 /// How runs are executed.

@@ -63,7 +63,12 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
             }
             MessageFormat::Human => {
                 let answer = String::from_iter(comparison.conclusions().iter().map(line_of));
-                print(&(answer + &settings(&comparison) + &figures(&comparison) + &terminal::notes(&notes)));
+                print(
+                    &(answer
+                        + &settings(&comparison)
+                        + &figures(&comparison)
+                        + &terminal::PrintedNotes::default().fold(&notes)),
+                );
             }
         }
         comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))

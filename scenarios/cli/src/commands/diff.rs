@@ -153,7 +153,7 @@ fn equal(a: &TraceEvent, b: &TraceEvent) -> bool {
 }
 
 /// An event as a line of text.
-pub(super) fn text(event: &TraceEvent, trace: &Trace) -> String {
+fn text(event: &TraceEvent, trace: &Trace) -> String {
     let label = |label: u16| trace.labels.get(usize::from(label)).map_or("?", String::as_str);
     let what = match event.kind {
         TraceKind::Crashed => "crashes".to_owned(),

@@ -9,6 +9,9 @@ use tribunal_reports::words::count;
 
 use super::output::{line_of, one_line};
 
+/// A summary has at most this many lines about excuses.
+const MOST_SHARES: usize = 4;
+
 #[derive(Serialize)]
 pub(super) struct Started {
     pub(super) r#type: &'static str,
@@ -129,8 +132,12 @@ pub(super) fn summary(record: &HuntRecord, single_faults: Option<String>) -> Str
     text
 }
 
-/// A line for each excuse that the hunt has used, with its share of the cases.
+/// A line for each excuse that the hunt has used, with its share of the cases. Many excuses are only named.
 pub(super) fn excused(shares: Vec<(&str, String)>) -> String {
+    if shares.len() > MOST_SHARES {
+        let names = Vec::from_iter(shares.iter().map(|(name, _)| *name)).join(", ");
+        return line_of(format!("  excused by {names}; the report has the share of each"));
+    }
     shares.into_iter().map(|(name, share)| line_of(format!("  excused by {name}: {share}"))).collect()
 }
 

@@ -3,6 +3,7 @@
 mod args;
 mod bench;
 mod bisect;
+mod broker_log;
 mod broker_settings;
 mod calibrate;
 mod check;

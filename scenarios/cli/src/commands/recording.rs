@@ -16,6 +16,7 @@ use tribunal_service::broker_reports::Reports;
 use tribunal_service::run::recording::FAULTS;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_service::transcript::{Origin, ReplayChecks};
+use tribunal_world::internal::LoggedBroker;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::{line_of, note, print_line};
@@ -27,7 +28,7 @@ use super::{Exit, complain, json, print, say_error};
 const SCENARIO: &str = "scenario.toml";
 const NOT_JUDGED: &str = "not checked: the cluster had data before the recording, or brokers elsewhere";
 const ROTATED: &str = "not checked: the recording has dropped its beginning";
-/// The length of a line of `--log`. Messages may have megabytes of records.
+/// The length of a line about an event. Messages may have megabytes of records.
 const LINE: usize = 400;
 
 /// The recording in a folder, or the one that a run's folder was made of, with the hash of that run.
@@ -181,9 +182,18 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     if args.events {
         return list(what, args).map_or_else(|unseen| unseen.say(output), |()| Exit::AllHeld);
     }
-    // The folder of a long recording is large, so it is written only for a report or where it is asked for.
-    let out = how.out.clone().or_else(|| (!how.no_report).then(usual_out));
-    match run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
+    // A recording has the contents of messages, so a traced broker's lines come from the replay itself.
+    let in_words = Vec::from_iter(args.logs.iter().copied().filter(|log| !is_traced(&args.logs, log.id as i32)));
+    // The folder of a long recording is large, so it is written only where it is needed.
+    let out = how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty()).then(usual_out));
+    let ran = run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report, output });
+    let ran = ran.and_then(|(replayed, took)| {
+        if let Some(folder) = &replayed.folder {
+            super::broker_log::print(&RunFolder::open(folder)?, &in_words, f64::INFINITY, output)?;
+        }
+        Ok((replayed, took))
+    });
+    match ran {
         Ok((replayed, _))
             if args.until.is_none()
                 && !replayed.is_partial()
@@ -218,7 +228,7 @@ pub(super) fn as_run(what: &Path, output: OutputArgs) -> Result<PathBuf, Exit> {
     if !Replay::is_in(what) {
         return Ok(what.to_owned());
     }
-    let asked = Asked { what, until: None, logs: &[], out: Some(usual_out()), report: false };
+    let asked = Asked { what, until: None, logs: &[], out: Some(usual_out()), report: false, output };
     run(&asked).map(|(replayed, _)| replayed.folder.unwrap_or_default()).map_err(|unseen| unseen.say(output))
 }
 
@@ -230,10 +240,11 @@ fn usual_out() -> PathBuf {
 struct Asked<'a> {
     what: &'a Path,
     until: Option<Until>,
-    logs: &'a [u32],
+    logs: &'a [LoggedBroker],
     /// The folder for the folder of the run. `None` writes none.
     out: Option<PathBuf>,
     report: bool,
+    output: OutputArgs,
 }
 
 enum Unseen {
@@ -271,8 +282,8 @@ impl Unseen {
 }
 
 /// Opens a recording, which must have the brokers of `--log`. Returns it with their ids.
-fn open(what: &Path, logs: &[u32]) -> Result<(Replay, Vec<i32>), Unseen> {
-    let logs: Vec<i32> = logs.iter().map(|id| *id as i32).collect();
+fn open(what: &Path, logs: &[LoggedBroker]) -> Result<(Replay, Vec<i32>), Unseen> {
+    let logs: Vec<i32> = logs.iter().map(|log| log.id as i32).collect();
     let replay = Replay::open(what, None, &[])?;
     let brokers = replay.brokers();
     if let Some(id) = logs.iter().find(|id| !brokers.contains(id)) {
@@ -287,17 +298,8 @@ fn list(what: &Path, args: &ReplayArgs) -> Result<(), Unseen> {
     let (replay, logs) = open(what, &args.logs)?;
     let began = replay.began();
     Ok(replay.list(|step| {
-        let after = step.at.since(began);
-        match args.how.output.message_format {
-            _ if !logs.is_empty() && !logs.contains(&step.broker) => {}
-            MessageFormat::Human => log(step.broker, step.event, after, &step.told),
-            MessageFormat::Json => json::print(&serde_json::json!({
-                "type": "event",
-                "event": step.event,
-                "seconds": after.as_secs_f64(),
-                "broker": step.broker,
-                "text": step.told.concat(),
-            })),
+        if logs.is_empty() || logs.contains(&step.broker) {
+            log(step.broker, step.event, step.at.since(began), &step.told, args.how.output);
         }
         goes_on(args.until, &step, began)
     })?)
@@ -333,13 +335,15 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
             Ok(Some(step)) => step,
             Ok(None) => break,
             Err(RecordingError::Different(difference)) => {
-                log(difference.broker, difference.event, difference.after, &difference.told);
+                log(difference.broker, difference.event, difference.after, &difference.told, args.output);
                 return Err(RecordingError::Different(difference).into());
             }
             Err(error) => return Err(error.into()),
         };
         (events, last) = (events + 1, step.at);
-        log(step.broker, step.event, step.at.since(began), &step.told);
+        if is_traced(args.logs, step.broker) {
+            log(step.broker, step.event, step.at.since(began), &step.told, args.output);
+        }
         if !goes_on(args.until, &step, began) {
             break;
         }
@@ -399,9 +403,19 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     Ok((replayed, started.elapsed().as_secs_f64()))
 }
 
-/// Prints what a broker did at an event.
-fn log(broker: i32, event: u64, after: Span, told: &[String]) {
-    let seconds = after.as_nanos() as f64 / 1e9;
+fn is_traced(logs: &[LoggedBroker], broker: i32) -> bool {
+    logs.iter().any(|log| log.id as i32 == broker && log.is_traced)
+}
+
+/// Prints an event of a broker and its effects.
+fn log(broker: i32, event: u64, after: Span, told: &[String], output: OutputArgs) {
+    let seconds = after.as_secs_f64();
+    if output.message_format == MessageFormat::Json && !told.is_empty() {
+        let text = told.join("\n");
+        return json::print(
+            &serde_json::json!({ "type": "event", "event": event, "seconds": seconds, "broker": broker, "text": text }),
+        );
+    }
     for (place, line) in told.iter().enumerate() {
         let end = line.char_indices().nth(LINE).map_or(line.len(), |(end, _)| end);
         let (line, more) = (&line[..end], if end < line.len() { " …" } else { "" });

@@ -5,13 +5,12 @@ use std::path::Path;
 use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_sim::trace::{Trace, TraceEvent};
 use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, probe_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
 use super::output::print_line;
 use super::worlds::Chosen;
-use super::{Exit, all, check, collect_as_given, complain, diff, other_build, recording, say_error, select};
+use super::{Exit, all, check, collect_as_given, complain, other_build, recording, say_error, select};
 
 pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, world) = (args.how.output, chosen.world());
@@ -45,8 +44,8 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         return complain(&select::Wrong::Usage(why), output);
     }
     match select::script(&args.what) {
-        Ok(Some(_)) if args.until.is_some() || !args.logs.is_empty() => {
-            let why = "a counterexample of `check` is followed to its end: no --until, no --log";
+        Ok(Some(_)) if args.until.is_some() => {
+            let why = "a counterexample of `check` is followed to its end: leave out --until";
             return complain(&select::Wrong::Usage(why.into()), output);
         }
         Ok(Some(script)) => {
@@ -76,7 +75,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         own.with(|options| {
             options.shown.replayed = Replayed::read(&args.what);
             options.shown.has_output = output.message_format == MessageFormat::Human;
-            options.shown.logs = of_processes.map(|_| args.logs.clone()).unwrap_or_default();
+            options.shown.logs = of_processes.map(|_| args.logs.iter().map(|log| log.id).collect()).unwrap_or_default();
         })
     });
     let world = showing.as_ref().map(|own| own as &dyn World).or(world);
@@ -116,7 +115,7 @@ impl From<ReportError> for Unseen {
 /// Requires that every `--log` names a broker of the plan.
 fn check_logs(args: &ReplayArgs, request: RunRequest) -> Result<RunRequest, select::Wrong> {
     let brokers = request.subject.plan().cluster.nodes();
-    match args.logs.iter().find(|id| !(1..=brokers).contains(id)) {
+    match args.logs.iter().map(|log| log.id).find(|id| !(1..=brokers).contains(id)) {
         Some(id) => Err(select::Wrong::Usage(format!("there is no broker {id}: the plan has 1 to {brokers}"))),
         None => Ok(request),
     }
@@ -134,7 +133,7 @@ fn in_part(
     let plan = request.subject.plan();
     let how = How { bugs: &options.bugs, folder: Some(&folder), ..How::default() };
     probe_caught(world, &plan, &how)?;
-    let trace = read(&path)?;
+    let trace = folder.read_trace()?;
     let zero = folder.read_run()?.zero_ns;
     let until = match args.until {
         None => u64::MAX,
@@ -155,10 +154,9 @@ fn in_part(
         }
     };
     let of_processes = deterministic.filter(|own| own.brokers().is_some());
-    for event in
-        trace.events.iter().filter(|event| of_processes.is_none() && event.at.0 <= until && is_of(event, &args.logs))
-    {
-        print_line(diff::text(event, &trace));
+    if of_processes.is_none() {
+        let until_s = (i128::from(until) - i128::from(zero)) as f64 / 1e9;
+        super::broker_log::print(&folder, &args.logs, until_s, args.how.output)?;
     }
     if args.until.is_some() {
         // A part of a run has another trace hash than the whole run, so there is nothing to compare it with.
@@ -180,15 +178,4 @@ fn inspect(args: &ReplayArgs, request: &RunRequest, options: &RunOptions, world:
         super::note("note: Tribunal's brokers have threads and files only with --world processes".to_owned());
     }
     None
-}
-
-fn is_of(event: &TraceEvent, brokers: &[u32]) -> bool {
-    event.kind.is_event() && brokers.contains(&event.node.0)
-}
-
-fn read(folder: &Path) -> Result<Trace, Unseen> {
-    let path = folder.join("trace.bin");
-    let corrupt = |why: String| Unseen::Failed(ReportError::Corrupt { path: path.clone(), why }.into());
-    let bytes = tribunal_reports::stored::read(&path).map_err(|error| corrupt(error.to_string()))?;
-    Trace::decode(&bytes).map_err(|error| corrupt(error.to_string()))
 }

@@ -108,7 +108,7 @@ fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Ex
     bar.finish_and_clear();
     let page = outcome.comparison.write(&request.out, ReportOptions { png: args.png })?;
     match args.output.message_format {
-        MessageFormat::Human => print(&(shown(&outcome) + &super::terminal::notes(&notes))),
+        MessageFormat::Human => print(&(shown(&outcome) + &super::terminal::PrintedNotes::default().fold(&notes))),
         MessageFormat::Json => {
             outcome.comparison.groups.iter().for_each(|group| record(&outcome, group));
             notes

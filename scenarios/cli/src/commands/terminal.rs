@@ -1,5 +1,7 @@
 //! The text of runs on a terminal.
 
+mod folding;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -10,6 +12,7 @@ use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ClientError, ExcuseRecord, PropertyRecord, RunFolder, SeedFigures, thousands};
 use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation, findings_text};
 
+pub(super) use self::folding::PrintedNotes;
 use super::output::{line_of, one_line, print_raw};
 
 /// Prints a line for the passing runs of each scenario. Failures are printed in full.
@@ -21,6 +24,7 @@ pub struct TerminalReporter {
     many: bool,
     /// By the path of each scenario, because scenarios take turns.
     scenarios: BTreeMap<String, Gathered>,
+    printed: PrintedNotes,
 }
 
 /// What is printed once for all runs of a scenario.
@@ -34,8 +38,8 @@ struct Gathered {
     excused: Vec<ExcuseRecord>,
     errors: Vec<ClientError>,
     is_inconclusive: bool,
-    /// The text of the first run that has passed, the first long wait, and each violation that the scenario allows.
-    first: Option<String>,
+    /// The first run that has passed, the first long wait, and each violation that the scenario allows.
+    first: Option<(RunOutcome, Answer)>,
     outage: String,
     allowed: Vec<Violation>,
     passed: u64,
@@ -48,7 +52,13 @@ const LONG_WAIT: f64 = 5.0;
 impl TerminalReporter {
     /// A reporter with or without colours. It shows progress if standard error is a terminal.
     pub fn new(colour: bool) -> TerminalReporter {
-        TerminalReporter { colour, bar: ProgressBar::hidden(), many: false, scenarios: BTreeMap::new() }
+        TerminalReporter {
+            colour,
+            bar: ProgressBar::hidden(),
+            many: false,
+            scenarios: BTreeMap::new(),
+            printed: PrintedNotes::default(),
+        }
     }
 
     /// Prints lines, with the verdict that they begin with in colour.
@@ -56,6 +66,11 @@ impl TerminalReporter {
         let text = lines(text);
         let (word, rest) = text.split_at(text.find(' ').unwrap_or(0));
         self.bar.suspend(|| print_raw(&(self.paint(word) + rest)));
+    }
+
+    fn say_run(&mut self, run: &RunOutcome, answer: &Answer) {
+        let notes = self.printed.fold(answer.cautions.iter().chain(&run.notes));
+        self.say(&text_with_notes(run, answer, word(run.verdict), &notes));
     }
 
     fn paint(&self, word: &str) -> String {
@@ -96,7 +111,7 @@ impl Reporter for TerminalReporter {
         if self.many && run.verdict == Verdict::Held {
             self.bar.set_message(one_line(&run.scenario));
             own.properties += &properties(run);
-            own.first.get_or_insert_with(|| run_text(run, &answer, word(run.verdict)));
+            own.first.get_or_insert_with(|| (run.clone(), answer.clone()));
             if own.outage.is_empty() {
                 own.outage = long_wait(run, &answer).replacen("  ", &format!("  seed {:#x}: ", run.seed), 1);
             }
@@ -120,14 +135,14 @@ impl Reporter for TerminalReporter {
             }
             return;
         }
-        self.say(&run_text(run, &answer, word(run.verdict)));
+        self.say_run(run, &answer);
     }
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
         let own = self.scenarios.remove(&scenario.path).unwrap_or_default();
         let figures: String = own.figures.lines().iter().map(|line| format!("  {line}\n")).collect();
-        if let Some(only) = own.first.filter(|_| scenario.runs == 1) {
-            self.say(&only);
+        if let Some((run, answer)) = own.first.filter(|_| scenario.runs == 1) {
+            self.say_run(&run, &answer);
         } else if own.passed > 0
             && scenario.violated == 0
             && scenario.is_whole()
@@ -140,7 +155,8 @@ impl Reporter for TerminalReporter {
                 &scenario.scenario,
             );
             let what = counted(scenario.operations, scenario.faults, scenario.trace_hash);
-            let (seeds, notes) = (count(scenario.runs, "seed"), notes(own.cautions.iter().chain(&own.notes.lines())));
+            let (seeds, notes) =
+                (count(scenario.runs, "seed"), self.printed.fold(own.cautions.iter().chain(&own.notes.lines())));
             let mut totals = Answer::default();
             (totals.errors, totals.excused) = (own.errors, own.excused);
             let notes = errors_and_excuses(&totals) + &notes;
@@ -149,7 +165,8 @@ impl Reporter for TerminalReporter {
                 + if own.identical == scenario.runs { " · identical" } else { "" };
             self.say(&format!("{head} {seeds}   {what}{shown}\n{figures}{notes}{}{}", own.outage, own.properties));
         } else if scenario.runs > 1 && !figures.is_empty() {
-            let notes = notes(own.cautions.iter().chain(&own.notes.lines()).filter(|_| scenario.violated == 0));
+            let notes =
+                self.printed.fold(own.cautions.iter().chain(&own.notes.lines()).filter(|_| scenario.violated == 0));
             self.say(&format!("{} {}{notes}", one_line(&scenario.scenario), figures.trim_start()));
         }
         if !scenario.is_whole() {
@@ -199,13 +216,17 @@ fn errors_and_excuses(answer: &Answer) -> String {
     lines.map(|line| line_of(format!("  {line}"))).collect()
 }
 
-/// The text of a run.
+/// The text of a run, with all its notes.
 pub(super) fn run_text(run: &RunOutcome, answer: &Answer, word: &str) -> String {
+    text_with_notes(run, answer, word, &notes(answer.cautions.iter().chain(&run.notes)))
+}
+
+fn text_with_notes(run: &RunOutcome, answer: &Answer, word: &str, notes: &str) -> String {
     let head = format!("{} seed {:#x}", head(word, run.wall, run.simulated, &run.scenario), run.seed);
     let counted = counted(run.operations, run.faults, run.trace_hash);
     let identical = if run.identical { " · identical" } else { "" };
     let figures = answer.figures.as_ref().map_or(String::new(), |figures| format!("  {}\n", figures.line()));
-    let notes = figures + &errors_and_excuses(answer) + &notes(answer.cautions.iter().chain(&run.notes));
+    let notes = figures + &errors_and_excuses(answer) + notes;
     let mut text = match run.verdict {
         Verdict::Held => {
             let (expected, allowed) = (named("expected", &run.expected), named("allowed", &run.allowed));
@@ -270,8 +291,9 @@ pub(super) fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
     for hint in &scenario.hints {
         text += &line_of(format!("  help: {hint}"));
     }
-    for kind in &scenario.never_reached {
-        text += &format!("  never reached: {}\n", kind.name());
+    if !scenario.never_reached.is_empty() {
+        let names = Vec::from_iter(scenario.never_reached.iter().map(|kind| kind.name()));
+        text += &format!("  never reached: {}\n", names.join(", "));
     }
     text + &line_of(format!("  at {}", scenario.path))
 }

@@ -6,15 +6,15 @@ use std::path::Path;
 use std::rc::Rc;
 
 use tribunal_common::Bug;
-use tribunal_contract::{NodeId, SortedSet, Span};
+use tribunal_contract::{NodeId, SortedSet, Span, StableSort};
 use tribunal_hosts::{Echo, Inspector, Mark, Moment, Role, Stacks, stacks};
 use tribunal_language::internal::Plan;
 use tribunal_language::text::one_line;
 use tribunal_model::PropertyKind;
 use tribunal_reports::{Finding, OutputLine, ReportError};
-use tribunal_world::internal::{How, Trial};
+use tribunal_world::internal::{How, LogLine, LoggedBroker, Trial, broker_log};
 
-use super::{DeterministicWorld, Inspection, Ran, date_of_input, known_bugs};
+use super::{DeterministicWorld, Inspection, Ran, Shown, date_of_input, known_bugs};
 
 /// The file of a run's folder with all stacks that were taken.
 const STACKS: &str = "stacks.txt";
@@ -42,22 +42,22 @@ fn period(finding: &Finding, trial: &Trial) -> RangeInclusive<f64> {
     finding.steps.first().map_or(0.0, |step| step.time_s)..=ends.fold(0.0, f64::max) + AFTERMATH
 }
 
-/// Prints the lines of some brokers up to the run's early end.
-pub(super) fn print_log(lines: &[OutputLine], brokers: &[u32], until: Option<Span>) {
-    let names = Vec::from_iter(brokers.iter().map(|id| Role::Broker(NodeId(*id)).to_string()));
-    for line in lines
-        .iter()
-        .filter(|line| names.contains(&line.process) && until.is_none_or(|end| line.time_s <= end.as_secs_f64()))
-    {
+/// Prints the output of some brokers up to the run's early end, between their faults and what the run has observed of them.
+pub(super) fn print_log(output: &[OutputLine], shown: &Shown, how: &How<'_>) -> Result<(), ReportError> {
+    let Some(folder) = how.folder.filter(|_| !shown.logs.is_empty()) else { return Ok(()) };
+    let mut lines =
+        broker_log(folder, &Vec::from_iter(shown.logs.iter().map(|id| LoggedBroker::new(*id, false))), true)?;
+    let names = Vec::from_iter(shown.logs.iter().map(|id| Role::Broker(NodeId(*id)).to_string()));
+    lines.extend(output.iter().filter(|line| names.contains(&line.process)).map(|line| {
+        LogLine::new(line.time_s, line.process.clone(), format!("logs: {}", line.text.replace('\t', "    ")))
+    }));
+    lines.stable_sort_by(|a, b| a.time_s.total_cmp(&b.time_s));
+    for line in lines.iter().filter(|line| how.until.is_none_or(|end| line.time_s <= end.as_secs_f64())) {
+        let text = if shown.has_output { one_line(line) } else { serde_json::json!(line).to_string() };
         // A closed pipe of ours must not change the verdict.
-        _ = writeln!(
-            std::io::stdout(),
-            "{:>9.3} s  {}  {}",
-            line.time_s,
-            line.process,
-            one_line(line.text.replace('\t', "    "))
-        );
+        _ = writeln!(std::io::stdout(), "{text}");
     }
+    Ok(())
 }
 
 impl DeterministicWorld {

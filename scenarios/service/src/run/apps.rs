@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use tribunal_hosts::process::Process;
 use tribunal_hosts::{Launch, Mark, Programs, Role, clock};
 use tribunal_language::live::App;
-use tribunal_world::external;
+use tribunal_world::external::{self, AppChange};
 
 use super::places::Places;
 use crate::app_faults::means;
@@ -32,6 +32,8 @@ pub(crate) struct Apps {
     pub(crate) places: Rc<RefCell<Places>>,
     /// The number of times that an instance was added, signalled, started or resumed, or was seen to have ended.
     changes: u64,
+    /// The stops and starts that the run has not been told yet.
+    pub(crate) untold: Vec<(Instant, String, AppChange)>,
 }
 
 pub(crate) struct Instance {
@@ -178,6 +180,7 @@ impl Apps {
                     }
                 };
                 self.has_any_failed |= failure.is_some();
+                self.untold.extend(failure.is_some().then(|| (now, name.clone(), AppChange::Failed)));
                 self.places.borrow_mut().see_exit(&instance.app.name);
                 (instance.process, self.changes) = (None, self.changes + 1);
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
@@ -197,6 +200,7 @@ impl Apps {
                     if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
                         Places::watch(&self.places, simulated, name);
                     }
+                    self.untold.extend((instance.starts > 0).then(|| (now, name.clone(), AppChange::Running)));
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     (instance.starts, self.changes) = (instance.starts + 1, self.changes + 1);
                     instance.is_ready.set(false);
@@ -204,6 +208,7 @@ impl Apps {
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
                     self.changes += 1;
+                    self.untold.push((now, name.clone(), AppChange::Running));
                     (instance.state, instance.runs_since) = (State::Running, now);
                 }
                 _ => {}
@@ -316,6 +321,8 @@ impl Apps {
                 external::Signal::Pause => process.signal(Signal::STOP),
                 external::Signal::Terminate => process.terminate(TERM_WITHIN),
             });
+            self.untold
+                .extend(instance.process.is_some().then(|| (now, instance.name.clone(), AppChange::Signalled(signal))));
             names.push(instance.name.clone());
         }
         (!names.is_empty()).then(|| format!("app {}", names.join(", ")))

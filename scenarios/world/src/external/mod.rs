@@ -29,7 +29,7 @@ use tribunal_sim::Fault;
 
 pub use self::drivers::{DrivenClient, LibraryEvidence, LibraryIncident, Work, driven_clients, driver_refusal};
 pub use self::processes::{HostChange, Nodes, ProcessControl, Processes, SharedLinks};
-pub use self::program::{Program, Serving, Signal, aimed_at_app};
+pub use self::program::{AppChange, Program, Serving, Signal, aimed_at_app};
 pub use self::schemas::LoadedSchema;
 pub(crate) use self::support::{is_checked, is_observed, notes};
 pub use crate::apps::calls::{ClientCall, Content};

@@ -40,6 +40,19 @@ impl Serving {
     }
 }
 
+/// What has happened to an instance of an app.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AppChange {
+    /// It has ended with an error, without a signal.
+    Failed,
+    /// It has started again, or its pause has ended.
+    Running,
+    /// It has got a signal.
+    Signalled(Signal),
+}
+
 /// What a fault does to a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {

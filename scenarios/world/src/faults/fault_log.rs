@@ -1,8 +1,8 @@
 //! The log of the faults of a run for its report: which nodes each fault struck, and from when until when. Logging
 //! never changes a run.
 
-use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Action, After, KafkaAction, Plan};
+use tribunal_contract::{NodeId, Span, Time};
+use tribunal_language::internal::{Action, After, KafkaAction, Plan, Stop};
 
 use crate::faults::weakening::Weakening;
 use crate::run::Struck;
@@ -26,6 +26,10 @@ pub(crate) struct Happened {
     pub(crate) spared: Vec<NodeId>,
     /// Those of `nodes` to which it did less than it says.
     pub(crate) weakened: Vec<(NodeId, Weakening)>,
+    /// Its stops, if it makes them after its beginning, as a rolling restart does.
+    pub(crate) turns: Vec<Turn>,
+    /// The time and the instance of each stop in the rolling restart of an app.
+    pub(crate) app_turns: Vec<(Time, String)>,
     /// Whether it is a reassignment, or the new creation of a topic, that was left out.
     pub(crate) moves_nothing: bool,
     /// For a fault of an app: the processes that it has signalled, if any ran.
@@ -38,7 +42,23 @@ pub(crate) struct Happened {
     pub(crate) due: u32,
 }
 
+/// One stop in a series.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Turn {
+    pub(crate) at: Time,
+    pub(crate) node: NodeId,
+    pub(crate) stop: Stop,
+    pub(crate) down: Span,
+    /// What happened in place of `stop`.
+    pub(crate) weakened: Option<Weakening>,
+}
+
 impl Happened {
+    /// Whether the protection of data has turned it into a pause, for all of its nodes.
+    pub(crate) fn has_only_paused(&self) -> bool {
+        !self.nodes.is_empty() && self.nodes.iter().all(|node| self.weakened.contains(&(*node, Weakening::Paused)))
+    }
+
     /// Whether it has two sides, with one of these nodes on each.
     pub(crate) fn joins(&self, a: NodeId, b: NodeId) -> bool {
         matches!(&self.meant[..], [one, other] if one.contains(&a) && other.contains(&b) || one.contains(&b) && other.contains(&a))
@@ -72,6 +92,8 @@ impl FaultLog {
             nodes: Vec::new(),
             spared: Vec::new(),
             weakened: Vec::new(),
+            turns: Vec::new(),
+            app_turns: Vec::new(),
             moves_nothing: false,
             processes: None,
             hit_nothing: None,
@@ -120,6 +142,11 @@ impl FaultLog {
         }
     }
 
+    /// Notes that the current fault stops a node now.
+    pub(crate) fn turn(&mut self, at: Time, node: NodeId, stop: Stop, down: Span) {
+        self.current().into_iter().for_each(|fault| fault.turns.push(Turn { at, node, stop, down, weakened: None }));
+    }
+
     /// Notes that the current fault cut these links.
     pub(crate) fn cut(&mut self, links: &[(NodeId, NodeId)]) {
         self.current().into_iter().for_each(|fault| fault.links = links.to_vec());
@@ -140,6 +167,12 @@ impl FaultLog {
         if let Some(fault) = self.current() {
             fault.spared.retain(|spared| *spared != node);
             fault.weakened.push((node, how));
+            fault
+                .turns
+                .last_mut()
+                .filter(|turn| turn.node == node)
+                .into_iter()
+                .for_each(|turn| turn.weakened = Some(how));
         }
     }
 

@@ -71,6 +71,7 @@ impl Faults {
     }
 
     pub(super) fn stop_app(&mut self, kernel: &mut SimKernel, instance: &str, signal: Signal, down: Span) {
+        self.log.current().into_iter().for_each(|fault| fault.app_turns.push((kernel.now(), instance.to_owned())));
         self.program.iter().for_each(|program| _ = program.signal(instance, signal, After::Span(down)));
         self.schedule(kernel, kernel.now() + down, Task::AppReturns);
     }

@@ -5,7 +5,6 @@ use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::internal::{Action, AtMost, Group, Producer, Protocol};
 use tribunal_protocol::ErrorCode;
 use tribunal_reports::words::count;
-use tribunal_sim::Lifecycle;
 
 use super::events::{Event, What};
 use super::harm::Class;
@@ -29,7 +28,8 @@ impl Facts<'_> {
         for event in self.events.all.iter().filter(|event| (from..=one.to).contains(&event.at)) {
             match &event.what {
                 What::Changed(states)
-                    if Some(states[0].partition) == one.partition || self.holds_offsets(states[0].partition, one) =>
+                    if Some(states[0].partition) == one.partition
+                        || one.class.is_wait() && self.has_offsets_of(states[0].partition, one) =>
                 {
                     steps.extend(
                         self.new_leader(event.at, states, one, with_epochs)
@@ -53,9 +53,7 @@ impl Facts<'_> {
                     );
                 }
                 What::Observed(obs) => steps.extend(self.reaction(event, obs, one)),
-                What::Process(change) => {
-                    steps.extend(self.process(event, *change, one).into_iter().chain(self.quorum_step(event.at, one)));
-                }
+                What::Process => steps.extend(self.quorum_step(event.at, one)),
             }
         }
     }
@@ -86,47 +84,11 @@ impl Facts<'_> {
         all.skip(bound.count as usize).take(3).map(|step| Candidate { weight: Essential, ..step }).collect()
     }
 
-    /// Whether a partition is that of `__consumer_offsets` for a group that waits.
-    fn holds_offsets(&self, id: TopicIdPartition, one: &Scoped<'_>) -> bool {
+    /// Whether a partition is that of `__consumer_offsets` for a violation's group.
+    pub(super) fn has_offsets_of(&self, id: TopicIdPartition, one: &Scoped<'_>) -> bool {
         let count = self.plan.cluster.offsets_partitions as i32;
         let is_own = |group: &Group| tribunal_core::partition_of(&group.group, count) == id.partition;
-        one.class.is_wait() && self.names.of_topic(id) == Some(OFFSETS) && one.group.is_some_and(is_own)
-    }
-
-    /// A start, or a stop that no fault of the finding tells.
-    fn process(&self, &Event { at, node, .. }: &Event, change: Lifecycle, one: &Scoped<'_>) -> Option<Candidate> {
-        let mut own =
-            one.faults.iter().map(|place| &self.faults[*place]).filter(|fault| fault.nodes.contains(&node)).peekable();
-        let weight = match own.peek() {
-            // The return of a node is what ends many waits.
-            Some(fault) if one.class.is_wait() && fault.ended == Some(at) => Essential,
-            Some(fault)
-                if matches!(change, Lifecycle::Halted(_)) || !one.class.is_wait() && fault.ended != Some(at) =>
-            {
-                Minor
-            }
-            Some(_) => Useful,
-            None => self.involves(one, node).then_some(Minor)?,
-        };
-        let is_told = own.any(|fault| {
-            let stops = matches!(self.plan.faults[fault.fault].action, Action::Crash { .. } | Action::Shutdown { .. });
-            stops && fault.began <= at && fault.ended.is_none_or(|ended| at <= ended)
-        });
-        let (singular, plural) = match change {
-            Lifecycle::Started(1..) => ("starts again", "start again"),
-            Lifecycle::Started(0) => return None,
-            _ if is_told => return None,
-            Lifecycle::Crashed => ("crashes", "crash"),
-            Lifecycle::Halted(_) => ("stops", "stop"),
-            Lifecycle::PowerLost => ("loses power", "lose power"),
-        };
-        let is_alike = |other: &&Event| other.at == at && matches!(other.what, What::Process(own) if own == change);
-        let nodes = Vec::from_iter(self.events.all.iter().filter(is_alike).map(|other| other.node));
-        Some(Candidate::new(
-            at,
-            weight,
-            format!("{} {}", self.nodes(&nodes), if nodes.len() == 1 { singular } else { plural }),
-        ))
+        self.names.of_topic(id) == Some(OFFSETS) && one.group.is_some_and(is_own)
     }
 
     fn new_leader(
@@ -282,15 +244,6 @@ impl Facts<'_> {
         let is_own = |name: &str| one.group.is_some_and(|group| group.group == name);
         let weight = match obs {
             Obs::BrokerFenced { broker, .. } => return self.fenced(at, *broker, one),
-            Obs::ControlledShutdown { broker, .. }
-                if one.class.is_wait() && self.involves(one, NodeId(*broker as u32)) =>
-            {
-                let mut actions = one.faults.iter().map(|place| &self.plan.faults[self.faults[*place].fault].action);
-                let is_untold =
-                    actions.any(|action| matches!(action, Action::RestartLoop(_) | Action::RollingRestart(_)));
-                let text = format!("{} begins a controlled shutdown", self.names.of_broker(*broker));
-                return is_untold.then(|| Candidate::new(super::just_before(at), Useful, text));
-            }
             Obs::RebalanceStarted { group, .. } | Obs::GenerationStarted { group, .. } if is_own(group) => {
                 if one.class.is_wait() {
                     return self.rebalance(at, obs, one);

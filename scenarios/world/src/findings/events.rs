@@ -6,6 +6,7 @@ use tribunal_sim::Lifecycle;
 
 use super::client_work::ClientWork;
 use super::produce_log::ProduceLog;
+use crate::external::AppChange;
 
 /// A client's repeated error is noted once in this time.
 const ERROR_INTERVAL: Span = Span::from_secs(1);
@@ -20,7 +21,8 @@ pub(super) enum What {
     /// A partition's state before and after a change.
     Changed(Box<[PartitionState; 2]>),
     Observed(Obs),
-    Process(Lifecycle),
+    /// A process has started or stopped.
+    Process,
 }
 
 #[derive(Default)]
@@ -28,6 +30,8 @@ pub(crate) struct Events {
     pub(super) all: Vec<Event>,
     pub(super) work: ClientWork,
     pub(crate) produces: ProduceLog,
+    /// The stops and starts of the instances of apps.
+    pub(crate) apps: Vec<(Time, String, AppChange)>,
     /// The starts and stops among `all`.
     pub(super) lifecycles: Vec<(Time, NodeId, Lifecycle)>,
     /// Every broker reports each record of the metadata log, and again after a restart.
@@ -84,7 +88,7 @@ impl Events {
     pub(crate) fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
         self.work.end_poll(at, node);
         self.lifecycles.push((at, node, change));
-        self.all.push(Event { at, node, what: What::Process(change) });
+        self.all.push(Event { at, node, what: What::Process });
     }
 
     pub(super) fn observations(&self) -> impl DoubleEndedIterator<Item = (Time, NodeId, &Obs)> {

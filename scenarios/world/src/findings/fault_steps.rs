@@ -11,7 +11,9 @@ use super::remedy::Setting;
 use super::steps::{Candidate, Weight};
 use super::{Facts, Scoped};
 use crate::faults::fault_log::Happened;
-use crate::faults::weakening::Weakening;
+
+/// Follows `loses power`.
+pub(super) const UNFLUSHED: &str = ", and with it the writes that were not flushed";
 
 impl Facts<'_> {
     /// Adds the beginning of a fault, and its end if that is by `until`.
@@ -24,30 +26,36 @@ impl Facts<'_> {
         steps: &mut Vec<Candidate>,
     ) {
         let action = &self.plan.faults[fault.fault].action;
-        let loses_cache = matches!(action, Action::Crash { what: Crash { power: Power::Lost, .. }, .. });
-        let setting = (loses_cache && one.class == Class::Loss).then_some(Setting::Flush);
         // Without its fault, a later step would have no cause.
         let weight = if one.class == Class::Loss && matches!(action, Action::AlterTopic(_) | Action::Request(_)) {
             Weight::Essential
         } else {
             weight
         };
-        let text = self.beginning(fault, action, one);
-        steps.push(Candidate { line: self.line(fault), setting, ..Candidate::new(fault.began, weight, text) });
+        steps.push(self.fault_step(fault, weight, one));
         steps.extend(self.quorum_step(fault.began, one));
         let who = self.nodes(&fault.nodes);
         let end = match action {
+            _ if fault.has_only_paused() => return,
             Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. } => {
                 format!("the disk of {who} works again")
             }
             Action::Partition { .. } => "the network heals".to_owned(),
-            Action::Pause { .. } => format!("the pause of {who} ends"),
             Action::SlowLink { .. } => "the link is fast again".to_owned(),
             _ => return,
         };
         steps.extend(fault.ended.filter(|ended| *ended <= until).map(|ended| {
             Candidate::new(ended, if weight == Weight::Essential { Weight::Useful } else { Weight::Minor }, end)
         }));
+    }
+
+    /// The beginning of a fault.
+    pub(super) fn fault_step(&self, fault: &Happened, weight: Weight, one: &Scoped<'_>) -> Candidate {
+        let action = &self.plan.faults[fault.fault].action;
+        let loses_cache = matches!(action, Action::Crash { what: Crash { power: Power::Lost, .. }, .. });
+        let setting = (loses_cache && one.class == Class::Loss).then_some(Setting::Flush);
+        let step = Candidate::new(fault.began, weight, self.beginning(fault, action, one));
+        Candidate { is_fault: true, line: self.line(fault), setting, ..step }
     }
 
     fn beginning(&self, fault: &Happened, action: &Action, one: &Scoped<'_>) -> String {
@@ -71,8 +79,14 @@ impl Facts<'_> {
             Action::Clock(clock) if clock.offset.0 == 0 => format!("the clock of {who} begins to drift"),
             Action::Clock(clock) => format!("the clock of {who} jumps by {:+} ms", clock.offset.0 / 1_000_000),
             Action::Corrupt(_) => format!("bytes on the disk of {who} become corrupt"),
-            Action::Crash { .. } if has_only_paused(fault) => {
-                does("pauses in place of a crash", "pause in place of a crash")
+            Action::Crash { .. } if fault.has_only_paused() => {
+                format!("{} in place of a crash", does("pauses", "pause"))
+            }
+            Action::FullDisk { .. } if fault.has_only_paused() => {
+                format!("{} in place of a full disk", does("pauses", "pause"))
+            }
+            Action::Shutdown { .. } if fault.has_only_paused() => {
+                format!("{} in place of a shutdown", does("pauses", "pause"))
             }
             Action::Crash { what, .. } => {
                 let stop = if what.power == Power::Lost {
@@ -82,9 +96,7 @@ impl Facts<'_> {
                 };
                 let disk = match what.disk {
                     _ if fault.weakened.len() == fault.nodes.len() => "",
-                    DiskLoss::Kept if what.power == Power::Lost && !one.class.is_wait() => {
-                        ", and with it the writes that were not flushed"
-                    }
+                    DiskLoss::Kept if what.power == Power::Lost && !one.class.is_wait() => UNFLUSHED,
                     DiskLoss::Kept => "",
                     DiskLoss::Old => ", and will return with an old disk",
                     DiskLoss::Wiped => ", and will return with an empty disk",
@@ -204,6 +216,17 @@ impl Facts<'_> {
 
     /// The targets of a fault as the subject of a sentence: `b3, the leader of orders/0,`.
     fn with_role(&self, nodes: &[NodeId], fault: &Happened, one: &Scoped<'_>) -> String {
+        self.with_role_at(nodes, fault.began, Some(fault), one)
+    }
+
+    /// Nodes with their roles just before a time. The targets of a fault say which of them is a coordinator.
+    pub(super) fn with_role_at(
+        &self,
+        nodes: &[NodeId],
+        at: Time,
+        fault: Option<&Happened>,
+        one: &Scoped<'_>,
+    ) -> String {
         let who = self.nodes(nodes);
         let rack = |node: &NodeId| self.plan.cluster.rack_of(node.0);
         let node = match nodes {
@@ -216,10 +239,8 @@ impl Facts<'_> {
             }
             _ => return who,
         };
-        let state = one
-            .partition
-            .and_then(|id| self.state(id, fault.began))
-            .filter(|state| state.replicas.contains(&(node.0 as i32)));
+        let state =
+            one.partition.and_then(|id| self.state(id, at)).filter(|state| state.replicas.contains(&(node.0 as i32)));
         let replica = state.map(|state| {
             format!(
                 "{} of {}",
@@ -227,15 +248,14 @@ impl Facts<'_> {
                 self.place(state.partition)
             )
         });
-        let controller =
-            (self.events.controller(fault.began) == Some(node)).then(|| "the active controller".to_owned());
-        let coordinator =
-            self.plan.faults[fault.fault].action.targets().into_iter().zip(&fault.meant).find_map(|(target, meant)| {
-                match target {
-                    Target::Coordinator(name) if meant.contains(&node) => Some(format!("the coordinator of {name}")),
-                    _ => None,
-                }
-            });
+        let controller = (self.events.controller(at) == Some(node)).then(|| "the active controller".to_owned());
+        let mut targets = fault
+            .into_iter()
+            .flat_map(|fault| self.plan.faults[fault.fault].action.targets().into_iter().zip(&fault.meant));
+        let coordinator = targets.find_map(|(target, meant)| match target {
+            Target::Coordinator(name) if meant.contains(&node) => Some(format!("the coordinator of {name}")),
+            _ => None,
+        });
         match list(coordinator.into_iter().chain(replica).chain(controller)) {
             roles if roles.is_empty() => who,
             roles => format!("{who}, {roles},"),
@@ -310,9 +330,4 @@ fn request_text(request: &RequestFault) -> String {
         1 => format!("one {api} request is {effect}"),
         times => format!("the next {times} {api} requests are {effect}"),
     }
-}
-
-/// Whether the protection of data has turned a fault into a pause, for all of its nodes.
-fn has_only_paused(fault: &Happened) -> bool {
-    !fault.nodes.is_empty() && fault.nodes.iter().all(|node| fault.weakened.contains(&(*node, Weakening::Paused)))
 }

@@ -6,6 +6,7 @@
 pub(crate) mod cautions;
 mod client_work;
 mod cluster_steps;
+mod downtimes;
 mod events;
 mod fault_steps;
 mod harm;

@@ -11,7 +11,7 @@ use super::{Facts, Scoped};
 use crate::recording::explain::{LOST_FILE, REFUSED};
 use crate::recording::records::seconds;
 
-/// A finding has no more steps than this, unless all are essential. Refused requests and lost files come in addition.
+/// A finding has no more steps than this, unless all are essential. Stops, starts, refused requests and lost files come in addition.
 const MOST_STEPS: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +26,8 @@ pub(super) struct Candidate {
     pub(super) at: Time,
     pub(super) weight: Weight,
     pub(super) text: String,
+    /// Whether it is a fault, and no reaction to one.
+    pub(super) is_fault: bool,
     pub(super) line: Option<u32>,
     pub(super) setting: Option<Setting>,
     /// Other settings that have decided it.
@@ -34,11 +36,28 @@ pub(super) struct Candidate {
 
 impl Candidate {
     pub(super) fn new(at: Time, weight: Weight, text: String) -> Candidate {
-        Candidate { at, weight, text, line: None, setting: None, further_settings: Vec::new() }
+        Candidate { at, weight, text, is_fault: false, line: None, setting: None, further_settings: Vec::new() }
     }
 
     pub(super) fn decided_by(self, setting: Setting) -> Candidate {
         Candidate { setting: Some(setting), weight: self.weight.max(Weight::Useful), ..self }
+    }
+}
+
+/// Inserts a step after the faults of its time, and before what follows from them.
+pub(super) fn insert_before_reactions(steps: &mut Vec<Candidate>, step: Candidate) {
+    let place = steps.iter().rposition(|known| known.at < step.at || known.at == step.at && known.is_fault);
+    steps.insert(place.map_or(0, |place| place + 1), step);
+}
+
+/// Removes steps of this weight while there are too many. The oldest go first, and of those the ones that name no setting.
+fn shorten(steps: &mut Vec<Candidate>, weight: Weight) {
+    for has_setting in [false, true] {
+        let surplus = steps.len().saturating_sub(MOST_STEPS);
+        steps
+            .extract_if(.., |step| step.weight == weight && step.setting.is_some() == has_setting)
+            .take(surplus)
+            .for_each(drop);
     }
 }
 
@@ -97,7 +116,7 @@ impl Facts<'_> {
                 None => chosen.push(step),
             }
         }
-        let settings: SortedSet<Setting> =
+        let mut settings: SortedSet<Setting> =
             chosen.iter().flat_map(|step| step.setting.iter().chain(&step.further_settings)).copied().collect();
         // A group that rebalances again and again would fill the steps.
         let mut kinds = SortedSet::new();
@@ -107,16 +126,10 @@ impl Facts<'_> {
                 || kinds.insert(step.text.replace(char::is_numeric, ""))
                 || lead.group.is_none()
         });
-        for weight in [Weight::Minor, Weight::Useful] {
-            // The oldest go first, and of those the ones that name no setting.
-            for has_setting in [false, true] {
-                let surplus = chosen.len().saturating_sub(MOST_STEPS);
-                chosen
-                    .extract_if(.., |step| step.weight == weight && step.setting.is_some() == has_setting)
-                    .take(surplus)
-                    .for_each(drop);
-            }
-        }
+        [Weight::Minor, Weight::Useful].into_iter().for_each(|weight| shorten(&mut chosen, weight));
+        self.add_downtimes(lead, &Vec::from_iter(scopes()), end, &mut chosen);
+        settings.extend(chosen.iter().filter_map(|step| step.setting));
+        shorten(&mut chosen, Weight::Minor);
         for step in scopes().flat_map(|one| self.refusals_and_losses(one)).filter(|step| step.at <= end) {
             // A producer's retry is told with its error already.
             let is_told = |(gets, _)| chosen.iter().any(|known| known.at == step.at && known.text.starts_with(gets));
@@ -125,9 +138,7 @@ impl Facts<'_> {
             }
             chosen.retain(|known| known.at != step.at || !step.text.starts_with(&known.text));
             // A request fault comes before the error that it injects, and a reaction after it.
-            let place =
-                chosen.partition_point(|known| known.at < step.at || known.at == step.at && known.line.is_some());
-            chosen.insert(place, step);
+            insert_before_reactions(&mut chosen, step);
         }
         let step = |step: Candidate| {
             Step::new(Step::cut_time(seconds(step.at, self.zero)), self.spelled(&step.text), step.line)

@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use tribunal_reports::{ReportOptions, RunFolder, write_report};
+use tribunal_reports::words::list;
+use tribunal_reports::{ReportError, ReportOptions, Role, RunFolder, write_report};
 use tribunal_world::{Followed, Script, follow_into};
 
 use super::OUT;
 use crate::commands::args::{MessageFormat, ReplayArgs};
 use crate::commands::output::{line_of, one_line};
-use crate::commands::{Exit, json, print, say_error};
+use crate::commands::{Exit, broker_log, json, print, say_error};
 
 /// The result of a replay, as JSON.
 #[derive(Serialize)]
@@ -41,6 +42,10 @@ pub(in crate::commands) fn replay(script: &Script, args: &ReplayArgs) -> Exit {
             return Exit::BadFile;
         }
     };
+    if let Err((exit, why)) = print_log(&out, args) {
+        say_error(why, output);
+        return exit;
+    }
     let (exit, result, detail) = match &followed {
         Followed::Broke { property, detail, .. } if *property == script.property => {
             (Exit::Violation, "violated", format!("{property}: {detail}"))
@@ -69,6 +74,21 @@ pub(in crate::commands) fn replay(script: &Script, args: &ReplayArgs) -> Exit {
         }
     }
     exit
+}
+
+/// Serves `--log` from the folder of the replay.
+fn print_log(out: &Path, args: &ReplayArgs) -> Result<(), (Exit, String)> {
+    let failed = |error: ReportError| (Exit::Failed, error.to_string());
+    let folder = RunFolder::open(out).map_err(failed)?;
+    let nodes = folder.read_run().map_err(failed)?.nodes;
+    let brokers = Vec::from_iter(nodes.iter().filter(|node| node.role == Role::Broker).map(|node| node.id));
+    if let Some(log) = args.logs.iter().find(|log| !brokers.contains(&log.id)) {
+        return Err((
+            Exit::Usage,
+            format!("there is no broker {} in the counterexample: it has {}", log.id, list(brokers)),
+        ));
+    }
+    broker_log::print(&folder, &args.logs, f64::INFINITY, args.how.output).map_err(failed)
 }
 
 /// Follows a script into a run's folder, and writes its report on request.

@@ -124,7 +124,7 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
         say_error(why, args.output);
         return Exit::Failed;
     }
-    let mut outcomes = Vec::new();
+    let (mut outcomes, mut printed) = (Vec::new(), terminal::PrintedNotes::default());
     let scenarios = Vec::from_iter(requests.chunk_by(|a, b| a.subject.path() == b.subject.path()));
     for (number, &runs) in (1..).zip(&scenarios) {
         super::progress::stage(format!("comparing scenario {number} of {}", scenarios.len()));
@@ -153,7 +153,7 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
         match args.output.message_format {
             MessageFormat::Human => {
                 comparison.print(runs.len() == requests.len());
-                print(&terminal::notes(&comparison.notes));
+                print(&printed.fold(&comparison.notes));
             }
             MessageFormat::Json => json::print(&json::Tagged { r#type: "comparison", value: comparison }),
         }

@@ -14,7 +14,7 @@ use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
-use crate::external::WireClients;
+use crate::external::{AppChange, WireClients};
 use crate::faults::Task;
 use crate::faults::fault_log::outlasts_healing;
 use crate::node::{Node, NodeInput};
@@ -121,6 +121,14 @@ impl Control<'_, '_> {
         }
         faults.schedule(&mut self.0.kernel, now + lasts, Task::AppReturns);
         faults.log.pause(now);
+    }
+
+    /// Notes for the findings what has happened to an instance, such as `billing/0`.
+    #[doc(hidden)]
+    pub fn note_app(&mut self, at: Time, instance: String, change: AppChange) {
+        if let Some(events) = &mut self.0.kernel.observer_mut().records.events {
+            events.apps.push((at, instance, change));
+        }
     }
 
     /// The host of an instance, such as `billing/0`, loses power.
