@@ -13,7 +13,7 @@ pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
 pub use crate::findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
 pub use crate::findings::remedy::{Change, Place, Remedy, Setup, Shorten};
-pub use crate::recording::broker_log::{LogLine, LoggedBroker, broker_log};
+pub use crate::recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};
 pub use crate::run::cancel::{cancellable, is_cancelled};
 pub use crate::run::execute::{Refined, World, answer_caught, execute, probe_caught, run_caught};
 pub use crate::run::hunt_scope::{HuntScope, HuntedLibrary, SingleFault};

@@ -1,7 +1,7 @@
 //! Prints the log of `replay --log`.
 
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::{LoggedBroker, broker_log};
+use tribunal_world::internal::{LogSource, LoggedBroker, broker_log};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::json;
@@ -10,6 +10,7 @@ use super::output::print_line;
 /// Prints what these brokers did in the run of a folder, up to a time of the run.
 pub(super) fn print(
     folder: &RunFolder,
+    source: LogSource,
     brokers: &[LoggedBroker],
     until_s: f64,
     output: OutputArgs,
@@ -18,7 +19,7 @@ pub(super) fn print(
         return Ok(());
     }
     // The same instant may differ in the last digit of its seconds.
-    for line in broker_log(folder, brokers, false)?.iter().take_while(|line| line.time_s < until_s + 5e-10) {
+    for line in broker_log(folder, brokers, source)?.iter().take_while(|line| line.time_s < until_s + 5e-10) {
         match output.message_format {
             MessageFormat::Human => print_line(line),
             MessageFormat::Json => json::print(line),

@@ -16,7 +16,7 @@ use tribunal_service::broker_reports::Reports;
 use tribunal_service::run::recording::FAULTS;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_service::transcript::{Origin, ReplayChecks};
-use tribunal_world::internal::LoggedBroker;
+use tribunal_world::internal::{LogSource, LoggedBroker};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::{line_of, note, print_line};
@@ -189,7 +189,13 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     let ran = run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report, output });
     let ran = ran.and_then(|(replayed, took)| {
         if let Some(folder) = &replayed.folder {
-            super::broker_log::print(&RunFolder::open(folder)?, &in_words, f64::INFINITY, output)?;
+            super::broker_log::print(
+                &RunFolder::open(folder)?,
+                LogSource::Recording,
+                &in_words,
+                f64::INFINITY,
+                output,
+            )?;
         }
         Ok((replayed, took))
     });

@@ -5,7 +5,7 @@ use std::path::Path;
 use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, probe_caught};
+use tribunal_world::internal::{How, LogSource, RunError, RunOptions, RunRequest, World, probe_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
 use super::output::print_line;
@@ -156,7 +156,7 @@ fn in_part(
     let of_processes = deterministic.filter(|own| own.brokers().is_some());
     if of_processes.is_none() {
         let until_s = (i128::from(until) - i128::from(zero)) as f64 / 1e9;
-        super::broker_log::print(&folder, &args.logs, until_s, args.how.output)?;
+        super::broker_log::print(&folder, LogSource::Simulator, &args.logs, until_s, args.how.output)?;
     }
     if args.until.is_some() {
         // A part of a run has another trace hash than the whole run, so there is nothing to compare it with.

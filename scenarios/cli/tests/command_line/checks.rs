@@ -45,8 +45,9 @@ fn a_planted_bug_exits_100_with_a_plan_that_replays() {
     let said = out(&found);
     let plan = "target/tribunal/check/replica/plan.toml";
     assert!(said.contains("strong-isr") && said.contains(&format!("replay: tribunal replay {plan}")), "{said}");
-    let again = tribunal(&folder, &["replay", plan]);
+    let again = tribunal(&folder, &["replay", plan, "--log", "broker1"]);
     assert_eq!(again.status.code(), Some(100), "{}{}", out(&again), err(&again));
+    assert!(out(&again).contains(" s  broker 1  orders/0: appends offset 0"), "{}", out(&again));
     let run = "target/tribunal/check/replica/replay";
     assert!(out(&again).contains(&format!("report: {run}/report.html")), "{}", out(&again));
     assert_eq!(tribunal(&folder, &["report", run]).status.code(), Some(0));

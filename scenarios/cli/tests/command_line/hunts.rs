@@ -269,8 +269,8 @@ fn a_replay_can_end_early_and_print_a_brokers_events() {
         out(&output)
     };
     let log = |text: &str| -> Vec<u64> {
-        let lines = text.lines().filter(|line| line.split_whitespace().nth(2) == Some("n2"));
-        lines.map(|line| line.split_whitespace().next().unwrap().parse().unwrap()).collect()
+        let lines = text.lines().filter(|line| line.contains(" s  broker 2  "));
+        lines.filter_map(|line| line.strip_suffix(')')?.rsplit_once("(event ")?.1.parse().ok()).collect()
     };
     let (short, long) = (part("500ms"), part("1s"));
     let (few, more) = (log(&short), log(&long));

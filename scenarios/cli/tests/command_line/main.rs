@@ -55,6 +55,7 @@ mod settled;
 mod side_effects;
 mod simulated_brokers;
 mod stall_causes;
+mod stops;
 mod support;
 mod tolerance;
 mod topologies;

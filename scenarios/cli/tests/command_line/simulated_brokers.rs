@@ -33,7 +33,8 @@ fn a_power_loss_replays_with_the_same_logs_and_files() {
     let first = said(&folder, RUN, 100);
     assert!(first.contains("lost-write") && first.contains("bytes of orders-0"), "{first}");
     let again = said(&folder, "replay target/tribunal/latest --no-report --out again --log broker1", 100);
-    assert!(again.contains("identical") && again.contains(" s  broker 1  "), "{again}");
+    assert!(again.contains("identical") && again.contains(" s  broker 1  logs: "), "{again}");
+    assert!(again.contains("1.000 s  broker 1  loses power\n"), "{again}");
     for name in ["broker-1.log", "broker-files.txt"] {
         let [a, b] =
             ["target/tribunal", "again"].map(|out| fs::read(folder.join(out).join("latest").join(name)).unwrap());

@@ -12,7 +12,7 @@ use tribunal_language::internal::Plan;
 use tribunal_language::text::one_line;
 use tribunal_model::PropertyKind;
 use tribunal_reports::{Finding, OutputLine, ReportError};
-use tribunal_world::internal::{How, LogLine, LoggedBroker, Trial, broker_log};
+use tribunal_world::internal::{How, LogLine, LogSource, LoggedBroker, Trial, broker_log};
 
 use super::{DeterministicWorld, Inspection, Ran, Shown, date_of_input, known_bugs};
 
@@ -45,8 +45,11 @@ fn period(finding: &Finding, trial: &Trial) -> RangeInclusive<f64> {
 /// Prints the output of some brokers up to the run's early end, between their faults and what the run has observed of them.
 pub(super) fn print_log(output: &[OutputLine], shown: &Shown, how: &How<'_>) -> Result<(), ReportError> {
     let Some(folder) = how.folder.filter(|_| !shown.logs.is_empty()) else { return Ok(()) };
-    let mut lines =
-        broker_log(folder, &Vec::from_iter(shown.logs.iter().map(|id| LoggedBroker::new(*id, false))), true)?;
+    let mut lines = broker_log(
+        folder,
+        &Vec::from_iter(shown.logs.iter().map(|id| LoggedBroker::new(*id, false))),
+        LogSource::Processes,
+    )?;
     let names = Vec::from_iter(shown.logs.iter().map(|id| Role::Broker(NodeId(*id)).to_string()));
     lines.extend(output.iter().filter(|line| names.contains(&line.process)).map(|line| {
         LogLine::new(line.time_s, line.process.clone(), format!("logs: {}", line.text.replace('\t', "    ")))

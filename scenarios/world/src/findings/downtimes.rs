@@ -1,7 +1,10 @@
 //! The stops, pauses and starts of processes, as steps of a finding.
 
+use std::cmp::Reverse;
+
 use tribunal_contract::{NodeId, SortedSet, Span, StableSort, Time};
 use tribunal_language::internal::{Action, Power, Stop};
+use tribunal_model::Property;
 use tribunal_reports::words::{count, list};
 use tribunal_sim::Lifecycle;
 
@@ -63,7 +66,8 @@ impl<'r> Facts<'r> {
         steps: &mut Vec<Candidate>,
     ) {
         let weight_during = |own: &Downtime<'_>| {
-            steps.iter().filter(|step| !step.is_fault && own.overlaps(step.at, step.at)).map(|step| step.weight).max()
+            let during = steps.iter().filter(|step| !step.is_fault && own.overlaps(step.at, step.at));
+            during.map(|step| step.weight).filter(|weight| *weight > Weight::Minor).max()
         };
         let is_told = |steps: &[Candidate], stop: &Candidate| {
             steps.iter().any(|step| step.at == stop.at && step.text.starts_with(&stop.text))
@@ -72,19 +76,20 @@ impl<'r> Facts<'r> {
         let mut matter = Vec::from_iter(all.iter().filter(|own| own.from <= end).filter_map(|own| {
             let (stop, weight) = (self.stop_step(own, lead), weight_during(own));
             let matters = |one: &&Scoped<'_>| {
-                self.has_part(one, own) && (weight > Some(Weight::Minor) || own.overlaps(self.onset(one), one.to))
+                self.has_part(one, own) && (weight.is_some() || own.overlaps(self.onset(one), one.to))
             };
             (is_told(steps, &stop) || scopes.iter().any(matters)).then_some((own, stop, weight))
         }));
-        // What has destroyed data comes first, then what was down at a decisive step, then what is closest to the harm.
+        // What was down at a decisive step comes first, then what has destroyed data, then what is closest to the harm.
         matter.stable_sort_by_key(|(own, stop, weight)| {
-            let during = weight.filter(|weight| *weight > Weight::Minor);
-            std::cmp::Reverse((stop.setting.is_some() && during.is_some(), during, own.from))
+            Reverse((weight.is_some(), stop.setting.is_some(), *weight, own.from))
         });
+        let untold = matter.iter().filter(|(_, stop, _)| !is_told(steps, stop));
+        let are_few = SortedSet::from_iter(untold.map(|(_, stop, _)| (stop.at, &stop.text))).len() <= MOST_STOPS;
         let (mut shown, mut left_out, mut added) = (Vec::new(), Vec::new(), 0);
-        for (own, stop, _) in matter {
+        for (own, stop, weight) in matter {
             if !is_told(steps, &stop) {
-                if added == MOST_STOPS {
+                if !are_few && (added == MOST_STOPS || weight.is_none() && stop.setting.is_none()) {
                     left_out.push(own);
                     continue;
                 }
@@ -126,7 +131,8 @@ impl<'r> Facts<'r> {
 
     fn has_part(&self, one: &Scoped<'_>, own: &Downtime<'_>) -> bool {
         let Process::Node(node) = own.process else {
-            return !one.is_wrong_step() && self.loss(one.found).is_none();
+            return one.told.property == Property::OwnProperty
+                || !one.is_wrong_step() && self.loss(one.found).is_none();
         };
         let is_controller = self.plan.cluster.controller_ids().any(|id| id == node.0);
         let halts_elections =
@@ -265,7 +271,7 @@ impl<'r> Facts<'r> {
             return self.fault_step(fault, Weight::Essential, one);
         }
         let who = match own.process {
-            Process::App(instance) => format!("app {instance}"),
+            Process::App(instance) => instance.to_owned(),
             Process::Node(node) => self.with_role_at(&[node], own.from, own.fault, one),
         };
         let does = match (own.how, own.process) {
@@ -304,7 +310,7 @@ impl<'r> Facts<'r> {
         for process in &all {
             match process {
                 Process::Node(node) => nodes.push(*node),
-                Process::App(instance) => apps.push(format!("app {instance}")),
+                Process::App(instance) => apps.push((*instance).to_owned()),
             }
         }
         (list((!nodes.is_empty()).then(|| self.nodes(&nodes)).into_iter().chain(apps)), all.len())

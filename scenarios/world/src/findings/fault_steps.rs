@@ -204,13 +204,16 @@ impl Facts<'_> {
     pub(super) fn nodes(&self, nodes: &[NodeId]) -> String {
         let (brokers, others): (Vec<NodeId>, Vec<NodeId>) = nodes.iter().partition(|node| self.is_broker(**node));
         let name = |node: &NodeId| self.names.of_node(*node);
+        // An app may have a node of its own beside those of its instances.
+        let has_instances = |app: &String| others.iter().any(|node| name(node).starts_with(&format!("{app}/")));
+        let named = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(name).filter(|name| !has_instances(name)));
         match brokers.len() {
             _ if nodes.is_empty() => "no process".to_owned(),
             2.. => {
                 let brokers = format!("brokers {}", list(SortedSet::from_iter(brokers.iter().map(|node| node.0))));
-                list([brokers].into_iter().chain(others.iter().map(name)))
+                list([brokers].into_iter().chain(named(&others)))
             }
-            _ => list(nodes.iter().map(name)),
+            _ => list(named(nodes)),
         }
     }
 

@@ -29,6 +29,20 @@ impl LoggedBroker {
     }
 }
 
+/// What has written a run's folder, which decides what its trace can say about a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LogSource {
+    /// A counterexample of the checker. The commands in its trace are the checker's own.
+    Counterexample,
+    /// Brokers in child processes. The trace has the messages of their stand-ins.
+    Processes,
+    /// A recording, which cannot tell a crash from another end of a process.
+    Recording,
+    /// Simulated brokers.
+    Simulator,
+}
+
 /// A line of a broker's log.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "type", rename = "log")]
@@ -64,13 +78,17 @@ impl fmt::Display for LogLine {
     }
 }
 
-/// The log of these brokers in a run's folder, by time. `are_real` says that the trace has only their stand-ins.
+/// The log of these brokers in a run's folder, by time.
 ///
 /// # Errors
 /// If a file of the folder cannot be read.
-pub fn broker_log(folder: &RunFolder, brokers: &[LoggedBroker], are_real: bool) -> Result<Vec<LogLine>, ReportError> {
+pub fn broker_log(
+    folder: &RunFolder,
+    brokers: &[LoggedBroker],
+    source: LogSource,
+) -> Result<Vec<LogLine>, ReportError> {
     let (run, trace) = (folder.read_run()?, folder.read_trace()?);
-    let mut log = Log::new(&run, brokers);
+    let mut log = Log::new(&run, brokers, source);
     // A fault comes before its effects at the same time.
     for fault in folder.read_faults()? {
         let settings = fault.text.lines().find(|line| line.starts_with(&format!("{} =", fault.kind)));
@@ -94,7 +112,7 @@ pub fn broker_log(folder: &RunFolder, brokers: &[LoggedBroker], are_real: bool) 
                     .for_each(|own| log.observe(event, own));
             } else if let Some(text) = log.life(event, &trace) {
                 log.add(event, None, text);
-            } else if let Some(text) = log.traffic(event, &trace).filter(|_| !are_real) {
+            } else if let Some(text) = log.traffic(event, &trace).filter(|_| source != LogSource::Processes) {
                 log.add(event, None, text);
             }
         }
@@ -106,6 +124,7 @@ pub fn broker_log(folder: &RunFolder, brokers: &[LoggedBroker], are_real: bool) 
 struct Log<'r> {
     run: &'r RunRecord,
     brokers: &'r [LoggedBroker],
+    source: LogSource,
     lines: Vec<LogLine>,
     /// The trace has only the digest of a fault. These are the directed links of the wanted brokers, by the digests that cut and heal them.
     links: SortedMap<u64, ((NodeId, NodeId), bool)>,
@@ -113,17 +132,42 @@ struct Log<'r> {
     paused: SortedSet<NodeId>,
     /// The place in `lines` of the last opening of a log.
     opened: Option<usize>,
+    metadata: SortedMap<NodeId, Learned>,
 }
 
+/// What a broker has read in the metadata log. It reads all that again after a start.
+#[derive(Default)]
+struct Learned {
+    /// The partition and the text of each change.
+    changes: Vec<(Option<String>, String)>,
+    /// The number of them that its present process has read.
+    read: usize,
+}
+
+/// The observations of records in the metadata log.
+const OF_METADATA: [ObsKind; 11] = [
+    ObsKind::BrokerFenced,
+    ObsKind::BrokerRegistered,
+    ObsKind::BrokerUnfenced,
+    ObsKind::BrokerUnregistered,
+    ObsKind::ControlledShutdown,
+    ObsKind::PartitionCommitted,
+    ObsKind::ReassignmentCancelled,
+    ObsKind::ReassignmentCompleted,
+    ObsKind::ReassignmentStarted,
+    ObsKind::TopicRemoved,
+    ObsKind::UncleanLeaderElected,
+];
+
 impl<'r> Log<'r> {
-    fn new(run: &'r RunRecord, brokers: &'r [LoggedBroker]) -> Log<'r> {
+    fn new(run: &'r RunRecord, brokers: &'r [LoggedBroker], source: LogSource) -> Log<'r> {
         let pairs = brokers.iter().flat_map(|own| run.nodes.iter().map(|other| (NodeId(own.id), NodeId(other.id))));
         let links = pairs.flat_map(|(a, b)| [(a, b), (b, a)]).flat_map(|(from, to)| {
             [(Fault::Partition { from, to, both: false }, true), (Fault::Heal { from, to, both: false }, false)]
                 .map(|(fault, is_cut)| (stable_hash(&fault), ((from, to), is_cut)))
         });
-        let (lines, cut, paused, opened) = Default::default();
-        Log { run, brokers, lines, links: links.collect(), cut, paused, opened }
+        let (lines, cut, paused, opened, metadata) = Default::default();
+        Log { run, brokers, source, metadata, lines, links: links.collect(), cut, paused, opened }
     }
 
     fn is_wanted(&self, node: NodeId) -> bool {
@@ -148,6 +192,20 @@ impl<'r> Log<'r> {
     fn observe(&mut self, event: &TraceEvent, record: ObservationRecord) {
         let topics = Vec::from_iter(self.run.topics.iter().map(|topic| topic.name.as_str()));
         let (mut text, is) = (spell_brokers(&record.text, &topics), |kind: ObsKind| record.observation == kind.name());
+        if self.source != LogSource::Processes && OF_METADATA.into_iter().any(is) {
+            let (learned, change) =
+                (self.metadata.entry(event.node).or_default(), (record.partition.clone(), text.clone()));
+            if learned.changes.get(learned.read) == Some(&change) {
+                learned.read += 1;
+                if learned.read == 1 {
+                    self.add(event, None, "reads its metadata log again".to_owned());
+                }
+                return;
+            }
+            learned.changes.truncate(learned.read);
+            learned.changes.push(change);
+            learned.read += 1;
+        }
         let (time_s, broker) = (seconds(event.at, Time(self.run.zero_ns)), self.name(event.node));
         let is_of_same_step =
             |line: &&mut LogLine| (line.time_s, &line.broker, &line.partition) == (time_s, &broker, &record.partition);
@@ -179,7 +237,8 @@ impl<'r> Log<'r> {
             let heals_all = self.cut.iter().filter(|_| label_of(trace, label) == Fault::HealAll.label());
             let links = heals_all.map(|link| (*link, false)).chain(self.links.get(&digest).copied());
             for (link @ (from, to), is_cut) in Vec::from_iter(links) {
-                if if is_cut { self.cut.insert(link) } else { self.cut.remove(&link) } {
+                let has_changed = if is_cut { self.cut.insert(link) } else { self.cut.remove(&link) };
+                if has_changed {
                     for (own, peer) in [(from, to), (to, from)].into_iter().filter(|(own, _)| self.is_wanted(*own)) {
                         *changed.entry((own, is_cut)).or_default().entry(peer).or_default() += 1;
                     }
@@ -203,16 +262,17 @@ impl<'r> Log<'r> {
     fn life(&mut self, event: &TraceEvent, trace: &Trace) -> Option<String> {
         let node = event.node;
         let text = match event.kind {
-            TraceKind::Crashed => "crashes",
+            TraceKind::Crashed if self.source != LogSource::Recording => "crashes",
             TraceKind::Fault { label, .. } => match label_of(trace, label) {
                 label if label == Fault::Pause { node }.label() && self.paused.insert(node) => "pauses",
                 label if label == Fault::Resume { node }.label() && self.paused.remove(&node) => "resumes",
                 _ => return None,
             },
-            TraceKind::Halted => "stops",
+            TraceKind::Crashed | TraceKind::Halted => "stops",
             TraceKind::PowerLost => "loses power",
             TraceKind::Started { incarnation } => {
                 self.paused.remove(&node);
+                self.metadata.entry(node).or_default().read = 0;
                 if incarnation == 0 { "starts" } else { "starts again" }
             }
             _ => return None,
@@ -227,7 +287,7 @@ impl<'r> Log<'r> {
             format!("{} {}", label_of(trace, label), if is_request { "request" } else { "response" })
         };
         Some(match event.kind {
-            TraceKind::Input => "is asked to shut down".to_owned(),
+            TraceKind::Input if self.source != LogSource::Counterexample => "is asked to shut down".to_owned(),
             _ if !self.is_traced(event.node) => return None,
             TraceKind::Delivered { conn, label, .. } => {
                 format!("receives {} from {}", message(label, conn.acceptor == event.node), peer(conn))

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use tribunal_reports::words::list;
 use tribunal_reports::{ReportError, ReportOptions, Role, RunFolder, write_report};
+use tribunal_world::internal::LogSource;
 use tribunal_world::{Followed, Script, follow_into};
 
 use super::OUT;
@@ -88,7 +89,7 @@ fn print_log(out: &Path, args: &ReplayArgs) -> Result<(), (Exit, String)> {
             format!("there is no broker {} in the counterexample: it has {}", log.id, list(brokers)),
         ));
     }
-    broker_log::print(&folder, &args.logs, f64::INFINITY, args.how.output).map_err(failed)
+    broker_log::print(&folder, LogSource::Counterexample, &args.logs, f64::INFINITY, args.how.output).map_err(failed)
 }
 
 /// Follows a script into a run's folder, and writes its report on request.

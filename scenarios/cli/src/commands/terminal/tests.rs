@@ -140,3 +140,27 @@ fn the_summary_counts_every_verdict() {
     let summary = Summary { violated: 0, ..summary };
     assert!(summary_text(&summary).ends_with("not run\nreport: target/tribunal/latest/report.html\n"));
 }
+
+#[test]
+fn a_note_is_printed_once_and_then_named() {
+    let long = "with acks=1 Kafka does not promise to keep every record, so a hunt may still find a loss".to_owned();
+    let mut printed = PrintedNotes::default();
+    assert_eq!(printed.fold([&long, &long]), format!("  note: {long}\n"));
+    assert_eq!(
+        printed.fold([&long, &"a fault hit nothing".to_owned()]),
+        "  note: a fault hit nothing\n  as noted above: with acks=1 Kafka does not promise…\n"
+    );
+}
+
+#[test]
+fn many_notes_of_one_kind_are_counted() {
+    let weakened = |line: u32| format!("the fault at line {line} was weakened: broker {line} only paused");
+    let all = Vec::from_iter((1..=4).map(weakened));
+    assert_eq!(PrintedNotes::default().fold(&all[..3]), notes(&all[..3]));
+    assert_eq!(
+        PrintedNotes::default().fold(&all),
+        notes(&all[..1]) + "    and 3 more notes like it; `--message-format json` prints all\n"
+    );
+    let run = RunOutcome { notes: all.clone(), ..run(Verdict::Held) };
+    assert!(run_text(&run, "PASS").ends_with(&notes(&all)), "a CI file keeps all");
+}
