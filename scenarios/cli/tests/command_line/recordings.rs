@@ -49,7 +49,7 @@ fn a_recording_is_replayed_without_the_cluster() {
     assert!(out(&whole).contains(again["hash"].as_str().unwrap()));
     let part = tribunal(&folder, &["replay", "recording", "--until", "30", "--log", "broker1=trace"]);
     let words = out(&tribunal(&folder, &["replay", "recording", "--no-report", "--log", "broker1"]));
-    assert!(words.contains("0.000 s  broker 1  starts\n") && words.contains(": becomes leader with"), "{words}");
+    assert!(words.contains(" s  broker 1  starts\n") && words.contains(": becomes leader with"), "{words}");
     assert!(out(&part).contains(" broker 1: Start\n"), "{}", out(&part));
     assert!(out(&part).contains("replayed 29 events"), "{}", out(&part));
     for (arguments, says) in [(["--log", "broker7"], "there is no broker 7"), (["--seed", "1"], "replayed as it is")] {

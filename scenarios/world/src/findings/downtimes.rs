@@ -74,11 +74,15 @@ impl<'r> Facts<'r> {
         };
         let all = self.downtimes();
         let mut matter = Vec::from_iter(all.iter().filter(|own| own.from <= end).filter_map(|own| {
-            let (stop, weight) = (self.stop_step(own, lead), weight_during(own));
+            let weight = weight_during(own);
             let matters = |one: &&Scoped<'_>| {
-                self.has_part(one, own) && (weight.is_some() || own.overlaps(self.onset(one), one.to))
+                (weight.is_some() || own.overlaps(self.onset(one), one.to)) && self.has_part(one, own)
             };
-            (is_told(steps, &stop) || scopes.iter().any(matters)).then_some((own, stop, weight))
+            let does_matter = scopes.iter().any(matters);
+            // A step is costly to word, and a long run has thousands of stops.
+            let may_be_told = steps.iter().any(|step| step.at == own.from);
+            let stop = (does_matter || may_be_told).then(|| self.stop_step(own, lead))?;
+            (does_matter || is_told(steps, &stop)).then_some((own, stop, weight))
         }));
         // What was down at a decisive step comes first, then what has destroyed data, then what is closest to the harm.
         matter.stable_sort_by_key(|(own, stop, weight)| {
