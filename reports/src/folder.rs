@@ -35,9 +35,10 @@ impl PartialEq for RunFolder {
 impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 21] = [
+const FILES: [&str; 22] = [
     "answer.json",
     "steps.json",
+    "cluster.jsonl",
     "conditions.json",
     "faults.jsonl",
     "groups.jsonl",

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The crate reads the files of a run in `<out>/<scenario>/<seed>/`: `verdict.json`, `plan.toml`, `run.json`,
-//! `faults.jsonl`, `groups.jsonl`, `history.jsonl`, `observations.jsonl`, `output.jsonl`, `trace.bin`, `series.csv` and
+//! `cluster.jsonl`, `faults.jsonl`, `groups.jsonl`, `history.jsonl`, `observations.jsonl`, `output.jsonl`, `trace.bin`, `series.csv` and
 //! `operations.csv`. `<out>/latest` points at the newest run. The crate writes `report.html`, pictures, CSV files, and
 //! the formats of other tools.
 //!
@@ -19,6 +19,7 @@
 //! | owners, rebalances and lag of consumer groups | `groups.rs`, `series/groups.rs`, `charts/groups.rs` |
 //! | the contents of charts, and their drawing | `charts/panels.rs`, `charts/draw.rs` |
 //! | the page of a run, its diagram and timeline | `page/run.rs`, `page/spacetime.rs`, `page/timeline.rs` |
+//! | the cluster at any moment: lanes, the cursor, `replay --until` | `cluster/mod.rs`, `page/cursor.rs` |
 //! | the output of programs | `output.rs`, `page/output.rs` |
 //! | the steps of the model checker's counterexamples | `steps.rs`, `page/steps.rs` |
 //! | masking secrets | `secrets.rs` |
@@ -33,6 +34,8 @@ pub mod cases;
 pub mod causal;
 pub mod charts;
 mod client_errors;
+#[doc(hidden)]
+pub mod cluster;
 pub mod compare;
 mod conditions;
 pub mod data;

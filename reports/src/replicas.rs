@@ -2,6 +2,7 @@
 //! their size does not grow with the length of the run. Changes of leader and ISR and truncations are kept exactly.
 
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 use std::path::Path;
 use tribunal_contract::{SortedMap, StableSort};
 
@@ -17,9 +18,9 @@ pub struct Replica {
     pub partition: String,
     /// The id of the broker.
     pub broker: u32,
-    /// Its log end offset at the end of each bin.
+    /// Its log end offset at the end of each bin. -1 where it was not observed.
     pub log_end: Vec<i64>,
-    /// Its high watermark at the end of each bin.
+    /// Its high watermark at the end of each bin. -1 where it was not observed, as for a follower on Kafka.
     pub high_watermark: Vec<i64>,
 }
 
@@ -96,13 +97,19 @@ pub struct Replicas {
     pub truncations: Vec<Truncation>,
 }
 
-/// A replica while the file is read.
-#[derive(Clone, Copy, Default)]
-struct Now {
-    leader: bool,
-    epoch: i32,
-    end: i64,
-    high_watermark: i64,
+/// A replica in one row of the file. An epoch or offset of -1 was not observed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReplicaState {
+    pub(crate) leader: bool,
+    pub(crate) epoch: i32,
+    pub(crate) log_end: i64,
+    pub(crate) high_watermark: i64,
+    pub(crate) isr_size: Option<u32>,
+}
+
+impl ReplicaState {
+    const UNKNOWN: ReplicaState =
+        ReplicaState { leader: false, epoch: -1, log_end: -1, high_watermark: -1, isr_size: None };
 }
 
 /// The newest leader of a partition.
@@ -118,7 +125,7 @@ struct Reading {
     bins: Bins,
     /// The number of bins sampled so far.
     sampled: usize,
-    replicas: SortedMap<(String, u32), (Now, Replica)>,
+    replicas: SortedMap<(String, u32), (ReplicaState, Replica)>,
     leaders: SortedMap<String, Leader>,
     out: Replicas,
 }
@@ -129,10 +136,6 @@ impl Replicas {
     /// # Errors
     /// If it cannot be read, or a row is not the state of a replica.
     pub fn read(path: &Path, bins: Bins) -> Result<Replicas, ReportError> {
-        if !crate::stored::exists(path) {
-            return Ok(Replicas::default());
-        }
-        let mut reader = csv::Reader::from_reader(crate::stored::open(path).map_err(ReportError::io(path))?);
         let mut reading = Reading {
             bins,
             sampled: 0,
@@ -140,47 +143,79 @@ impl Replicas {
             leaders: SortedMap::new(),
             out: Replicas::default(),
         };
-        let mut row = csv::ByteRecord::new();
-        while reader.read_byte_record(&mut row).map_err(|error| ReportError::csv(path, error))? {
-            if reading.take(&row).is_none() {
-                let line = row.position().map_or(0, csv::Position::line);
-                return Err(ReportError::Corrupt { path: path.to_owned(), why: format!("line {line}: not a replica") });
-            }
-        }
+        read_rows(path, |time_s, partition, broker, state| reading.take(time_s, partition, broker, state))?;
         Ok(reading.finish())
     }
 }
 
+/// Passes on the time, the partition, the broker and the state of each row. A file that does not exist has none.
+pub(crate) fn read_rows(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState)) -> Result<(), ReportError> {
+    // Earlier releases had no empty cells. For Kafka they gave a follower the high watermark 0, or its last one as leader.
+    let (mut watermarks, mut are_observed) = (SortedMap::new(), false);
+    read_until(path, |_, partition, broker, state| {
+        let before = watermarks.insert((partition.to_owned(), broker), state.high_watermark).unwrap_or(0);
+        are_observed = state.epoch < 0 || state.high_watermark < 0 || !state.leader && state.high_watermark != before;
+        are_observed
+    })?;
+    read_until(path, |time_s, partition, broker, state| {
+        let high_watermark = if state.leader || are_observed { state.high_watermark } else { -1 };
+        take(time_s, partition, broker, ReplicaState { high_watermark, ..state });
+        false
+    })
+}
+
+/// Passes on rows as they are written, until `take` returns true.
+fn read_until(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState) -> bool) -> Result<(), ReportError> {
+    if !crate::stored::exists(path) {
+        return Ok(());
+    }
+    let mut reader = csv::Reader::from_reader(crate::stored::open(path).map_err(ReportError::io(path))?);
+    let (mut row, mut partition) = (csv::ByteRecord::new(), String::new());
+    while reader.read_byte_record(&mut row).map_err(|error| ReportError::csv(path, error))? {
+        let Some((time_s, broker, state)) = parse(&row, &mut partition) else {
+            let line = row.position().map_or(0, csv::Position::line);
+            return Err(ReportError::Corrupt { path: path.to_owned(), why: format!("line {line}: not a replica") });
+        };
+        if take(time_s, &partition, broker, state) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The time, the broker and the state of a row. Its partition replaces `partition`.
+fn parse(row: &csv::ByteRecord, partition: &mut String) -> Option<(f64, u32, ReplicaState)> {
+    let field = |n: usize| from_cell(row.get(n).unwrap_or_default());
+    let observed = |n: usize| if row.get(n)?.is_empty() { Some(-1) } else { number::<i64>(field(n)) };
+    partition.clear();
+    write!(partition, "{}/{}", std::str::from_utf8(field(1)).ok()?, number::<u32>(field(2))?).ok()?;
+    let state = ReplicaState {
+        leader: field(4) == b"true",
+        epoch: observed(5)?.try_into().ok()?,
+        log_end: observed(6)?,
+        high_watermark: observed(7)?,
+        isr_size: number(field(8)),
+    };
+    Some((number(field(0))?, number(field(3))?, state))
+}
+
 impl Reading {
-    fn take(&mut self, row: &csv::ByteRecord) -> Option<()> {
-        let field = |n: usize| from_cell(row.get(n).unwrap_or_default());
-        let time_s: f64 = number(field(0))?;
+    fn take(&mut self, time_s: f64, partition: &str, broker: u32, now: ReplicaState) {
         while self.sampled + 1 < self.bins.count && time_s >= self.bins.start_s(self.sampled + 1) {
             self.sample();
         }
-        let partition = format!("{}/{}", std::str::from_utf8(field(1)).ok()?, number::<u32>(field(2))?);
-        let broker: u32 = number(field(3))?;
-        let now = Now {
-            leader: field(4) == b"true",
-            epoch: number(field(5))?,
-            end: number(field(6))?,
-            high_watermark: number(field(7))?,
-        };
-        let isr: Option<u32> = number(field(8));
-        let count = self.bins.count;
-        let sampled = self.sampled;
+        let (partition, sampled) = (partition.to_owned(), self.sampled);
         let (before, _) = self.replicas.entry((partition.clone(), broker)).or_insert_with(|| {
-            let mut log_end = Vec::with_capacity(count);
-            log_end.resize(sampled, 0);
+            let log_end = vec![-1; sampled];
             let replica = Replica { partition: partition.clone(), broker, high_watermark: log_end.clone(), log_end };
-            (Now { epoch: -1, ..Now::default() }, replica)
+            (ReplicaState::UNKNOWN, replica)
         });
         let was = std::mem::replace(before, now);
-        if now.end < was.end {
-            let (from, to) = (was.end, now.end);
+        if (0..was.log_end).contains(&now.log_end) {
+            let (from, to) = (was.log_end, now.log_end);
             self.out.truncations.push(Truncation { time_s, partition: partition.clone(), broker, from, to });
         }
-        if (was.epoch, was.leader) != (now.epoch, now.leader) {
+        if now.epoch >= 0 && (was.epoch, was.leader) != (now.epoch, now.leader) {
             let (epoch, leads) = (now.epoch, now.leader);
             self.out.epochs.push(EpochChange { time_s, partition: partition.clone(), broker, epoch, leads });
         }
@@ -189,9 +224,8 @@ impl Reading {
             self.out.leader_starts.push(LeaderStart { time_s, partition: partition.clone(), broker, epoch });
         }
         if now.leader {
-            self.lead(time_s, partition, Leader { broker, epoch: now.epoch, isr: isr.unwrap_or(0) });
+            self.lead(time_s, partition, Leader { broker, epoch: now.epoch, isr: now.isr_size.unwrap_or(0) });
         }
-        Some(())
     }
 
     /// Handles the row of a leader. Only the newest epoch counts: an old leader may not know its successor yet.
@@ -209,11 +243,11 @@ impl Reading {
     /// Ends a bin: keeps the current offsets as its sample.
     fn sample(&mut self) {
         for (now, replica) in self.replicas.values_mut() {
-            replica.log_end.push(now.end);
+            replica.log_end.push(now.log_end);
             replica.high_watermark.push(now.high_watermark);
         }
         for (partition, leader) in &self.leaders {
-            let end = self.replicas.get(&(partition.clone(), leader.broker)).map_or(0, |(now, _)| now.end);
+            let end = self.replicas.get(&(partition.clone(), leader.broker)).map_or(0, |(now, _)| now.log_end.max(0));
             let ends = self.out.leader_end.entry(partition.clone()).or_default();
             ends.resize(self.sampled, 0);
             ends.push(end);

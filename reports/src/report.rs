@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::charts::{panels, scene, write_pictures};
 use crate::data::Data;
-use crate::page::answered_page;
+use crate::page::{Cursor, answered_page};
 use crate::series::{Activity, Series};
 use crate::steps::Steps;
 use crate::stored;
@@ -67,9 +67,10 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     }
     series.write(data, &folder.path().join("csv"))?;
     let trace = folder.path().join("trace.bin");
+    let cursor = Cursor::read(folder, data, &answer, &reading.trace)?;
     let page = answered_page(
         answer,
-        (&folder.read_output()?, &Steps::read(folder)?),
+        (&folder.read_output()?, &Steps::read(folder)?, cursor),
         data,
         series,
         &panels,

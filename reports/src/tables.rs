@@ -9,7 +9,7 @@ use crate::ReportError;
 use crate::stored::Sink;
 use crate::text::{cell, is_formula};
 
-/// A row of `series.csv`: the state of a replica at a time.
+/// A row of `series.csv`: the state of a replica at a time. An epoch or offset of -1 was not observed, and its cell is empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SeriesRow {
     /// Simulated time in seconds.
@@ -23,16 +23,30 @@ pub struct SeriesRow {
     /// Whether it leads.
     pub leader: bool,
     /// Its leader epoch.
+    #[serde(with = "or_empty")]
     pub leader_epoch: i32,
-    /// Its log end offset.
-    #[serde(rename = "log_end_offset_records")]
+    /// Its log end offset. -1 once its log is deleted.
+    #[serde(rename = "log_end_offset_records", with = "or_empty")]
     pub log_end_offset: i64,
     /// Its high watermark.
-    #[serde(rename = "high_watermark_records")]
+    #[serde(rename = "high_watermark_records", with = "or_empty")]
     pub high_watermark: i64,
     /// The number of replicas in the ISR, if this replica leads.
     #[serde(rename = "isr_size_replicas")]
     pub isr_size: Option<u32>,
+}
+
+/// Writes -1 as an empty cell, and reads it back.
+mod or_empty {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<T: Copy + Into<i64>, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+        Some::<i64>((*value).into()).filter(|value| *value >= 0).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'d, T: Deserialize<'d> + From<i8>, D: Deserializer<'d>>(cell: D) -> Result<T, D::Error> {
+        Ok(Option::deserialize(cell)?.unwrap_or(T::from(-1)))
+    }
 }
 
 /// A row of `operations.csv`: an operation of a client.

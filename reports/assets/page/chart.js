@@ -55,19 +55,27 @@ function labelOf(value, axis) {
   return String(Number(value.toPrecision(6)));
 }
 
-// What charts over simulated time share: zooming one zooms all.
+// A time in seconds is cut to its millisecond, as in findings.
+const millisOf = (seconds) => Math.floor(seconds * 1e3 + 1e-5);
+
+// What charts over simulated time share: zooming one zooms all. A run's page also has a cursor, `at`, in milliseconds.
 class SharedView {
-  constructor(from, to) { this.full = [from, to]; this.now = [from, to]; this.charts = []; this.step = null; }
-  // Shows the time of a step in every chart, or none.
-  highlight(at) {
-    this.step = at;
-    if (at !== null && (at < this.now[0] || at > this.now[1])) this.reset(); else for (const chart of this.charts) chart.changed();
+  constructor(from, to) {
+    Object.assign(this, { full: [from, to], now: [from, to], charts: [], hidden: new Set() });
+    Object.assign(this, { at: null, earliest: 0, pointed: null, partition: "", allLanes: false, left: 64, resolution: () => 1 });
+  }
+  changed() { for (const chart of this.charts) chart.changed(); }
+  // Moves the cursor, and the zoomed range with it if the cursor would leave that.
+  move(at) {
+    this.at = Math.min(Math.max(at, this.earliest), millisOf(this.full[1]));
+    const [from, to] = this.now, time = this.at / 1e3;
+    if (time < from || time > to) this.set(time - (to - from) / 2, time + (to - from) / 2); else this.changed();
   }
   set(from, to) {
     const width = Math.min(Math.max(to - from, (this.full[1] - this.full[0]) / 5000), this.full[1] - this.full[0]);
     from = Math.min(Math.max(from, this.full[0]), this.full[1] - width);
     this.now = [from, from + width];
-    for (const chart of this.charts) chart.changed();
+    this.changed();
   }
   zoom(factor, at) {
     const [from, to] = this.now;
@@ -76,16 +84,22 @@ class SharedView {
   }
   pan(part) { const [from, to] = this.now; const by = (to - from) * part; this.set(from + by, to + by); }
   reset() { this.set(...this.full); }
+  // The time of the cursor, if that is in view.
+  get focus() { return this.at !== null && this.at / 1e3 >= this.now[0] && this.at / 1e3 <= this.now[1] ? this.at / 1e3 : undefined; }
   get zoomed() { return this.now[0] > this.full[0] || this.now[1] < this.full[1]; }
 }
 
 // A canvas with a horizontal axis that can be zoomed: drag, double click, ctrl and wheel, keys.
 class Zoomable {
+  static all = new Set();
+  // The width of a chart on paper while the page is printed, or else 0.
+  static paperWidth = 0;
   constructor(canvas, view, height) {
     Object.assign(this, { canvas, view, height, left: 64, right: 12, visible: false, dirty: true, drag: null });
     canvas.style.height = height + "px";
     canvas.tabIndex = 0;
     view.charts.push(this);
+    Zoomable.all.add(this);
     new IntersectionObserver((seen) => {
       this.visible = seen[seen.length - 1].isIntersecting;
       if (this.visible && this.dirty) this.schedule();
@@ -113,7 +127,6 @@ class Zoomable {
       view.zoom(event.deltaY > 0 ? 1.25 : 0.8, this.value(event.offsetX));
     }, { passive: false });
     canvas.addEventListener("keydown", (event) => this.key(event));
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.changed());
   }
   key(event) {
     const keys = {
@@ -130,7 +143,7 @@ class Zoomable {
     requestAnimationFrame(() => { this.waiting = false; this.dirty = false; this.paint(); });
   }
   paint() {
-    const ratio = devicePixelRatio || 1, width = this.canvas.clientWidth;
+    const ratio = Zoomable.paperWidth ? 2 : devicePixelRatio || 1, width = Zoomable.paperWidth || this.canvas.clientWidth;
     if (!width) return;
     this.width = width;
     this.canvas.width = Math.round(width * ratio);
@@ -140,10 +153,14 @@ class Zoomable {
     g.font = "12px system-ui, sans-serif";
     this.labels = [];
     this.draw(g);
-    if (this.view.step !== null && this.x(this.view.step) >= this.left) {
-      g.fillStyle = Colours.named("link");
-      g.fillRect(this.x(this.view.step) - 1.5, this.top, 3, this.bottom - this.top);
+    g.fillStyle = Colours.named("link");
+    for (const [at, opacity] of [[this.view.pointed, 0.4], [this.view.at, 1]]) {
+      const x = Math.round(this.x(at / 1e3));
+      g.globalAlpha = opacity;
+      if (at !== null && x >= this.left && x <= width - this.right) g.fillRect(x - 1, this.top, 2, this.bottom - this.top);
     }
+    g.globalAlpha = 1;
+    this.drawOver(g);
     if (this.drag) {
       g.globalAlpha = 0.15; g.fillStyle = Colours.named("ink");
       g.fillRect(Math.min(...this.drag), 0, Math.abs(this.drag[1] - this.drag[0]), this.height);
@@ -174,7 +191,7 @@ class Zoomable {
   // Writes the names of rows, as [name, y], and leaves the rest of the width to the plot. A long name takes two lines.
   rowNames(g, rows) {
     const widthOf = (text) => g.measureText(text).width;
-    this.left = Math.round(Math.min(this.width * 0.42, Math.max(64, ...rows.map(([name]) => widthOf(name) + 10))));
+    this.left = Math.round(Math.min(this.width * 0.42, Math.max(this.view.left, ...rows.map(([name]) => widthOf(name) + 10))));
     g.save(); g.textAlign = "right"; g.textBaseline = "middle"; g.fillStyle = Colours.named("soft");
     const room = this.left - 8, long = rows.filter(([name]) => widthOf(name) > room);
     for (const row of rows) if (!long.includes(row)) this.label(g, row[0], this.left - 6, row[1]);
@@ -190,7 +207,13 @@ class Zoomable {
     g.restore();
   }
   hover() {}
-  picked() {}
+  drawOver() {}
+  // A click moves the cursor. Where offsets are thinned, it goes to a time with exact ones if that is as near as the eye can tell.
+  picked({ offsetX: x }) {
+    if (this.view.at === null || x < this.left) return;
+    const at = this.value(x) * 1e3, resolution = this.view.resolution(), step = resolution <= this.value(x + 4) * 1e3 - at ? resolution : 1;
+    this.view.move(Math.round(at / step) * step);
+  }
   timeAxis(g, top, bottom, label) {
     g.strokeStyle = Colours.named("grid"); g.fillStyle = Colours.named("soft");
     g.textAlign = "center"; g.textBaseline = "top"; g.lineWidth = 1;
@@ -205,11 +228,19 @@ class Zoomable {
     for (const band of scene.bands) {
       const from = this.x(band.from), to = Math.max(this.x(band.to), from + 1);
       if (to < this.left || from > this.width - this.right) continue;
+      // The lanes say which fault it is, so a chart only marks its time.
+      if (scene.has_lanes) { g.fillStyle = Colours.of(7); g.fillRect(from, top, to - from + 1, 3); continue; }
       g.fillStyle = Colours.of(band.colour);
       g.globalAlpha = 0.16; g.fillRect(from, top, to - from, bottom - top);
       g.globalAlpha = 0.8; g.fillRect(from, top, 1, bottom - top);
       g.globalAlpha = 1;
     }
+  }
+  sign(g, draw, x, y, size) {
+    g.beginPath();
+    if (draw === "circles") { g.arc(x, y, size, 0, 7); g.fill(); }
+    else if (draw === "triangles") { g.moveTo(x, y - size - 1); g.lineTo(x + size, y + size); g.lineTo(x - size, y + size); g.closePath(); g.fill(); }
+    else { g.moveTo(x - size, y - size); g.lineTo(x + size, y + size); g.moveTo(x + size, y - size); g.lineTo(x - size, y + size); g.stroke(); }
   }
   clip(g, top, bottom) { g.beginPath(); g.rect(this.left, top, this.width - this.left - this.right, bottom - top); g.clip(); }
 }
@@ -217,7 +248,7 @@ class Zoomable {
 class Chart extends Zoomable {
   constructor(canvas, panel, scene, view) {
     super(canvas, view, panel.rows.length ? panel.rows.length * 24 + 44 : 250);
-    Object.assign(this, { panel, scene, hidden: new Set(), top: 6 });
+    Object.assign(this, { panel, scene, top: 6 });
     this.bottom = this.height - 36;
     if (panel.x.log) this.x = (value) => {
       const [from, to] = this.view.now.map(Math.log10);
@@ -230,8 +261,9 @@ class Chart extends Zoomable {
     canvas.setAttribute("role", "img");
     canvas.setAttribute("aria-label", panel.title + ". Keys: plus and minus zoom, arrows move, 0 shows all.");
   }
-  toggle(name) { this.hidden.has(name) ? this.hidden.delete(name) : this.hidden.add(name); this.changed(); }
-  get layers() { return this.panel.layers.filter((layer) => !this.hidden.has(layer.name)); }
+  hides(name) { return this.view.hidden.has(`${this.panel.id}/${name}`); }
+  toggle(name) { this.view.hidden[this.hides(name) ? "delete" : "add"](`${this.panel.id}/${name}`); this.view.changed(); }
+  get layers() { return this.panel.layers.filter((layer) => !this.hides(layer.name)); }
   // The vertical range: what is in view, once zoomed.
   range() {
     const axis = this.panel.y;
@@ -261,7 +293,7 @@ class Chart extends Zoomable {
     if (panel.x.names) this.namesAxis(g); else if (panel.x.log) this.logAxis(g); else this.timeAxis(g, top, bottom, panel.x.label);
     if (panel.rows.length) this.drawRows(g); else this.yAxis(g);
     g.save(); this.clip(g, top, bottom);
-    for (const area of scene.areas) if (area.panel === panel.id && !this.hidden.has(area.layer)) this.drawArea(g, area);
+    for (const area of scene.areas) if (area.panel === panel.id && !this.hides(area.layer)) this.drawArea(g, area);
     for (const layer of this.layers) this.drawLayer(g, layer);
     if (panel.timed && scene.names_faults) this.faultNames(g);
     if (panel.timed) this.moments(g);
@@ -371,12 +403,6 @@ class Chart extends Zoomable {
       broken = false; before = y;
     }
     g.stroke(); g.setLineDash([]);
-  }
-  sign(g, draw, x, y, size) {
-    g.beginPath();
-    if (draw === "circles") { g.arc(x, y, size, 0, 7); g.fill(); }
-    else if (draw === "triangles") { g.moveTo(x, y - size - 1); g.lineTo(x + size, y + size); g.lineTo(x - size, y + size); g.closePath(); g.fill(); }
-    else { g.moveTo(x - size, y - size); g.lineTo(x + size, y + size); g.moveTo(x + size, y - size); g.lineTo(x - size, y + size); g.stroke(); }
   }
   moments(g) {
     const { scene, top, bottom } = this;

@@ -10,46 +10,79 @@ const make = (tag, attributes = {}, ...children) => {
   return element;
 };
 
-function legendSign(draw, colour) {
+// Each is painted again when the colours change.
+const signs = [];
+
+function legendSign(draw, colour, opacity) {
   const sign = make("canvas", { width: 44, height: 24, style: "width:22px;height:12px;cursor:inherit" });
   const paint = () => {
     const g = sign.getContext("2d");
-    g.reset(); g.scale(2, 2); g.strokeStyle = g.fillStyle = Colours.of(colour); g.lineWidth = 2;
-    if (draw === "square") { g.globalAlpha = 0.5; g.fillRect(5, 1, 12, 10); g.globalAlpha = 1; g.lineWidth = 1; g.strokeRect(5.5, 1.5, 11, 9); return; }
-    if (draw === "tick") { g.strokeStyle = Colours.named("ink"); g.beginPath(); g.moveTo(11, 1); g.lineTo(11, 11); g.stroke(); return; }
-    if (["circles", "crosses", "triangles"].includes(draw)) { Chart.prototype.sign(g, draw, 11, 6, 3.5); return; }
+    g.reset(); g.scale(2, 2); g.strokeStyle = g.fillStyle = typeof colour === "string" ? Colours.named(colour) : Colours.of(colour); g.lineWidth = 2;
+    if (draw === "square") { g.globalAlpha = opacity ?? 0.5; g.fillRect(5, 1, 12, 10); g.globalAlpha = opacity ?? 1; g.lineWidth = 1; g.strokeRect(5.5, 1.5, 11, 9); return; }
+    if (draw === "tick") { g.beginPath(); g.moveTo(11, 1); g.lineTo(11, 11); g.stroke(); return; }
+    if (draw === "strip") { g.fillRect(3, 1, 16, 3); return; }
+    if (draw === "mark") { g.arc(11, 6, 6, 0, 7); g.fill(); g.strokeStyle = Colours.named("ground"); g.lineWidth = 1.2; Zoomable.prototype.sign(g, "crosses", 11, 6, 2.5); return; }
+    if (["circles", "crosses", "triangles"].includes(draw)) { Zoomable.prototype.sign(g, draw, 11, 6, 3.5); return; }
     g.setLineDash(draw === "dashes" ? [5, 3] : []);
     g.beginPath(); g.moveTo(0, 6); g.lineTo(22, 6); g.stroke();
   };
   paint();
-  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", paint);
+  signs.push(paint);
   return sign;
 }
 
 function legendOf(chart, panel, scene) {
   const legend = make("div", { class: "legend" });
   for (const layer of panel.layers) {
-    const button = make("button", { type: "button", title: "show or hide", "aria-pressed": "true" }, legendSign(layer.draw, layer.colour), layer.name);
-    button.addEventListener("click", () => { chart.toggle(layer.name); button.setAttribute("aria-pressed", String(!chart.hidden.has(layer.name))); });
-    legend.append(button);
+    const entry = make("button", { type: "button", title: "show or hide", "aria-pressed": "true" }, legendSign(layer.draw, layer.colour), layer.name);
+    entry.addEventListener("click", () => chart.toggle(layer.name));
+    chart.view.charts.push({ changed: () => entry.setAttribute("aria-pressed", String(!chart.hides(layer.name))) });
+    legend.append(entry);
   }
   for (const [colour, word] of panel.legend) legend.append(make("span", {}, legendSign("square", colour), word));
   if (panel.timed) {
-    for (const [colour, kind] of scene.kinds) legend.append(make("span", {}, legendSign("square", colour), kind));
-    if (scene.elections.length) legend.append(make("span", {}, legendSign("tick", 0), "leader elected"));
+    if (!scene.has_lanes) for (const [colour, kind] of scene.kinds) legend.append(make("span", {}, legendSign("square", colour), kind));
+    else if (scene.bands.length) legend.append(make("span", {}, legendSign("strip", 7), "fault"));
+    if (scene.elections.length) legend.append(make("span", {}, legendSign("tick", "ink"), "leader elected"));
   }
   return legend;
 }
 
+function actionButton(text, title, act) {
+  const element = make("button", { type: "button", title }, text);
+  element.addEventListener("click", act);
+  return element;
+}
+
+// Downloads a chart as it is shown, with its title and its legend.
+function saveButton(chart, title) {
+  return actionButton("save", "save this chart as PNG", () => {
+    chart.paint();
+    const { canvas, width, height } = chart, picture = make("canvas"), g = picture.getContext("2d"), font = "13px system-ui, sans-serif";
+    g.font = font;
+    let x = 10, y = 44;
+    const entries = [...canvas.parentElement.querySelectorAll(".legend > :not([aria-pressed=false])")].map((entry) => {
+      const room = g.measureText(entry.textContent).width + 42;
+      if (x > 10 && x + room > width) { x = 10; y += 20; }
+      x += room;
+      return [entry, x - room, y];
+    });
+    Object.assign(picture, { width: 2 * width, height: 2 * (y + 12 + height) });
+    g.scale(2, 2);
+    g.fillStyle = Colours.named("ground"); g.fillRect(0, 0, width, y + 12 + height);
+    g.fillStyle = Colours.named("ink"); g.textBaseline = "middle";
+    g.font = "600 15px system-ui, sans-serif"; g.fillText(title, 10, 18, width - 20);
+    g.font = font;
+    for (const [entry, left, middle] of entries) { g.drawImage(entry.firstChild, left, middle - 6, 22, 12); g.fillText(entry.textContent, left + 26, middle); }
+    g.drawImage(canvas, 0, y + 12, width, height);
+    make("a", { href: picture.toDataURL("image/png"), download: canvas.id.replace(/^chart-/, "") + ".png" }).click();
+  });
+}
+
 function zoomButtons(view) {
-  const button = (text, title, act) => {
-    const element = make("button", { type: "button", title }, text);
-    element.addEventListener("click", act);
-    return element;
-  };
   return [
-    button("+", "zoom in", () => view.zoom(0.5)), button("−", "zoom out", () => view.zoom(2)),
-    button("◀", "earlier", () => view.pan(-0.3)), button("▶", "later", () => view.pan(0.3)), button("all", "show all", () => view.reset()),
+    actionButton("+", "zoom in", () => view.zoom(0.5, view.focus)), actionButton("−", "zoom out", () => view.zoom(2, view.focus)),
+    actionButton("◀", "earlier", () => view.pan(-0.3)), actionButton("▶", "later", () => view.pan(0.3)), actionButton("all", "show all", () => view.reset()),
   ];
 }
 
@@ -57,9 +90,8 @@ function figure(place, panel, scene, shared) {
   const view = panel.timed ? shared : new SharedView(panel.x.from, panel.x.to);
   const canvas = make("canvas", { id: "chart-" + panel.id });
   const chart = new Chart(canvas, panel, scene, view);
-  const bar = make("div", { class: "bar" }, make("h3", {}, panel.title), ...zoomButtons(view));
+  const bar = make("div", { class: "bar" }, make("h3", {}, panel.title), ...zoomButtons(view), saveButton(chart, panel.title));
   place.append(make("figure", {}, bar, legendOf(chart, panel, scene), canvas, make("figcaption", { class: "hint" })));
-  return chart;
 }
 
 // The partition charts: one is shown at a time.
@@ -73,7 +105,12 @@ function partitions(place, panels, scene, shared) {
     select.append(make("option", { value: String(n) }, panel.title.split(":")[0]));
     return holder;
   });
-  select.addEventListener("change", () => figures.forEach((holder, n) => { holder.hidden = n !== Number(select.value); }));
+  const show = () => figures.forEach((holder, n) => { holder.hidden = n !== select.selectedIndex; });
+  select.addEventListener("change", () => { show(); if (shared.at !== null) { shared.partition = select.selectedOptions[0].text; shared.changed(); } });
+  shared.charts.push({ changed() {
+    const chosen = [...select.options].findIndex((option) => option.text === shared.partition);
+    if (chosen >= 0) { select.selectedIndex = chosen; show(); }
+  } });
   if (panels.length > 1) place.append(make("p", {}, select));
   place.append(...figures);
 }
@@ -112,7 +149,7 @@ function spaceTime(place, data) {
     more.addEventListener("click", () => diagram.expand());
     less.addEventListener("click", () => diagram.narrow());
     diagram.onshown();
-    const bar = make("div", { class: "bar" }, ...zoomButtons(diagram.view), more, less, said);
+    const bar = make("div", { class: "bar" }, ...zoomButtons(diagram.view), more, less, saveButton(diagram, "Messages: " + data.windows[n].title), said);
     holder.replaceChildren(make("figure", {}, bar, filter, canvas));
     const chain = data.windows[n].chain;
     if (chain.length) {
@@ -131,19 +168,55 @@ function spaceTime(place, data) {
   open(0);
 }
 
-// Pointing at a step shows its time in the charts, and a click keeps it there.
-function steps(shared) {
-  const buttons = [...document.querySelectorAll("button[data-at]")];
-  let kept = null;
-  const show = (button) => shared.highlight(button && Number(button.dataset.at));
-  for (const button of buttons) {
-    button.parentElement.addEventListener("pointerenter", () => show(button));
-    button.parentElement.addEventListener("pointerleave", () => show(kept));
-    button.parentElement.addEventListener("click", () => {
-      kept = kept === button ? null : button;
-      for (const other of buttons) other.setAttribute("aria-pressed", String(other === kept));
-      show(kept);
+// The lanes, and the state of the cluster at the cursor.
+function cluster(data, shared) {
+  const history = new ClusterHistory(data.cluster), { lanes: nodes, partitions: all, at, partition } = data.cluster;
+  const g = make("canvas").getContext("2d");
+  g.font = "12px system-ui, sans-serif";
+  Object.assign(shared, {
+    at, earliest: Math.min(0, at), partition: partition ?? all[0]?.name ?? "",
+    left: Math.max(shared.left, ...nodes.map((lane) => g.measureText(lane.name).width + 10)),
+    resolution: () => Math.max(1, ...all.find((one) => one.name === shared.partition)?.replicas.map((replica) => replica.resolution) ?? []),
+  });
+  const canvas = make("canvas", { id: "lanes" }), legend = make("div", { class: "legend" });
+  const lanes = new (defineLanes(Zoomable, Colours, Tip))(canvas, history, shared, data.panels.find((panel) => panel.timed)?.x.label ?? "time (s)");
+  const select = make("select", { id: "lanes-partition", "aria-label": "partition", hidden: all.length < 2 }, ...all.map(({ name }) => make("option", { value: name }, name)));
+  select.addEventListener("change", () => { shared.partition = select.value; shared.changed(); });
+  const more = actionButton("", "more or fewer lanes", () => { shared.allLanes = !shared.allLanes; shared.changed(); });
+  const times = [...document.querySelector("#story .cause")?.querySelectorAll("[data-at]") ?? []].map((step) => Number(step.dataset.at));
+  const toSteps = actionButton("steps", "zoom to the steps", () => {
+    const [from, to] = [Math.min(...times), Math.max(...times)], room = Math.max((to - from) * 0.15, 0.1);
+    shared.set(from - room, to + room);
+  });
+  [more.hidden, toSteps.hidden] = [!lanes.hasMore, !times.length];
+  let layout;
+  shared.charts.push({ changed() {
+    if (layout === lanes.layout) return;
+    [layout, select.value, more.textContent] = [lanes.layout, shared.partition, shared.allLanes ? "fewer nodes" : `all ${nodes.length} nodes`];
+    legend.replaceChildren(...lanes.legend.map(({ colour, opacity, name }) => make("span", {}, legendSign("square", colour, opacity), name)));
+    if (lanes.marks.length) legend.append(make("span", {}, legendSign("mark", "bad"), "violates an invariant"));
+  } });
+  const title = make("h3", {}, "Nodes ", make("span", { class: "hint" }, "Click a lane, a chart or a step to move the cursor."));
+  const bar = make("div", { class: "bar" }, title, select, more, ...zoomButtons(shared), toSteps, saveButton(lanes, "Nodes"));
+  document.getElementById("lanes-place").append(make("figure", {}, bar, legend, canvas));
+  showCursor(document.getElementById("cursor"), make, history, shared);
+}
+
+// Pointing at a step shows its time in the charts, and a click moves the cursor there.
+function steps(shared, partitions) {
+  for (const step of document.querySelectorAll("[data-at], [data-call-at]")) {
+    const row = step.closest("li"), at = millisOf(Number(step.dataset.at ?? step.dataset.callAt)), { partition } = row.parentElement.dataset;
+    shared.earliest = Math.min(shared.earliest, at);
+    row.addEventListener("pointerenter", () => { shared.pointed = at; shared.changed(); });
+    row.addEventListener("pointerleave", () => { shared.pointed = null; shared.changed(); });
+    row.addEventListener("click", () => {
+      if (partitions.includes(partition)) shared.partition = partition;
+      shared.move(at);
     });
+    shared.charts.push({ changed() {
+      row.classList.toggle("current", at === shared.at);
+      if (step !== row) step.setAttribute("aria-pressed", String(at === shared.at));
+    } });
   }
 }
 
@@ -157,16 +230,34 @@ function stackTables() {
   }
 }
 
-function copyButtons() {
+function copyButtons(link) {
   for (const button of document.querySelectorAll("button.copy")) button.addEventListener("click", async () => {
-    const text = document.getElementById(button.dataset.of).textContent;
+    const text = button.dataset.of ? document.getElementById(button.dataset.of).textContent : link();
     try { await navigator.clipboard.writeText(text); } catch {
       const field = make("textarea", { value: text });
       document.body.append(field); field.select(); document.execCommand("copy"); field.remove();
     }
+    button.dataset.name ??= button.textContent;
     button.textContent = "copied";
-    setTimeout(() => { button.textContent = "copy"; }, 1500);
+    setTimeout(() => { button.textContent = button.dataset.name; }, 1500);
   });
+}
+
+function paintAll() {
+  for (const paint of signs) paint();
+  for (const chart of Zoomable.all) if (chart.canvas.isConnected) chart.paint(); else Zoomable.all.delete(chart);
+}
+
+// A chart is painted only when it is in view, so printing paints all of them: in light colours, at the width of the paper.
+function printing() {
+  const { dataset } = document.documentElement;
+  let theme;
+  addEventListener("beforeprint", () => {
+    if (!Zoomable.paperWidth) theme = dataset.theme ?? "";
+    [dataset.theme, Zoomable.paperWidth] = ["light", 720];
+    paintAll();
+  });
+  addEventListener("afterprint", () => { [dataset.theme, Zoomable.paperWidth] = [theme, 0]; paintAll(); });
 }
 
 function themeButton() {
@@ -176,38 +267,40 @@ function themeButton() {
   button.addEventListener("click", () => {
     document.documentElement.dataset.theme = dark() ? "light" : "dark";
     name();
-    dispatchEvent(new Event("resize"));
-    for (const chart of everything) chart.changed();
+    paintAll();
   });
+  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", paintAll);
   name();
 }
 
-const everything = [];
 {
   const data = JSON.parse(document.getElementById("data").textContent);
-  Object.assign(data.scene, data.overlay);
+  Object.assign(data.scene, data.overlay, { has_lanes: Boolean(data.cluster) });
   const shared = new SharedView(data.from, data.to);
-  everything.push({ changed: () => shared.charts.forEach((chart) => chart.changed()) });
+  if (data.cluster) cluster(data, shared);
   const offsets = data.panels.filter((panel) => panel.id.startsWith("offsets-"));
   for (const panel of data.panels) {
     const place = document.querySelector(`[data-panels~="${panel.id}"]`);
-    if (place && !offsets.includes(panel)) everything.push(figure(place, panel, data.scene, shared));
+    if (place && !offsets.includes(panel)) figure(place, panel, data.scene, shared);
   }
   for (const [selector, internal] of [["[data-offsets]", false], ["[data-internal-offsets]", true]]) {
     const place = document.querySelector(selector);
     if (place) partitions(place, offsets.filter((panel) => panel.id.startsWith("offsets-__") === internal), data.scene, shared);
   }
-  steps(shared);
+  const names = data.cluster?.partitions.map(({ name }) => name) ?? [];
+  steps(shared, names);
   const operations = document.getElementById("operations-place");
   if (operations && data.timeline.operations.length) {
     const canvas = make("canvas", { id: "timeline" });
-    operations.append(make("figure", {}, make("div", { class: "bar" }, make("h3", {}, "Operations of each client"), ...zoomButtons(shared)), canvas));
-    new Timeline(canvas, data.timeline, data.scene, shared);
+    const title = "Operations of each client", save = saveButton(new Timeline(canvas, data.timeline, data.scene, shared), title);
+    operations.append(make("figure", {}, make("div", { class: "bar" }, make("h3", {}, title), ...zoomButtons(shared), save), canvas));
   }
   const diagram = document.getElementById("spacetime-place");
   if (diagram) spaceTime(diagram, data.spacetime);
   stackTables();
   if (document.getElementById("log")) showLog(shared);
-  copyButtons();
+  copyButtons(keepInLink(shared, names));
+  shared.changed();
+  printing();
   themeButton();
 }

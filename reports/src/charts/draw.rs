@@ -25,6 +25,9 @@ const LEFT: i32 = 92;
 const RIGHT: i32 = 18;
 const TOP: i32 = 34;
 const LEGEND_LINE: i32 = 20;
+const FAULT_ROW: i32 = 18;
+/// Further faults at the same time share the last row.
+const MOST_FAULT_ROWS: usize = 8;
 
 const INK: RGBColor = RGBColor(40, 40, 40);
 const PALE: RGBColor = RGBColor(225, 225, 225);
@@ -40,10 +43,10 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
     overlaid_svg(panel, (scene, &Overlay::default()))
 }
 
-pub(super) fn overlaid_svg(panel: &Panel, marks @ (scene, _): (&Scene, &Overlay)) -> Result<String, String> {
+pub(super) fn overlaid_svg(panel: &Panel, marks: (&Scene, &Overlay)) -> Result<String, String> {
     fonts();
     let mut text = String::new();
-    let layout = Layout::of(panel, scene);
+    let layout = Layout::of(panel, marks);
     let root = SVGBackend::with_string(&mut text, (WIDTH, layout.height as u32)).into_drawing_area();
     picture(&root, panel, marks, &layout).map_err(|error| error.to_string())?;
     drop(root);
@@ -58,13 +61,9 @@ pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), S
     overlaid_png(panel, (scene, &Overlay::default()), path)
 }
 
-pub(super) fn overlaid_png(
-    panel: &Panel,
-    marks @ (scene, _): (&Scene, &Overlay),
-    path: &std::path::Path,
-) -> Result<(), String> {
+pub(super) fn overlaid_png(panel: &Panel, marks: (&Scene, &Overlay), path: &std::path::Path) -> Result<(), String> {
     fonts();
-    let layout = Layout::of(panel, scene);
+    let layout = Layout::of(panel, marks);
     let height = layout.height as u32;
     let write = || -> Result<(), Failure> {
         let mut pixels = vec![0; WIDTH as usize * height as usize * 3];
@@ -122,16 +121,30 @@ struct Layout {
     plot: (i32, i32),
     /// The lines of the legend. An entry has its horizontal position in pixels.
     legend: Vec<Vec<(i32, Key)>>,
+    /// The rows above the plot, each with the places in the scene of faults that do not overlap.
+    faults: Vec<Vec<usize>>,
 }
 
 impl Layout {
-    fn of(panel: &Panel, scene: &Scene) -> Layout {
+    fn of(panel: &Panel, (scene, overlay): (&Scene, &Overlay)) -> Layout {
+        let faults = if panel.timed && !overlay.names_faults { rows_of(scene) } else { Vec::new() };
         let legend = lines_of(keys(panel, scene));
-        let top = TOP + legend.len() as i32 * LEGEND_LINE + 8;
+        let top = TOP + legend.len() as i32 * LEGEND_LINE + faults.len() as i32 * FAULT_ROW + 8;
         let rows = panel.rows.len() as i32 * ROW_HEIGHT;
         let bottom = top + if panel.rows.is_empty() { PLOT_HEIGHT } else { rows.max(60) };
-        Layout { height: bottom + 44, plot: (top, bottom), legend }
+        Layout { height: bottom + 44, plot: (top, bottom), legend, faults }
     }
+}
+
+fn rows_of(scene: &Scene) -> Vec<Vec<usize>> {
+    let mut rows: Vec<Vec<usize>> = Vec::new();
+    for (place, band) in scene.bands.iter().enumerate() {
+        let is_free = |row: &Vec<usize>| row.last().is_none_or(|last| scene.bands[*last].to < band.from);
+        let row = rows.iter().position(is_free).unwrap_or(rows.len().min(MOST_FAULT_ROWS - 1));
+        rows.resize_with(rows.len().max(row + 1), Vec::new);
+        rows[row].push(place);
+    }
+    rows
 }
 
 fn keys(panel: &Panel, scene: &Scene) -> Vec<Key> {
@@ -224,9 +237,10 @@ where
             draw_key(root, key, *x, y)?;
         }
     }
-    if panel.timed {
+    if panel.timed && overlay.names_faults {
         bands(root, scene, &scale)?;
     }
+    fault_rows(root, scene, layout, &scale)?;
     axes(root, panel, &scale)?;
     for area in overlay.areas.iter().filter(|area| area.panel == panel.id) {
         let edge = |side: usize| area.points.iter().map(move |point| (point[0], point[side]));
@@ -277,7 +291,34 @@ where
     Ok(())
 }
 
-/// Draws the bands of faults, behind everything else.
+/// Draws each fault as a bar above the plot, with its name if that ends before the next bar.
+fn fault_rows<B: DrawingBackend>(
+    root: &Area<'_, B>,
+    scene: &Scene,
+    layout: &Layout,
+    scale: &Scale<'_>,
+) -> Result<(), Failure>
+where
+    B::ErrorType: 'static,
+{
+    for (row, places) in (1..).zip(&layout.faults) {
+        let top = layout.plot.0 - row * FAULT_ROW;
+        for (nth, band) in places.iter().map(|place| &scene.bands[*place]).enumerate() {
+            let (from, to) = (scale.x(band.from), scale.x(band.to));
+            let area = [(from, top), (to.max(from + 2), top + FAULT_ROW - 2)];
+            root.draw(&Rectangle::new(area, colour(band.colour).mix(0.22).filled()))?;
+            root.draw(&Rectangle::new(area, colour(band.colour).stroke_width(1)))?;
+            let next = places.get(nth + 1).map_or(WIDTH as i32, |next| scale.x(scene.bands[*next].from));
+            if from + width_of(&band.text, 12) + 8 <= next {
+                let place = (from + 4, top + FAULT_ROW / 2 - 1);
+                root.draw(&Text::new(band.text.clone(), place, anchored(12, HPos::Left, VPos::Center)))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Draws the faults of a comparison as bands, behind everything else.
 fn bands<B: DrawingBackend>(root: &Area<'_, B>, scene: &Scene, scale: &Scale<'_>) -> Result<(), Failure>
 where
     B::ErrorType: 'static,

@@ -308,7 +308,8 @@ pub(crate) fn offsets(data: &Data, partition: &str) -> Panel {
     for (n, replica) in replicas.iter().take(MOST_LINES).enumerate() {
         let colour = SERIES_COLOURS[n % SERIES_COLOURS.len()];
         let at_ends = |values: &[i64]| -> Vec<(f64, f64)> {
-            values.iter().enumerate().map(|(bin, value)| (data.bins.start_s(bin + 1), *value as f64)).collect()
+            let observed = values.iter().map(|value| if *value < 0 { f64::NAN } else { *value as f64 });
+            observed.enumerate().map(|(bin, value)| (data.bins.start_s(bin + 1), value)).collect()
         };
         let log_end = at_ends(&replica.log_end);
         let name = |what: &str| format!("b{} {what}", replica.broker);
@@ -316,6 +317,7 @@ pub(crate) fn offsets(data: &Data, partition: &str) -> Panel {
         let points = at_ends(&replica.high_watermark);
         layers.push(Layer { name: name("high watermark"), colour, draw: Draw::Dashes, points });
     }
+    layers.retain(|layer| layer.points.iter().any(|(_, offset)| offset.is_finite()));
     let id = format!("offsets-{}", partition.replace('/', "-"));
     lines(&id, &format!("{partition}: log end and high watermark of each replica"), "offset (records)", data, layers)
 }

@@ -109,8 +109,13 @@ fn counters(reading: &Reading, events: &mut Vec<Value>) {
     for replica in &reading.data.replicas.all {
         for (bin, (end, high_watermark)) in replica.log_end.iter().zip(&replica.high_watermark).enumerate() {
             let ts = on_trace(reading, reading.data.bins.start_s(bin + 1));
-            events.push(json!({"name": replica.partition, "ph": "C", "ts": ts, "pid": replica.broker,
-                               "args": {"log end": end, "high watermark": high_watermark}}));
+            let offsets = [("log end", *end), ("high watermark", *high_watermark)];
+            let observed = offsets.into_iter().filter(|(_, offset)| *offset >= 0);
+            let args = serde_json::Map::from_iter(observed.map(|(name, offset)| (name.to_owned(), json!(offset))));
+            if !args.is_empty() {
+                events
+                    .push(json!({"name": replica.partition, "ph": "C", "ts": ts, "pid": replica.broker, "args": args}));
+            }
         }
     }
     for down in &reading.series.activity.down {

@@ -4,7 +4,7 @@ use super::html::escaped;
 use crate::charts::Panel;
 use crate::data::Data;
 use crate::series::{Series, UNAVAILABLE_AFTER_S};
-use crate::{Answer, Finding, KeyFigures, Outage};
+use crate::{Answer, Finding, KeyFigures, Outage, ViolationRecord};
 
 /// For a run whose folder has none: the figures that its operations give.
 pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
@@ -16,6 +16,23 @@ pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
         send_p99_s: Some(sends.quantiles_ms[2] / 1e3),
         ..KeyFigures::default()
     })
+}
+
+/// The findings of a run, or its violations if its folder has no findings.
+pub(super) fn findings(data: &Data, answer: &Answer) -> Vec<Finding> {
+    match answer.findings.is_empty() {
+        true => data.verdict.violations.iter().map(finding_of).collect(),
+        false => answer.findings.clone(),
+    }
+}
+
+pub(super) fn finding_of(violation: &ViolationRecord) -> Finding {
+    let cause = Some(violation.cause.clone()).filter(|cause| violation.chain.is_empty() && !cause.is_empty());
+    let details = cause
+        .into_iter()
+        .chain(violation.line.map(|line| format!("the fault at line {line} of the scenario")))
+        .collect();
+    Finding { details, ..Finding::of_violation(&violation.property, &violation.detail, &violation.chain) }
 }
 
 pub(super) fn figures(figures: &KeyFigures) -> String {
@@ -31,13 +48,14 @@ pub(super) fn figures(figures: &KeyFigures) -> String {
 pub(super) fn steps(finding: &Finding, has_charts: bool) -> String {
     let steps = finding.steps.iter().map(|step| {
         let time = match step.time_s {
-            at if has_charts => format!("<button type=\"button\" data-at=\"{at}\" aria-pressed=\"false\" title=\"show in the charts\">{at:.3} s</button>"),
+            at if has_charts => format!("<button type=\"button\" data-at=\"{at}\" aria-pressed=\"false\" title=\"move the cursor here\">{at:.3} s</button>"),
             at => format!("<span>{at:.3} s</span>"),
         };
         let line = step.line.map_or(String::new(), |line| format!(" <span class=\"hint\">(line {line})</span>"));
         format!("<li>{time}<span>{}{line}</span></li>", escaped(&step.text))
     });
-    let mut out = format!("<ol class=\"cause\">{}</ol>", String::from_iter(steps));
+    let partition = escaped(finding.partition.as_deref().unwrap_or_default());
+    let mut out = format!("<ol class=\"cause\" data-partition=\"{partition}\">{}</ol>", String::from_iter(steps));
     out.extend(finding.path.as_ref().map(super::sequence::diagram));
     out.extend(
         finding

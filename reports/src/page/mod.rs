@@ -3,6 +3,7 @@
 //! The scripts in `assets/page` were written for this project.
 
 mod answer;
+mod cursor;
 mod cycle;
 mod drill;
 mod html;
@@ -16,6 +17,7 @@ mod timeline;
 
 use serde::Serialize;
 
+pub(crate) use cursor::Cursor;
 #[doc(hidden)]
 pub use drill::DrillPage;
 pub use html::thousands;
@@ -29,11 +31,14 @@ use crate::charts::{Overlay, Panel, Scene};
 use html::script_json;
 
 const CSS: &str = include_str!("../../assets/page/page.css");
-const SCRIPTS: [&str; 5] = [
+const SCRIPTS: [&str; 8] = [
     include_str!("../../assets/page/chart.js"),
     include_str!("../../assets/page/timeline.js"),
     include_str!("../../assets/page/spacetime.js"),
     include_str!("../../assets/page/log.js"),
+    include_str!("../../assets/page/cluster.js"),
+    include_str!("../../assets/page/lanes.js"),
+    include_str!("../../assets/page/link.js"),
     include_str!("../../assets/page/page.js"),
 ];
 
@@ -48,6 +53,7 @@ struct PageData<'d> {
     overlay: &'d Overlay,
     timeline: timeline::Timeline,
     spacetime: spacetime::SpaceTime,
+    cluster: Option<Cursor>,
 }
 
 /// A section of a page: its anchor, its title and its contents.
@@ -103,6 +109,6 @@ pub(crate) fn page_of_charts(
     let (scene, overlay) = marks.unwrap_or((&none.0, &none.1));
     let to = panels.iter().find(|panel| panel.timed).map_or(1.0, |panel| panel.x.to);
     let (timeline, spacetime) = Default::default();
-    let data = PageData { from: 0.0, to, panels, scene, overlay, timeline, spacetime };
+    let data = PageData { from: 0.0, to, panels, scene, overlay, timeline, spacetime, cluster: None };
     document(title, head, sections, &data)
 }

@@ -2,19 +2,23 @@
 
 use std::fmt::Write as _;
 
-use tribunal_contract::StableSort;
+use tribunal_contract::{SortedSet, StableSort};
 
 use super::html::{escaped, milliseconds, table, thousands};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
-use super::{PageData, Section, answer, charts, cycle, document, existing_charts};
+use super::{Cursor, PageData, Section, answer, charts, cycle, document, existing_charts};
 use crate::charts::{Overlay, Panel, Scene};
 use crate::data::Data;
 use crate::operations::{Outcome, is_internal};
 use crate::series::{Availability, Distribution, QUANTILE_NAMES, Series};
 use crate::steps::Steps;
-use crate::words::count;
-use crate::{Answer, Finding, OutputLine, PropertyRecord, ViolationRecord};
+use crate::words::{count, kind_of_note, shown_note};
+use crate::{Answer, OutputLine, PropertyRecord, ViolationRecord};
+
+/// Further notes, and longer tables of faults, are folded.
+const MOST_NOTES: usize = 3;
+const MOST_FAULTS: usize = 12;
 
 /// The page of a run.
 ///
@@ -27,22 +31,20 @@ pub fn run_page(
     scene: &Scene,
     trace: &[u8],
 ) -> Result<String, tribunal_sim::trace::TraceError> {
-    answered_page(Answer::default(), (&[], &Steps::default()), data, series, panels, scene, trace)
+    answered_page(Answer::default(), (&[], &Steps::default(), None), data, series, panels, scene, trace)
 }
 
-/// The same, with the run's key figures, its findings, its programs' output and the steps of a counterexample.
+/// The same, with the run's key figures, its findings, its programs' output, the steps of a counterexample and the cursor.
 pub(crate) fn answered_page(
     mut answer: Answer,
-    (output, steps): (&[OutputLine], &Steps),
+    (output, steps, cursor): (&[OutputLine], &Steps, Option<Cursor>),
     data: &Data,
     series: &Series,
     panels: &[Panel],
     scene: &Scene,
     trace: &[u8],
 ) -> Result<String, tribunal_sim::trace::TraceError> {
-    if answer.findings.is_empty() {
-        answer.findings = data.verdict.violations.iter().map(finding_of).collect();
-    }
+    answer.findings = answer::findings(data, &answer);
     // A counterexample has an order of steps, but its times mean nothing.
     let is_timed = steps.steps.is_empty();
     let panels = if is_timed { panels } else { &[] };
@@ -95,9 +97,10 @@ pub(crate) fn answered_page(
         overlay: &Overlay::default(),
         timeline: Timeline::of(data),
         spacetime,
+        cluster: cursor.filter(|_| is_timed),
     };
     let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
-    Ok(document(&title, &head(data, &answer, steps), &sections, &json))
+    Ok(document(&title, &head(data, &answer, steps, json.cluster.is_some()), &sections, &json))
 }
 
 /// What has decided the course of the run.
@@ -106,7 +109,7 @@ fn origin(data: &Data) -> String {
 }
 
 /// The verdict, its reason, and the command that repeats the run.
-fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
+fn head(data: &Data, answer: &Answer, steps: &Steps, has_cursor: bool) -> String {
     let verdict = &data.verdict;
     let (word, class) = match verdict.verdict.as_str() {
         "held" => ("PASS", ""),
@@ -150,31 +153,30 @@ fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
     out.extend(answer.findings.first().map(|first| format!("<p id=\"harm\">{}</p>", escaped(&first.harm))));
     out.extend(answer.figures.as_ref().map(answer::figures));
     out += &super::steps::faults(steps);
-    out += &charts(if answer.reruns.is_empty() { &["main"] } else { &["reruns", "main"] });
+    let mut stories = String::new();
     for (nth, finding) in answer.findings.iter().enumerate() {
         let own = verdict.violations.iter().filter(|violation| finding.properties.contains(&violation.property));
         let cycles: String = own.map(|violation| cycle::drawing(&violation.cycle)).collect();
         let harm = if nth == 0 { String::new() } else { format!("<p><strong>{}</strong></p>", escaped(&finding.harm)) };
-        let _ = write!(out, "<div class=\"violation\">{harm}{cycles}{}</div>", answer::steps(finding, true));
+        let _ = write!(stories, "<div class=\"violation\">{harm}{cycles}{}</div>", answer::steps(finding, true));
     }
     if let Some(outage) = &answer.outage {
         let _ = write!(
-            out,
+            stories,
             "<div id=\"outage\"><p><strong>{}</strong></p>{}</div>",
             escaped(&outage.harm),
             answer::steps(outage, true)
         );
     }
-    for note in answer
-        .errors_line()
-        .iter()
-        .chain(&crate::ExcuseRecord::line(&answer.excused))
-        .chain(&answer.cautions)
-        .chain(&verdict.notes)
-    {
-        let _ =
-            write!(out, "<p class=\"note\"><strong>Note</strong>: {}.</p>", escaped(&crate::words::shown_note(note)));
+    if has_cursor {
+        stories = format!(
+            "<div id=\"lanes-place\"></div><div id=\"story\"><div id=\"cursor\"></div><div>{stories}</div></div>"
+        );
     }
+    out += &stories;
+    out += &charts(if answer.reruns.is_empty() { &["main"] } else { &["reruns", "main"] });
+    let summaries = answer.errors_line().into_iter().chain(crate::ExcuseRecord::line(&answer.excused));
+    out += &notes(summaries.chain(answer.cautions.iter().chain(&verdict.notes).cloned()));
     out += &facts;
     let _ = write!(
         out,
@@ -182,18 +184,7 @@ fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
          </button></div>",
         escaped(&verdict.replay)
     );
-    let wanted = data.run.sometimes.iter().map(|name| {
-        let reached = data.run.reached.contains_key(name) || verdict.reached.contains(name);
-        let (class, sign) = if reached { ("reached", "✓") } else { ("missed", "✗") };
-        format!("<li class=\"{class}\">{sign} {}</li>", escaped(name))
-    });
-    let wanted: String = wanted.collect();
-    if !wanted.is_empty() {
-        let _ = write!(
-            out,
-            "<p class=\"hint\">What the scenario must reach over its seeds, and this run reached:</p><ul class=\"chips\">{wanted}</ul>"
-        );
-    }
+    out += &wanted(data);
     for (title, violations) in [("As the scenario expects", &verdict.expected), ("Allowed", &verdict.allowed)] {
         if !violations.is_empty() {
             let all: String = violations.iter().map(tolerated).collect();
@@ -203,6 +194,36 @@ fn head(data: &Data, answer: &Answer, steps: &Steps) -> String {
     }
     let timeouts = if steps.steps.is_empty() { timeouts(data) } else { String::new() };
     out + &properties(&data.properties) + &timeouts + &readers(data)
+}
+
+/// The first note of each kind, and the rest folded.
+fn notes(all: impl Iterator<Item = String>) -> String {
+    let (mut texts, mut kinds, mut shown, mut rest) = (SortedSet::new(), SortedSet::new(), Vec::new(), Vec::new());
+    for note in all.filter(|note| texts.insert(note.clone())) {
+        let list = if kinds.insert(kind_of_note(&note)) && shown.len() < MOST_NOTES { &mut shown } else { &mut rest };
+        list.push(format!("<p class=\"note\"><strong>Note</strong>: {}.</p>", escaped(&shown_note(&note))));
+    }
+    if !rest.is_empty() {
+        shown.push(folded(&count(rest.len() as u64, "more note"), &rest.concat()));
+    }
+    shown.concat()
+}
+
+/// The observations that the scenario must reach over its seeds.
+fn wanted(data: &Data) -> String {
+    let is_reached = |name: &String| data.run.reached.contains_key(name) || data.verdict.reached.contains(name);
+    let all = &data.run.sometimes;
+    let chips = String::from_iter(all.iter().map(|name| {
+        let (class, sign) = if is_reached(name) { ("reached", "✓") } else { ("missed", "✗") };
+        format!("<li class=\"{class}\">{sign} {}</li>", escaped(name))
+    }));
+    if chips.is_empty() {
+        return chips;
+    }
+    let (reached, wanted) = (all.iter().filter(|name| is_reached(name)).count(), all.len());
+    let summary =
+        format!("Expected observations: this run reached {reached} of the {wanted} that the seeds must reach together");
+    folded(&summary, &format!("<ul class=\"chips\">{chips}</ul>"))
 }
 
 fn topology(nodes: &[crate::NodePlacement]) -> String {
@@ -281,18 +302,9 @@ pub(super) fn properties(all: &[PropertyRecord]) -> String {
     )
 }
 
-fn finding_of(violation: &ViolationRecord) -> Finding {
-    let cause = Some(violation.cause.clone()).filter(|cause| violation.chain.is_empty() && !cause.is_empty());
-    let details = cause
-        .into_iter()
-        .chain(violation.line.map(|line| format!("the fault at line {line} of the scenario")))
-        .collect();
-    Finding { details, ..Finding::of_violation(&violation.property, &violation.detail, &violation.chain) }
-}
-
 /// A violation that does not fail the run.
 fn tolerated(violation: &ViolationRecord) -> String {
-    let finding = finding_of(violation);
+    let finding = answer::finding_of(violation);
     let (harm, cycle) = (escaped(&finding.harm), cycle::drawing(&violation.cycle));
     format!("<div class=\"violation quiet\"><p>{harm}</p>{cycle}{}</div>", answer::steps(&finding, true))
 }
@@ -375,11 +387,11 @@ fn recovery(data: &Data, series: &Series) -> String {
     } else {
         table(&own)
     };
-    if internal.is_empty() { own } else { own + &folded(&table(&internal)) }
+    if internal.is_empty() { own } else { own + &folded("Internal topics", &table(&internal)) }
 }
 
-fn folded(body: &str) -> String {
-    format!("<details><summary>Internal topics</summary>{body}</details>")
+fn folded(summary: &str, body: &str) -> String {
+    format!("<details><summary>{summary}</summary>{body}</details>")
 }
 
 fn partitions(panels: &[Panel]) -> String {
@@ -397,7 +409,10 @@ fn partitions(panels: &[Panel]) -> String {
     };
     let has_internal = panels.iter().any(|panel| panel.id == "internal-leaders");
     if has_internal {
-        own + &folded(&(charts(&["internal-leaders", "internal-isr"]) + "<div data-internal-offsets></div>"))
+        own + &folded(
+            "Internal topics",
+            &(charts(&["internal-leaders", "internal-isr"]) + "<div data-internal-offsets></div>"),
+        )
     } else {
         own
     }
@@ -473,14 +488,18 @@ fn faults(data: &Data, series: &Series) -> String {
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
-    table(&["#at", "fault", "to", "#lasted", "meanwhile, with internal topics", "as written"], &rows)
+    let all = table(&["#at", "fault", "to", "#lasted", "meanwhile, with internal topics", "as written"], &rows);
+    if rows.len() > MOST_FAULTS { folded(&count(rows.len() as u64, "fault"), &all) } else { all }
 }
 
 fn reached(data: &Data) -> String {
     let mut all: Vec<(&String, &u64)> = data.run.reached.iter().collect();
     all.stable_sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
     let rows: Vec<Vec<String>> = all.into_iter().map(|(name, count)| vec![name.clone(), thousands(*count)]).collect();
-    if rows.is_empty() { String::new() } else { table(&["observation", "#times"], &rows) }
+    if rows.is_empty() {
+        return String::new();
+    }
+    folded(&format!("{} of observations", count(rows.len() as u64, "kind")), &table(&["observation", "#times"], &rows))
 }
 
 fn plan(data: &Data) -> String {

@@ -133,14 +133,18 @@ fn subjects(data: &Data) -> Vec<Subject<'_>> {
     all
 }
 
-/// The partition that a sentence names.
-fn partition_in(detail: &str, data: &Data) -> Option<String> {
+/// The partition that a sentence names, or else the first one.
+pub(super) fn partition_in(detail: &str, data: &Data) -> Option<String> {
+    named_partition(detail, data).or(data.replicas.partitions.first()).cloned()
+}
+
+pub(super) fn named_partition<'d>(detail: &str, data: &'d Data) -> Option<&'d String> {
     let named = |partition: &&String| {
         detail
             .match_indices(partition.as_str())
             .any(|(at, name)| !detail[at + name.len()..].starts_with(|next: char| next.is_ascii_digit()))
     };
-    data.replicas.partitions.iter().find(named).or(data.replicas.partitions.first()).cloned()
+    data.replicas.partitions.iter().find(named)
 }
 
 /// Reads the trace once and keeps the events in each subject's range of time.

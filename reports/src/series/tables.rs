@@ -248,14 +248,15 @@ impl Series {
 }
 
 fn replicas_sheet(data: &Data) -> Sheet {
+    let observed = |offset: i64| if offset < 0 { String::new() } else { offset.to_string() };
     let rows = data.replicas.all.iter().flat_map(|replica| {
-        (0..data.bins.count).map(|bin| {
+        (0..data.bins.count).map(move |bin| {
             vec![
                 decimal(data.bins.start_s(bin + 1)),
                 replica.partition.clone(),
                 replica.broker.to_string(),
-                replica.log_end[bin].to_string(),
-                replica.high_watermark[bin].to_string(),
+                observed(replica.log_end[bin]),
+                observed(replica.high_watermark[bin]),
             ]
         })
     });

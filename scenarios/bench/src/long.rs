@@ -1,8 +1,9 @@
 //! `bench long`: what long and large runs cost, report included. Each is a `tribunal run` in a process of its own, measured once.
+//! It also measures the time in which a browser opens the page of a large run.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use crate::{BenchError, Figure, Goal};
@@ -15,6 +16,13 @@ const LOADS: [([u32; 3], [Option<f64>; 2]); 5] = [
     ([200, 30, 300], [Some(200.0), Some(71.0)]),
     ([20_000, 30, 30], [Some(1_024.0), Some(247.0)]),
 ];
+
+/// An hour of 50 brokers, which restart one after the other.
+const LARGE_RUN: &str = "name = 'large'\nseeds = '0..1'\ncluster = { brokers = 50, defaults = 'kafka' }\n\
+    topic = [{ name = 'o', partitions = 50, replication = 3, min_insync = 2 }]\n\
+    workload = [{ kind = 'producer', topic = 'o', rate = '10/s', for = '3600s' }]\n\
+    fault = [{ at = '60s', rolling_restart = { every = '60s', down = '20s' } }]";
+const BROWSERS: [&str; 3] = ["chromium", "chromium-browser", "google-chrome"];
 
 /// Measures every load, and tells each figure.
 pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
@@ -34,7 +42,35 @@ pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     {
         tell(&Figure::new(name, "times the CPU", vec![ratio], Some(Goal::AtMost(12.0))));
     }
+    let name = "the page of 50 brokers and an hour";
+    let rounds = open_large_page().map_err(|error| BenchError::Failed(format!("{name}: {error}")))?;
+    tell(&Figure::new(name, "seconds to open", rounds, Some(Goal::AtMost(3.0))));
     Ok(())
+}
+
+/// The seconds in which a browser starts, runs the scripts of the page and draws its first screen, for each of three rounds.
+fn open_large_page() -> io::Result<Vec<f64>> {
+    let browser = BROWSERS.into_iter().find(|name| Command::new(name).arg("--version").output().is_ok());
+    let browser = browser.ok_or_else(|| io::Error::other("this benchmark needs Chromium or Chrome on the PATH"))?;
+    let folder = tempfile::tempdir()?;
+    fs::write(folder.path().join("large.toml"), LARGE_RUN)?;
+    let run = ["run", "large.toml", "--out", "."];
+    if !Command::new(std::env::current_exe()?).args(run).current_dir(&folder).output()?.status.success() {
+        return Err(io::Error::other("the run did not pass"));
+    }
+    let open = |_| {
+        let began = Instant::now();
+        let shown = Command::new(browser)
+            .args(["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking"])
+            .args(["--user-data-dir=profile", "--window-size=1280,900", "--screenshot=page.png", "--dump-dom"])
+            .arg(folder.path().join("latest/report.html"))
+            .current_dir(&folder)
+            .output()?;
+        // Only the page's script makes this table.
+        let has_state = String::from_utf8_lossy(&shown.stdout).contains("<table class=\"replicas\">");
+        has_state.then(|| began.elapsed().as_secs_f64()).ok_or_else(|| io::Error::other("the page shows no replicas"))
+    };
+    (0..3).map(open).collect()
 }
 
 fn run([rate, seconds, partitions]: [u32; 3]) -> io::Result<[f64; 3]> {

@@ -4,4 +4,5 @@ pub(crate) mod explain;
 pub(crate) mod group_records;
 pub(crate) mod observation_log;
 pub(crate) mod records;
+pub(crate) mod series;
 pub(crate) mod spool;

@@ -56,6 +56,7 @@ mod spellings;
 mod sweep;
 mod terminal;
 mod tolerance;
+mod until;
 mod variations;
 mod welcome;
 mod worlds;

@@ -181,8 +181,8 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     if args.events {
         return list(what, args).map_or_else(|unseen| unseen.say(output), |()| Exit::AllHeld);
     }
-    // The folder of a long recording is large, so it is written only for a report or where it is asked for.
-    let out = how.out.clone().or_else(|| (!how.no_report).then(usual_out));
+    // The folder of a long recording is large, so it is written only for a report, for the state at --until, or where it is asked for.
+    let out = how.out.clone().or_else(|| (!how.no_report || args.until.is_some()).then(usual_out));
     match run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
         Ok((replayed, _))
             if args.until.is_none()
@@ -200,8 +200,14 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
                 true if replayed.is_partial() => Exit::NotReproduced,
                 true => Exit::AllHeld,
             };
+            if let Some(folder) = replayed.folder.as_ref().filter(|_| args.until.is_some())
+                && let Err(error) =
+                    RunFolder::open(folder).and_then(|folder| super::until::print_state(&folder, output))
+            {
+                return Unseen::from(error).say(output);
+            }
             match output.message_format {
-                MessageFormat::Human => print(&text(&replayed, took)),
+                MessageFormat::Human => print(&text(&replayed, took, args.until.is_some())),
                 MessageFormat::Json => json::print(&json::Tagged { r#type: "replayed", value: replayed }),
             }
             exit
@@ -378,6 +384,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         record.limit = Some(format!("only the events before event {} are replayed", partial.event));
         folder.write_verdict(record)?;
     }
+    folder.iter().filter(|_| args.until.is_some()).try_for_each(super::until::mark_as_part)?;
     verdict.unstruck.iter().for_each(|text| note(format!("note: {text}")));
     verdict.caveat().iter().for_each(|what| note(format!("warning: {what}")));
     let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
@@ -412,7 +419,7 @@ fn log(broker: i32, event: u64, after: Span, told: &[String]) {
     }
 }
 
-fn text(replayed: &Replayed, took: f64) -> String {
+fn text(replayed: &Replayed, took: f64, is_stopped: bool) -> String {
     let Replayed { events, brokers, seconds, hash, cut, judged, violations, chain, report, .. } = replayed;
     let brokers = if *brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let is_stored = replayed.diverged.as_ref().is_some_and(|diverged| diverged.stored_outputs);
@@ -427,6 +434,7 @@ fn text(replayed: &Replayed, took: f64) -> String {
     text.push_str(match (judged, violations.is_empty()) {
         (_, true) if replayed.is_partial() => "INCOMPLETE this build cannot replay the rest of the recording",
         (false, _) => replayed.unjudged,
+        (true, true) if is_stopped => super::until::NO_VERDICT,
         (true, true) => "PASS every broker property held",
         (true, false) => "FAIL a broker property is violated",
     });

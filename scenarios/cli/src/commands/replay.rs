@@ -86,7 +86,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
             if let Some(Until::After(span)) = args.until {
                 (request.recorded, options.until) = (None, Some(span.max(Span(1))));
             }
-            inspect(args, &request, &options, own).unwrap_or_else(|| all(&[request], &options, world, output))
+            inspect(args, &request, &options, own).unwrap_or_else(|| super::until::replay(args, request, &options, own))
         }
         (Some(world), true) => match in_part(args, request, options, (world, chosen.deterministic())) {
             Ok(exit) => exit,
@@ -166,7 +166,7 @@ fn in_part(
         options.until = Some(Span(until.saturating_sub(zero).max(1)));
     }
     let failed = deterministic.and_then(|own| inspect(args, &request, &options, own));
-    Ok(failed.unwrap_or_else(|| all(&[request], &options, Some(world), args.how.output)))
+    Ok(failed.unwrap_or_else(|| super::until::replay(args, request, &options, world)))
 }
 
 /// Serves `--stacks` and `--files` with a run of their own, because programs do not survive the first. Returns the exit code of a failure.

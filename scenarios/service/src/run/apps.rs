@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use tribunal_hosts::process::Process;
 use tribunal_hosts::{Launch, Mark, Programs, Role, clock};
 use tribunal_language::live::App;
+use tribunal_reports::cluster::ProcessState;
 use tribunal_world::external;
 
 use super::places::Places;
@@ -32,6 +33,8 @@ pub(crate) struct Apps {
     pub(crate) places: Rc<RefCell<Places>>,
     /// The number of times that an instance was added, signalled, started or resumed, or was seen to have ended.
     changes: u64,
+    /// That number when the run last got their states.
+    noted_changes: u64,
 }
 
 pub(crate) struct Instance {
@@ -43,6 +46,8 @@ pub(crate) struct Instance {
     one_stream: bool,
     process: Option<Process>,
     state: State,
+    /// Whether a fault has sent SIGKILL to its process.
+    is_killed: bool,
     /// When its process last started or resumed.
     pub(crate) runs_since: Instant,
     pub(crate) starts: u32,
@@ -71,6 +76,7 @@ impl Instance {
             one_stream,
             process,
             state,
+            is_killed: false,
             runs_since: clock::now(),
             starts,
             is_ready,
@@ -200,6 +206,7 @@ impl Apps {
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     (instance.starts, self.changes) = (instance.starts + 1, self.changes + 1);
                     instance.is_ready.set(false);
+                    instance.is_killed = false;
                 }
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
@@ -242,6 +249,20 @@ impl Apps {
     /// A number that differs after any change of a process.
     pub(crate) fn changes(&self) -> u64 {
         self.changes << 16 | self.ended() as u64
+    }
+
+    /// The state of each instance, if any has changed since the last call.
+    pub(crate) fn take_states(&mut self) -> impl Iterator<Item = (&str, ProcessState)> {
+        let has_changed = std::mem::replace(&mut self.noted_changes, self.changes) != self.changes;
+        self.instances.iter().filter(move |_| has_changed).map(|one| {
+            let state = match one.state {
+                State::Running => ProcessState::Running,
+                State::Paused { .. } => ProcessState::Paused,
+                State::Stopping { .. } if !one.is_killed => ProcessState::Stopping,
+                State::Stopping { .. } | State::Down { .. } => ProcessState::Down,
+            };
+            (one.name.as_str(), state)
+        })
     }
 
     /// Whether [`Apps::supervise`] has nothing to do until a change.
@@ -316,6 +337,7 @@ impl Apps {
                 external::Signal::Pause => process.signal(Signal::STOP),
                 external::Signal::Terminate => process.terminate(TERM_WITHIN),
             });
+            instance.is_killed |= matches!(signal, external::Signal::Kill);
             names.push(instance.name.clone());
         }
         (!names.is_empty()).then(|| format!("app {}", names.join(", ")))

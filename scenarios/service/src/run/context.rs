@@ -238,6 +238,7 @@ impl Program for Context {
             let Some(job) = self.jobs.borrow_mut().pop_front() else { break };
             job(self, run);
         }
+        self.apps.borrow_mut().take_states().for_each(|(instance, state)| run.note_process(instance, state));
         if tribunal_hosts::clock::is_simulated() {
             self.note_activity(run);
         }

@@ -34,7 +34,7 @@ use crate::faults::triggers::Triggers;
 use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet};
 use crate::recording::explain::{LostFiles, Refusals};
-use crate::recording::records::Series;
+use crate::recording::series::Series;
 use crate::requests::{Armed, Gate};
 
 /// The checks, triggers and records of one run.

@@ -29,7 +29,7 @@ pub(crate) const ACKS_ONE: NodeId = NodeId(ACKS_ALL.0 + 1);
 const KEPT_IN_FULL: u64 = 20_000;
 /// A kind of observation is rare while it has occurred less often.
 const RARE: u64 = 2_000;
-/// The resolution of a replica's offsets in the folder.
+/// The resolution of a replica's offsets in the folder of a run in real time.
 const SERIES_STEP: Span = Span::from_millis(20);
 
 /// The validations that hold whatever a program does. The others need promises of the program, or final reads.
@@ -100,7 +100,9 @@ impl Observer {
             self.checks.groups = Groups::new(promises(plan)).with_unknown_groups();
         }
         serving.producer_expiration.into_iter().for_each(|limit| self.checks.invariants.set_producer_expiration(limit));
-        self.records.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
+        if self.process_control().is_none() {
+            self.records.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
+        }
         let (acknowledgements, clients, written, deleted_from) = Default::default();
         let brokers = 1..=plan.cluster.nodes();
         self.outside.reported =

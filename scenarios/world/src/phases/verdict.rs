@@ -22,8 +22,8 @@ use crate::findings::{Measures, saturation_note};
 use crate::internal::{Trial, Violation};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
-use crate::recording::records;
 use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
+use crate::recording::{records, series};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -358,7 +358,11 @@ impl Run<'_> {
             sometimes: plan.expect.sometimes.iter().map(|kind| kind.name().to_owned()).collect(),
             reached: reached.map(|(kind, count)| (kind.name().to_owned(), count)).collect(),
         })?;
-        records::write_faults(folder, plan, &self.faults.finish(plan, &self.kernel), &self.names, self.zero)
+        let faults = self.faults.finish(plan, &self.kernel);
+        if let Some(recorded) = &self.kernel.observer().records.series {
+            recorded.write_changes(folder, series::cuts(plan, &faults, &self.names), &self.names, self.zero)?;
+        }
+        records::write_faults(folder, plan, &faults, &self.names, self.zero)
     }
 
     fn tell(&self, violation: &tribunal_model::Violation, cycles: &BTreeMap<Property, Vec<CycleStep>>) -> Violation {

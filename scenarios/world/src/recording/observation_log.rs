@@ -9,7 +9,7 @@ use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::Trace;
 
 use crate::recording::explain::Observations;
-use crate::recording::records::Series;
+use crate::recording::series::Series;
 use crate::recording::spool::{Contents, Spool};
 use crate::run;
 
@@ -85,6 +85,7 @@ impl ObservationLog {
             may_compress: false,
         };
         Spool::new(folder)?.add(contents, names, zero)?.finish(contents, names, zero)?;
+        self.series.write_changes(folder, Vec::new(), names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();
         observations.explain(violations, seen_at, &mut told);

@@ -1,15 +1,13 @@
-//! Writes history, operations, series and trace of a run into its folder.
-
-use std::collections::BTreeMap;
+//! Writes the history, the operations and the faults of a run into its folder.
 
 use serde::Serialize;
-use tribunal_common::{Obs, PartitionState, TopicIdPartition, TransactionOutcome};
+use tribunal_common::{TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::internal::{Action, Plan};
 use tribunal_model::libraries::error_name;
 use tribunal_model::{History, Names, Op, OpKind};
 use tribunal_protocol::Uuid;
-use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
+use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder};
 
 use crate::faults::fault_log::Happened;
 
@@ -41,96 +39,6 @@ struct Line<'a> {
     truncated: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transaction: Option<u64>,
-}
-
-/// The state of replicas over time, collected while a run is recorded.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Series {
-    replicas: SortedMap<(TopicIdPartition, NodeId), Point>,
-    rows: Vec<(Time, TopicIdPartition, NodeId, Point)>,
-    /// The time within which the growth of a log is one row.
-    pub(crate) step: tribunal_contract::Span,
-    /// With a step, the place of each replica's last row.
-    last: SortedMap<(TopicIdPartition, NodeId), usize>,
-}
-
-/// The state of a replica at a moment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Point {
-    leader: bool,
-    epoch: i32,
-    end: i64,
-    high_watermark: i64,
-    isr: Option<u32>,
-}
-
-impl Series {
-    pub(crate) fn write(&self, rows: &mut Table<SeriesRow>, names: &Names, zero: Time) -> Result<(), ReportError> {
-        for (at, id, node, point) in &self.rows {
-            let (topic, _) = topic_and_partition(names, *id);
-            rows.push(&SeriesRow {
-                time_s: seconds(*at, zero),
-                topic,
-                partition: id.partition as u32,
-                broker: node.0,
-                leader: point.leader,
-                leader_epoch: point.epoch,
-                log_end_offset: point.end,
-                high_watermark: point.high_watermark,
-                isr_size: point.isr,
-            })?;
-        }
-        Ok(())
-    }
-
-    /// Drops the rows so far.
-    pub(crate) fn clear(&mut self) {
-        self.rows.clear();
-        self.last.clear();
-    }
-
-    pub(crate) fn observe(
-        &mut self,
-        at: Time,
-        node: NodeId,
-        obs: &Obs,
-        partitions: &BTreeMap<TopicIdPartition, PartitionState>,
-    ) {
-        let (id, change): (_, &dyn Fn(&mut Point)) = match obs {
-            Obs::Appended { log, batch, .. } => (*log, &|point| point.end = batch.last + 1),
-            Obs::Truncated { log, end } => (*log, &|point| point.end = *end),
-            Obs::LeaderStarted { partition, epoch, .. } => (*partition, &|point| {
-                point.leader = true;
-                point.epoch = *epoch;
-            }),
-            Obs::FollowerStarted { partition, epoch, .. } => (*partition, &|point| {
-                point.leader = false;
-                point.epoch = *epoch;
-            }),
-            Obs::HighWatermark { partition, value, .. } => (*partition, &|point| point.high_watermark = *value),
-            Obs::PartitionCommitted { state, .. } => (state.partition, &|_| ()),
-            _ => return,
-        };
-        if id == tribunal_common::METADATA_LOG {
-            return;
-        }
-        let point = self.replicas.entry((id, node)).or_default();
-        let before = *point;
-        change(point);
-        point.isr = partitions.get(&id).filter(|_| point.leader).map(|state| state.isr.len() as u32);
-        if *point == before {
-            return;
-        }
-        if self.step.0 > 0 {
-            let last = self.last.entry((id, node)).or_insert(usize::MAX);
-            let grows = matches!(obs, Obs::Appended { .. } | Obs::HighWatermark { .. });
-            match self.rows.get_mut(*last).filter(|row| grows && at < row.0 + self.step) {
-                Some(row) => return row.3 = *point,
-                None => *last = if grows { self.rows.len() } else { usize::MAX },
-            }
-        }
-        self.rows.push((at, id, node, *point));
-    }
 }
 
 /// Simulated seconds since the workload's zero; negative in the warm-up.
@@ -166,7 +74,7 @@ pub(crate) fn write_faults(
     lines.finish()
 }
 
-fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
+pub(super) fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
     let called = names.of_partition(id);
     let topic = called.rsplit_once('/').map_or(called.as_str(), |(topic, _)| topic).to_owned();
     (topic, id.partition as u32)

@@ -14,6 +14,7 @@ use crate::faults::SimKernel;
 use crate::recording::explain::Observations;
 use crate::recording::group_records::GroupLog;
 use crate::recording::records;
+use crate::recording::series::Series;
 
 /// A run with more events or observations writes them out as it goes. Its violations are explained by a second run.
 pub(crate) const LONG_RUN: u64 = 200_000;
@@ -32,7 +33,7 @@ pub(crate) struct Contents<'a> {
     pub(crate) observed: &'a [(Time, NodeId, Obs)],
     /// What members of groups would have reported. The trace has no event for it.
     pub(crate) inferred: &'a [(Time, NodeId, Obs)],
-    pub(crate) series: Option<&'a records::Series>,
+    pub(crate) series: Option<&'a Series>,
     pub(crate) history: &'a History,
     /// When the clients have ended that did so before the run.
     pub(crate) ends: &'a SortedMap<NodeId, Time>,
@@ -132,7 +133,7 @@ pub(crate) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
     let observer = kernel.observer_mut();
     observer.records.record.iter_mut().for_each(|record| *record = Vec::new());
-    observer.records.series.iter_mut().for_each(records::Series::clear);
+    observer.records.series.iter_mut().for_each(Series::clear);
 }
 
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {

@@ -18,7 +18,7 @@ use crate::external::{Attachment, Processes, RealCluster};
 use crate::findings::Events;
 use crate::internal::EndsAt;
 use crate::recording::explain::{LostFiles, Refusals};
-use crate::recording::records::Series;
+use crate::recording::series::Series;
 
 /// How often things have happened.
 #[derive(Default)]

@@ -123,6 +123,13 @@ impl Control<'_, '_> {
         faults.log.pause(now);
     }
 
+    /// Records the state of an instance's process for the report.
+    #[doc(hidden)]
+    pub fn note_process(&mut self, instance: &str, state: tribunal_reports::cluster::ProcessState) {
+        let (now, series) = (self.now(), &mut self.0.kernel.observer_mut().records.series);
+        series.iter_mut().for_each(|series| series.observe_process(now, instance, state));
+    }
+
     /// The host of an instance, such as `billing/0`, loses power.
     #[doc(hidden)]
     pub fn cut_power(&mut self, instance: &str) {

@@ -1,0 +1,126 @@
+//! `tribunal replay --until`: the beginning of a run, and the state of the cluster where it stops.
+
+use std::io::IsTerminal;
+
+use tribunal_contract::Span;
+use tribunal_reports::cluster::ClusterState;
+use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_world::internal::{RunError, RunOptions, RunRequest, World, execute};
+use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
+
+use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
+use super::output::print_line;
+use super::{Exit, JsonReporter, TerminalReporter, json, say_error};
+
+/// Replays a run as far as `options.until`, or to its end without that.
+pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
+    let output = args.how.output;
+    let Some(until) = options.until else { return super::all(&[request], options, Some(world), output) };
+    // Findings and the page cut times to the millisecond, so a time includes the steps that are shown with it.
+    let millisecond = Span::from_millis(1).0;
+    let until = match args.until {
+        Some(Until::After(span)) if span.0.is_multiple_of(millisecond) => Span(span.0.saturating_add(millisecond - 1)),
+        _ => until,
+    };
+    let inner: Box<dyn Reporter> = match output.message_format {
+        MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
+        MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
+    };
+    let mut reporter = PartReporter { inner, output, wants_page: options.report, shown: Ok(()) };
+    let options = RunOptions { until: Some(until), report: false, ..options.clone() };
+    let summary = execute(&[request], &options, world, &mut reporter);
+    match summary.and_then(|summary| reporter.shown.map(|()| summary).map_err(RunError::from)) {
+        // A part of a run need not reach what its scenario expects.
+        Ok(summary) => Exit::of(&Summary { scenarios: Vec::new(), ..summary }),
+        Err(error) => {
+            say_error(error, output);
+            Exit::Failed
+        }
+    }
+}
+
+/// Prints the state of the cluster at the end of the run in this folder. Returns the time of that end, in seconds.
+pub(super) fn print_state(folder: &RunFolder, output: OutputArgs) -> Result<f64, ReportError> {
+    let state = ClusterState::at_end(folder)?;
+    match output.message_format {
+        MessageFormat::Human => state.lines().iter().for_each(print_line),
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "cluster", value: &state }),
+    }
+    Ok(state.time_s())
+}
+
+/// Keeps the folder of a part of a run, and so its page, from saying that the run has passed.
+pub(super) fn mark_as_part(folder: &RunFolder) -> Result<(), ReportError> {
+    let mut verdict = folder.read_verdict()?;
+    if verdict.verdict != "held" {
+        return Ok(());
+    }
+    verdict.verdict = "inconclusive".to_owned();
+    verdict.limit = Some(format!("--until has stopped the replay before its end. {NO_VERDICT}"));
+    folder.write_verdict(&verdict)
+}
+
+/// What a part of a run without a violation has shown.
+pub(super) const NO_VERDICT: &str = "No property is violated so far; some are checked only at the end of a run";
+
+/// Reports a violation as usual, and the state of the cluster in place of a pass.
+struct PartReporter {
+    inner: Box<dyn Reporter>,
+    output: OutputArgs,
+    wants_page: bool,
+    shown: Result<(), ReportError>,
+}
+
+impl PartReporter {
+    fn is_json(&self) -> bool {
+        self.output.message_format == MessageFormat::Json
+    }
+
+    fn show(&mut self, run: &RunOutcome, answer: &Answer) -> Result<(), ReportError> {
+        let Some(folder) = run.folder.as_deref().map(RunFolder::open).transpose()? else { return Ok(()) };
+        mark_as_part(&folder)?;
+        let report = self.wants_page.then(|| write_report(&folder, ReportOptions::default())).transpose()?;
+        let is_reported = self.is_json() || run.verdict != Verdict::Held;
+        if is_reported {
+            self.inner.answered(&RunOutcome { report: report.clone(), ..run.clone() }, answer);
+        }
+        let time_s = print_state(&folder, self.output)?;
+        if !is_reported {
+            print_line(format!("stopped at {time_s:.3} s. {NO_VERDICT}"));
+            report.iter().for_each(|page| print_line(format!("report: {}", page.display())));
+        }
+        Ok(())
+    }
+}
+
+impl Reporter for PartReporter {
+    fn started(&mut self, runs: u64) {
+        if self.is_json() {
+            self.inner.started(runs);
+        }
+    }
+
+    fn run(&mut self, run: &RunOutcome) {
+        self.answered(run, &Answer::default());
+    }
+
+    fn wants_answers(&self) -> bool {
+        true
+    }
+
+    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
+        self.shown = self.show(run, answer);
+    }
+
+    fn scenario(&mut self, scenario: &ScenarioOutcome) {
+        if self.is_json() {
+            self.inner.scenario(scenario);
+        }
+    }
+
+    fn finished(&mut self, summary: &Summary) {
+        if self.is_json() {
+            self.inner.finished(summary);
+        }
+    }
+}
