@@ -157,9 +157,16 @@ pub(crate) fn read_rows(path: &Path, mut take: impl FnMut(f64, &str, u32, Replic
         are_observed = state.epoch < 0 || state.high_watermark < 0 || !state.leader && state.high_watermark != before;
         are_observed
     })?;
-    read_until(path, |time_s, partition, broker, state| {
-        let high_watermark = if state.leader || are_observed { state.high_watermark } else { -1 };
-        take(time_s, partition, broker, ReplicaState { high_watermark, ..state });
+    let mut known = SortedMap::new();
+    read_until(path, |time_s, partition, broker, mut state| {
+        if !are_observed {
+            // Such a high watermark is a real one from its first change while the replica leads.
+            let (last, is_real) = known.entry((partition.to_owned(), broker)).or_insert((0, false));
+            *is_real =
+                state.leader && (std::mem::replace(last, state.high_watermark) != state.high_watermark || *is_real);
+            state.high_watermark = if *is_real { state.high_watermark } else { -1 };
+        }
+        take(time_s, partition, broker, state);
         false
     })
 }
@@ -211,6 +218,10 @@ impl Reading {
             (ReplicaState::UNKNOWN, replica)
         });
         let was = std::mem::replace(before, now);
+        // A leader that restarts and goes on in the same epoch was not elected again.
+        if now.epoch < 0 && now.log_end >= 0 {
+            (before.leader, before.epoch) = (was.leader, was.epoch);
+        }
         if (0..was.log_end).contains(&now.log_end) {
             let (from, to) = (was.log_end, now.log_end);
             self.out.truncations.push(Truncation { time_s, partition: partition.clone(), broker, from, to });

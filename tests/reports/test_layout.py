@@ -5,7 +5,7 @@ from itertools import combinations
 import pytest
 from conftest import tribunal
 from selenium.webdriver.common.by import By
-from test_page import chart, opened, pixels, wait
+from test_page import chart, opened, pixels, position, wait
 
 # Notes the box of each text that a canvas draws, and the area that it is clipped to.
 RECORDER = """
@@ -87,18 +87,17 @@ def test_no_column_is_cut_off(chromium, pages, width, kind):
 
 def test_the_answer_comes_first_and_internal_topics_are_folded(chromium, pages):
     page = opened(chromium, pages["groups"].parent)
-    tops = [page.find_element(By.ID, name).location["y"] for name in ("verdict", "harm", "key-figures", "chart-main")]
-    assert tops == sorted(tops) and tops[-1] < 400
-    assert "__consumer_offsets" in page.page_source and "__consumer_offsets" not in page.find_element(By.TAG_NAME, "main").text
+    tops = [page.find_element(By.ID, name).location["y"] for name in ("verdict", "harm", "key-figures", "lanes", "cursor", "chart-main")]
+    assert tops == sorted(tops) and tops[3] < 400
+    assert "__consumer_offsets" in page.page_source and "__consumer_offsets" not in page.find_element(By.ID, "partitions").text
     availability = page.find_element(By.CSS_SELECTOR, "#availability strong").text
     assert f"availability {availability}" in page.find_element(By.ID, "objectives").text
 
 
-def test_a_step_highlights_its_time(chromium, pages):
+def test_a_step_moves_the_cursor_in_the_charts(chromium, pages):
     page = opened(chromium, pages["groups"].parent)
-    canvas, step = chart(page, "chart-main"), page.find_element(By.CSS_SELECTOR, ".cause button")
-    end = page.execute_script("return JSON.parse(document.getElementById('data').textContent).to")
-    place = (round(64 + (canvas.size["width"] - 76) * 6 / end), 100)
-    assert step.text == "6.000 s" and pixels(canvas).getpixel(place) != (0, 96, 168)
-    step.click()
-    wait(lambda: pixels(canvas).getpixel(place) == (0, 96, 168))
+    canvas, steps = chart(page, "chart-main"), page.find_elements(By.CSS_SELECTOR, ".cause button")
+    place = (position(page, canvas, 6), 100)
+    assert steps[0].text == "6.000 s" and pixels(canvas).getpixel(place) == (0, 96, 168), "a wait opens at its fault"
+    steps[-1].click()
+    wait(lambda: pixels(chart(page, "chart-main")).getpixel(place) != (0, 96, 168))

@@ -39,6 +39,12 @@ def pixels(canvas):
     return Image.open(io.BytesIO(canvas.screenshot_as_png)).convert("RGB")
 
 
+def position(page, canvas, time_s):
+    """The pixel of a time in a chart."""
+    script = "return [...Zoomable.all].find((chart) => chart.canvas === arguments[0]).x(arguments[1])"
+    return round(page.execute_script(script, canvas, time_s))
+
+
 def drawn(canvas):
     return int(canvas.get_attribute("data-drawn") or 0)
 
@@ -92,7 +98,7 @@ def test_pointing_at_a_chart_shows_value_and_fault(chromium, held):
     page = opened(chromium, held)
     canvas = chart(page, "chart-quantiles")
     # The crash at 9.6 s of 30.6 s, and a little later.
-    x = 64 + (canvas.size["width"] - 76) * 10.5 / 30.6 - canvas.size["width"] / 2
+    x = position(page, canvas, 10.5) - canvas.size["width"] / 2
     ActionChains(page).move_to_element_with_offset(canvas, int(x), 0).perform()
     wait(lambda: page.find_elements(By.CLASS_NAME, "tip"))
     said = page.find_element(By.CLASS_NAME, "tip").text
@@ -134,15 +140,13 @@ def test_the_copied_command_replays_the_run(chromium, failed, tmp_path):
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_faults_are_shaded_and_points_drawn_in_both_schemes(chromium, held, scheme):
+def test_faults_are_marked_and_points_drawn_in_both_schemes(chromium, held, scheme):
     chromium.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
     page = opened(chromium, held)
     canvas = chart(page, "chart-main")
     image = pixels(canvas)
     chromium.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": []})
-    width = image.width
-    at = lambda time_s, y: image.getpixel((int(64 + (width - 76) * time_s / 30.6), y))
-    ground, inside = at(22.3, 60), at(13.1, 60)
+    ground, inside = (image.getpixel((position(page, canvas, time_s), 8)) for time_s in (22.3, 13.1))
     bright = sum(ground) / 3
     assert bright > 230 if scheme == "light" else bright < 60, ground
     assert sum(abs(a - b) for a, b in zip(ground, inside)) > 12, (ground, inside)

@@ -97,24 +97,14 @@ class ClusterHistory {
     /** @type {(low?: number, high?: number) => string} */
     const figure = (low = -1, high = low) => low < 0 ? "" : low === high ? String(low) : `${low}–${high}`;
     const isReplaced = own && committed && committed.leader !== broker && committed.epoch > own.epoch;
-    const role = down?.label ?? (!own ? "" : !own.leads ? "follower" : isReplaced ? "replaced leader" : "leader");
+    const role = down?.label ?? (!own || own.epoch < 0 && own.watermark >= 0 ? "" : !own.leads ? "follower" : isReplaced ? "replaced leader" : "leader");
     const size = own && own.isr >= 0 ? `${own.isr} replica${own.isr === 1 ? "" : "s"}` : "";
-    const isr = !committed ? size : committed.isr.includes(broker) ? "in" : committed.elr.includes(broker) ? "out, eligible" : "out";
+    const isr = !committed ? size : committed.isr.includes(broker) ? "in" : committed.elr.includes(broker) ? "out (ELR)" : "out";
     const canLead = committed && [...committed.isr, ...committed.elr].includes(broker);
     const remark = !most || !canLead || isSampled || most.end >= highest ? ""
       : most.end === highest - 1 ? `lacks committed offset ${most.end}` : `lacks committed offsets ${most.end} to ${highest - 1}`;
     const cells = [role, figure(own?.epoch), figure(own?.end, most?.end), figure(own?.watermark, most?.watermark), isr];
     return { broker, cells, isDown: Boolean(down), isSampled, remark };
-  }
-
-  /**
-   * The brokers that went wrong in a step: those that lack committed records, or else the one that took the step.
-   * @param {WrongStep} step
-   */
-  culprits(step) {
-    const partition = this.data.partitions.find((one) => one.name === step.partition);
-    const lacking = partition ? this.state(partition, step.at).rows.filter((row) => row.remark).map((row) => row.broker) : [];
-    return lacking.length || step.broker === null ? lacking : [step.broker];
   }
 }
 
@@ -126,7 +116,7 @@ function replicaTable(make, history, partition, at) {
   /** @param {string} tag @param {string[]} texts */
   const cells = (tag, texts) => texts.map((text, n) => make(tag, { class: n >= 2 && n <= 4 ? "n" : "" }, text));
   const bodies = rows.map((row) => {
-    const violated = wrong.find((step) => history.culprits(step).includes(row.broker));
+    const violated = wrong.find((step) => step.broker === row.broker);
     const remark = row.remark || (violated ? `violates ${violated.property} in this step` : "");
     const body = make("tbody", { class: [row.isDown ? "down" : "", remark ? "wrong" : "", row.cells[0].endsWith("leader") ? "leader" : ""].join(" ") },
       make("tr", {}, ...cells("td", [`broker ${row.broker}`, ...row.cells])));
@@ -137,6 +127,7 @@ function replicaTable(make, history, partition, at) {
   const caption = make("caption", {}, make("b", {}, partition.name), committed ? `: the controller names ${leader} in epoch ${committed.epoch}` : "");
   const hints = [
     rows.some((row) => row.isDown && row.cells[2]) ? "A broker that is down shows its last figures." : "",
+    rows.some((row) => row.cells[4].includes("ELR")) ? "An eligible leader replica (ELR) can be elected from outside the ISR." : "",
     rows.some((row) => row.cells.includes("")) ? "An empty cell was not observed." : "",
     rows.some((row) => row.isSampled) ? `The page has only a range for this time; replay with --until ${at}ms for the exact offsets.` : "",
   ];
@@ -169,11 +160,12 @@ function showCursor(place, make, history, view) {
     if (shown === `${at} ${view.partition}`) return;
     shown = `${at} ${view.partition}`;
     const replicas = partition && replicaTable(make, history, partition, at);
-    const wrong = data.wrong_steps.filter((step) => step.at === at).map((step) => make("p", { class: "wrong" }, `Violation of ${step.property}: ${step.detail}`));
+    const wrong = data.wrong_steps.filter((step) => step.at === at).map((step) => make("p", {}, make("b", { class: "wrong" }, `Violation of ${step.property}: `), step.detail));
     const nodes = data.lanes.flatMap((lane) => {
       const spans = lane.spans.filter((span) => history.covers(span, at));
       const states = spans.map((span) => span.kind === "controller" ? span.label : `${`${span.label} ${span.detail}`.trim()} since ${(span.from / 1e3).toFixed(3)} s`);
-      if (lane.is_app && !spans.some((span) => ["down", "paused"].includes(span.kind))) states.unshift("up");
+      const last = lane.spans.findLast((span) => ["down", "paused"].includes(span.kind) && span.from <= at);
+      if (lane.is_app && !(last && spans.includes(last))) states.unshift(last?.to ? `up since ${(last.to / 1e3).toFixed(3)} s` : "up");
       return states.length ? [make("dt", {}, lane.name), make("dd", {}, states.join("; "))] : [];
     });
     state.replaceChildren(...replicas ? [replicas.table] : [], ...wrong, make("dl", {}, ...nodes), make("p", { class: "hint" }, replicas?.hints.join(" ") ?? ""));

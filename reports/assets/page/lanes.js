@@ -21,7 +21,7 @@ function defineLanes(Zoomable, Colours, Tip) {
       Object.assign(this, { axis, top: 18 });
       /** @type {{ lane: Lane, top: number, rows: Span[][] }[]} The first row is the process, the others are its faults. */
       this.shown = [];
-      /** @type {{ at: number, broker: number }[]} */
+      /** @type {WrongStep[]} */
       this.marks = [];
       this.changed();
       canvas.setAttribute("role", "img");
@@ -47,8 +47,7 @@ function defineLanes(Zoomable, Colours, Tip) {
     arrange() {
       const { history } = this, { lanes, partitions, wrong_steps: steps } = history.data;
       const replicas = partitions.find((one) => one.name === this.view.partition)?.replicas ?? [];
-      this.marks = steps.filter((step) => [null, this.view.partition].includes(step.partition))
-        .flatMap((step) => history.culprits(step).map((broker) => ({ at: step.at, broker })));
+      this.marks = steps.filter((step) => [null, this.view.partition].includes(step.partition) && step.broker !== null);
       /** @param {Lane} lane */
       const rank = (lane) => replicas.some((one) => one.broker === lane.broker) ? 0 : lane.is_app ? 1
         : lane.spans.some((span) => history.covers(span, history.data.at)) ? 2 : lane.spans.length ? 3 : 4;
@@ -106,7 +105,7 @@ function defineLanes(Zoomable, Colours, Tip) {
       g.textBaseline = "middle";
       for (const { lane, top, rows } of this.shown) {
         for (const mark of this.marks.filter((one) => one.broker === lane.broker)) this.drawMark(g, this.x(mark.at / 1e3), top + 3 + BAR / 2);
-        rows.forEach((spans, row) => spans.forEach((span, n) => this.name(g, span, spans.slice(n + 1), this.bar(top, row), row > 0)));
+        rows.forEach((spans, row) => spans.forEach((span, n) => this.name(g, spans, n, this.bar(top, row))));
       }
     }
 
@@ -129,18 +128,19 @@ function defineLanes(Zoomable, Colours, Tip) {
 
     /**
      * Writes the longest form of a span's text that fits into it, or else beside it.
-     * @param {CanvasRenderingContext2D} g @param {Span} span @param {Span[]} later The spans of its row that are drawn after it.
-     * @param {number[]} bar @param {boolean} isFault
+     * @param {CanvasRenderingContext2D} g @param {Span[]} row In the order of drawing. @param {number} n @param {number[]} bar
      */
-    name(g, span, later, [y, height], isFault) {
-      const [from, to] = this.visiblePart(span);
+    name(g, row, n, [y, height]) {
+      const span = row[n], [from, to] = this.visiblePart(span);
       if (to <= from) return;
-      const covering = later.filter((other) => (other.to ?? Infinity) > span.from).map((other) => this.edges(other)[0]);
-      const free = Math.min(this.width - this.right, ...covering), inside = Math.min(to, free);
+      /** The first pixel from `x` on that one of these spans takes. @param {Span[]} spans @param {number} x */
+      const taken = (spans, x) => spans.reduce((least, other) => this.edges(other)[1] > x + 2 ? Math.min(least, this.edges(other)[0]) : least, this.width - this.right);
+      const inside = Math.min(to, taken(row.slice(n + 1), from)), free = span.kind === "leader" ? to : taken(row, to);
       const texts = [`${span.label} ${span.detail}`.trim(), span.label, ...span.kind === "controller" ? ["controller"] : []];
-      g.font = `${isFault ? 11 : 12}px system-ui, sans-serif`;
-      // A mark may cover the beginning, so the text may also begin after it.
-      const places = [[from, inside, KINDS[span.kind][1] === 1], [from + 10, inside, KINDS[span.kind][1] === 1], ...isFault ? [[to, free, false]] : []];
+      g.font = `${height < BAR ? 11 : 12}px system-ui, sans-serif`;
+      // A mark may be in the way, so the text may also begin after one.
+      const starts = [from, ...this.marks.map((mark) => this.x(mark.at / 1e3) + 8).filter((x) => x > from)];
+      const places = [...starts.map((x) => [x, inside, KINDS[span.kind][1] === 1]), [to, free, false]];
       for (const [left, right, isDark] of /** @type {[number, number, boolean][]} */ (places)) {
         g.fillStyle = Colours.named(isDark ? "ground" : "ink");
         const text = texts.find((one) => g.measureText(one).width + 6 <= right - left);

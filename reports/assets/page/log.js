@@ -3,7 +3,7 @@
 
 /** @typedef {[time: number, kind: string, host: string, level: number, text: string]} LogRow */
 
-/** @param {{ now: number[], zoomed: boolean, charts: { changed(): void }[] }} view The time that the charts show. */
+/** @param {{ now: number[], zoomed: boolean, opening?: string, charts: { changed(): void }[] }} view The time that the charts show. */
 function showLog(view) {
   const DRAWN = 300, MARGIN = 100, SHORT = 400, LEVELS = ["debug", "info", "warning", "error"];
   const [box, body, host, level, search, position, count, data] = ["", "-rows", "-host", "-level", "-text", "-position", "-count", "-data"]
@@ -41,13 +41,15 @@ function showLog(view) {
   }
 
   function filter() {
-    const [from, to] = view.zoomed ? view.now : [-Infinity, Infinity];
+    // The zoom with which the page opens hides no lines.
+    const isZoomed = view.zoomed && String(view.now) !== view.opening;
+    const [from, to] = isZoomed ? view.now : [-Infinity, Infinity];
     const wanted = search.value.toLowerCase(), name = host.value, least = Number(level.value);
     /** @param {LogRow} row */
     const matches = (row) => (!name || row[2] === name) && row[3] >= least && (!wanted || row[4].toLowerCase().includes(wanted));
     shown = rows.filter((row) => row[0] >= from && row[0] <= to && (row[1] !== "line" || matches(row)));
     const numbers = [shown.filter((row) => row[1] === "line").length, lines.length].map((number) => number.toLocaleString("en"));
-    count.textContent = `${numbers.join(" of ")} lines${view.zoomed ? `, from ${from.toFixed(3)} s to ${to.toFixed(3)} s` : ""}`;
+    count.textContent = `${numbers.join(" of ")} lines${isZoomed ? `, from ${from.toFixed(3)} s to ${to.toFixed(3)} s` : ""}`;
     position.max = String(shown.length - 1);
     const index = shown.findIndex((row) => row[0] >= time);
     place(index < 0 ? shown.length - 1 : index);

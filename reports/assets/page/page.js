@@ -115,7 +115,7 @@ function partitions(place, panels, scene, shared) {
   place.append(...figures);
 }
 
-function spaceTime(place, data) {
+function spaceTime(place, data, shared) {
   if (!data.windows.length) { place.append(make("p", { class: "hint" }, "The run left no trace.")); return; }
   // Colours go to the kinds of messages that there are; the most frequent ones come first.
   const counts = data.apis.map(() => 0);
@@ -155,8 +155,8 @@ function spaceTime(place, data) {
     if (chain.length) {
       const steps = make("ol");
       for (const [, at, text] of chain) {
-        const button = make("button", { type: "button" }, `${(at / 1e6).toFixed(3)} s`);
-        button.addEventListener("click", () => { diagram.view.set(at / 1e6 - 0.02, at / 1e6 + 0.02); canvas.scrollIntoView({ block: "nearest" }); });
+        const button = make("button", { type: "button" }, `${(millisOf(at / 1e6) / 1e3).toFixed(3)} s`);
+        button.addEventListener("click", () => { diagram.view.set(at / 1e6 - 0.02, at / 1e6 + 0.02); canvas.scrollIntoView({ block: "nearest" }); shared.move(millisOf(at / 1e6)); });
         steps.append(make("li", {}, button, " " + text));
       }
       holder.append(steps);
@@ -167,6 +167,8 @@ function spaceTime(place, data) {
   place.append(holder);
   open(0);
 }
+
+const timeOfStep = (step) => millisOf(Number(step.dataset.at ?? step.dataset.callAt));
 
 // The lanes, and the state of the cluster at the cursor.
 function cluster(data, shared) {
@@ -183,18 +185,18 @@ function cluster(data, shared) {
   const select = make("select", { id: "lanes-partition", "aria-label": "partition", hidden: all.length < 2 }, ...all.map(({ name }) => make("option", { value: name }, name)));
   select.addEventListener("change", () => { shared.partition = select.value; shared.changed(); });
   const more = actionButton("", "more or fewer lanes", () => { shared.allLanes = !shared.allLanes; shared.changed(); });
-  const times = [...document.querySelector("#story .cause")?.querySelectorAll("[data-at]") ?? []].map((step) => Number(step.dataset.at));
-  const toSteps = actionButton("steps", "zoom to the steps", () => {
-    const [from, to] = [Math.min(...times), Math.max(...times)], room = Math.max((to - from) * 0.15, 0.1);
-    shared.set(from - room, to + room);
-  });
+  const times = [...document.querySelector("#story .cause")?.parentElement.querySelectorAll("[data-at], [data-call-at]") ?? []].map(timeOfStep);
+  const [from, to] = [Math.min(at, ...times) / 1e3, Math.max(at, ...times) / 1e3], room = Math.max((to - from) * 0.2, 0.5);
+  const toSteps = actionButton("steps", "zoom to the steps", () => shared.set(from - room, to + room));
+  // In a long run the steps would be a few pixels apart.
+  if (times.length && to - from + 2 * room < data.to / 20) { toSteps.click(); shared.opening = String(shared.now); }
   [more.hidden, toSteps.hidden] = [!lanes.hasMore, !times.length];
   let layout;
   shared.charts.push({ changed() {
     if (layout === lanes.layout) return;
     [layout, select.value, more.textContent] = [lanes.layout, shared.partition, shared.allLanes ? "fewer nodes" : `all ${nodes.length} nodes`];
     legend.replaceChildren(...lanes.legend.map(({ colour, opacity, name }) => make("span", {}, legendSign("square", colour, opacity), name)));
-    if (lanes.marks.length) legend.append(make("span", {}, legendSign("mark", "bad"), "violates an invariant"));
+    if (lanes.marks.length) legend.append(make("span", {}, legendSign("mark", "bad"), "violation"));
   } });
   const title = make("h3", {}, "Nodes ", make("span", { class: "hint" }, "Click a lane, a chart or a step to move the cursor."));
   const bar = make("div", { class: "bar" }, title, select, more, ...zoomButtons(shared), toSteps, saveButton(lanes, "Nodes"));
@@ -205,7 +207,7 @@ function cluster(data, shared) {
 // Pointing at a step shows its time in the charts, and a click moves the cursor there.
 function steps(shared, partitions) {
   for (const step of document.querySelectorAll("[data-at], [data-call-at]")) {
-    const row = step.closest("li"), at = millisOf(Number(step.dataset.at ?? step.dataset.callAt)), { partition } = row.parentElement.dataset;
+    const row = step.closest("li"), at = timeOfStep(step), { partition } = row.parentElement.dataset;
     shared.earliest = Math.min(shared.earliest, at);
     row.addEventListener("pointerenter", () => { shared.pointed = at; shared.changed(); });
     row.addEventListener("pointerleave", () => { shared.pointed = null; shared.changed(); });
@@ -296,7 +298,7 @@ function themeButton() {
     operations.append(make("figure", {}, make("div", { class: "bar" }, make("h3", {}, title), ...zoomButtons(shared), save), canvas));
   }
   const diagram = document.getElementById("spacetime-place");
-  if (diagram) spaceTime(diagram, data.spacetime);
+  if (diagram) spaceTime(diagram, data.spacetime, shared);
   stackTables();
   if (document.getElementById("log")) showLog(shared);
   copyButtons(keepInLink(shared, names));

@@ -212,6 +212,9 @@ impl Lanes<'_> {
                     let peers = fault.nodes.iter().filter(|peer| *peer != node);
                     Span { detail: format!("to {}", spelled(peers)), ..span() }
                 }
+                "reset" | "slow_link" if fault.nodes.len() > 2 => {
+                    Span { detail: format!("among {}", spelled(&fault.nodes)), ..span() }
+                }
                 _ => span(),
             });
         }
@@ -265,11 +268,18 @@ fn cut(fault: &FaultRecord, node: &str, records: &[ClusterRecord]) -> (&'static 
     }
 }
 
-/// `brokers 1 and 3`, or `broker 1 and producer 0`.
+/// `brokers 1 and 3`, or `broker 1 and db`.
 fn spelled<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
-    let names = Vec::from_iter(names.into_iter().map(|name| spell_brokers(name, &[])));
-    match Option::<Vec<_>>::from_iter(names.iter().map(|name| name.strip_prefix("broker "))) {
-        Some(ids) if ids.len() > 1 => format!("brokers {}", list(ids)),
-        _ => list(&names),
+    let (mut brokers, mut others) = (Vec::new(), Vec::new());
+    for name in names.into_iter().map(|name| spell_brokers(name, &[])) {
+        match name.strip_prefix("broker ") {
+            Some(id) => brokers.push(id.to_owned()),
+            None => others.push(name),
+        }
     }
+    // That node stands for programs that may not exist, so it is named only if it is the only one.
+    let is_alone = brokers.len() + others.len() == 1;
+    others.retain(|name| is_alone || name != OTHER_CLIENTS);
+    let noun = ["", "broker ", "brokers "][brokers.len().min(2)];
+    format!("{noun}{}", list(brokers.into_iter().chain(others)))
 }

@@ -8,6 +8,7 @@ use super::records::Committed;
 use super::{Cluster, Millis, millis};
 use crate::data::Data;
 use crate::operations::is_internal;
+use crate::replicas::ReplicaState;
 use crate::words::count;
 use crate::{ReportError, RunFolder, stored};
 
@@ -84,8 +85,13 @@ impl ClusterState {
 }
 
 fn states(lane: &Lane, at: Millis) -> Vec<String> {
-    let spans = Vec::from_iter(lane.spans.iter().filter(|span| span.covers(at)));
-    let is_up = lane.is_observed && spans.iter().all(|span| !matches!(span.kind, Kind::Down | Kind::Paused));
+    let (mut spans, faults): (Vec<_>, Vec<_>) = lane
+        .spans
+        .iter()
+        .filter(|span| span.covers(at))
+        .partition(|span| matches!(span.kind, Kind::Down | Kind::Paused));
+    let is_up = lane.is_observed && spans.is_empty();
+    spans.extend(faults);
     let text = |span: &&Span| match span.kind {
         Kind::Controller => span.label.clone(),
         _ => format!("{} since {:.3} s", [&*span.label, &span.detail].join(" ").trim_end(), span.from as f64 / 1e3),
@@ -133,14 +139,16 @@ impl Cluster {
         // A process that has started again has reported nothing yet.
         let state = last.filter(|last| down.is_some() || stop.is_none_or(|stop| stop.from < last.at));
         let (state, id) = (state.map(|sample| sample.state), broker as i32);
-        let role = down.map(|down| down.label.as_str()).or(state.map(|state| match committed {
+        // On Kafka a fetch shows a follower before a poll shows its epoch.
+        let has_role = |state: &ReplicaState| state.epoch >= 0 || state.high_watermark < 0;
+        let role = down.map(|down| down.label.as_str()).or(state.filter(has_role).map(|state| match committed {
             _ if !state.leader => "follower",
             Some(newest) if newest.leader != Some(id) && newest.epoch > state.epoch => "replaced leader",
             _ => "leader",
         }));
         let isr = match committed {
             Some(newest) if newest.isr.contains(&id) => Some("in".to_owned()),
-            Some(newest) if newest.elr.contains(&id) => Some("out, eligible".to_owned()),
+            Some(newest) if newest.elr.contains(&id) => Some("out (ELR)".to_owned()),
             Some(_) => Some("out".to_owned()),
             None => state.and_then(|state| state.isr_size).map(|size| count(size.into(), "replica")),
         };

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::cluster::{Cluster, Detail, Millis, millis};
 use crate::data::Data;
-use crate::{Answer, Finding, ReportError, RunFolder, ViolationRecord};
+use crate::{Answer, Finding, PathRow, ReportError, RunFolder, ViolationRecord};
 
 /// The offsets stay exact at the beginnings and ends of this many faults.
 const MOST_FAULTS: usize = 16;
@@ -23,6 +23,7 @@ pub(crate) struct Cursor {
 #[derive(Debug, Serialize)]
 struct WrongStep {
     at: Millis,
+    /// The broker whose state is wrong. Another one may have taken the step that has shown it.
     broker: Option<u32>,
     partition: Option<String>,
     property: String,
@@ -42,7 +43,7 @@ impl Cursor {
         let violations = [&data.verdict.violations, &data.verdict.expected].into_iter().flatten();
         let wrong_steps = Vec::from_iter(violations.clone().filter_map(|one| WrongStep::of(one, data)));
         let steps = findings.iter().chain(&answer.outage).flat_map(|one| {
-            let path = one.path.iter().flat_map(|path| &path.rows).filter_map(|row| Some(row.harmed.as_ref()?.time_s));
+            let path = one.path.iter().flat_map(|path| &path.rows).filter_map(call_time);
             one.steps.iter().map(|step| step.time_s).chain(path)
         });
         let faults = data.faults.iter().filter(|fault| fault.happened());
@@ -67,9 +68,12 @@ impl WrongStep {
     fn of(violation: &ViolationRecord, data: &Data) -> Option<WrongStep> {
         let event = violation.event?;
         let step = violation.chain.iter().rfind(|step| step.event == event);
+        let broker = |name: &str| data.brokers().find(|node| node.name == name).map(|node| node.id);
+        let acting = step.and_then(|step| broker(&step.node));
+        let named = Vec::from_iter(violation.detail.split([' ', ',', '\'']).filter_map(broker));
         Some(WrongStep {
             at: millis(violation.time_s),
-            broker: step.and_then(|step| data.brokers().find(|node| node.name == step.node)).map(|node| node.id),
+            broker: acting.filter(|id| named.contains(id)).or(named.first().copied()).or(acting),
             partition: super::spacetime::named_partition(&violation.detail, data).cloned(),
             property: violation.property.clone(),
             detail: crate::words::spell_brokers(&violation.detail, &[]),
@@ -91,7 +95,7 @@ fn deciding_step(finding: &Finding, data: &Data, cluster: &Cluster, wrong_steps:
     let difference = finding.path.as_ref().and_then(|path| {
         // A call that is missing has no time, so the harmed record's next call stands for it.
         let (before, after) = path.rows.split_at_checked(path.first_difference?)?;
-        after.iter().chain(before.iter().rev()).find_map(|row| Some(millis(row.harmed.as_ref()?.time_s)))
+        after.iter().chain(before.iter().rev()).find_map(|row| call_time(row).map(millis))
     });
     let has = |end: &str| finding.properties.first().is_none_or(|property| property.ends_with(end));
     let lost = finding.partition.as_ref().filter(|_| !finding.properties.is_empty() && has("lost-write"));
@@ -108,4 +112,9 @@ fn deciding_step(finding: &Finding, data: &Data, cluster: &Cluster, wrong_steps:
         finding.steps.iter().filter(|step| step.line.is_some() && (has("-objective") || finding.partition.is_none()));
     let fault = faults.min_by_key(|step| step.line != finding.line).map(|step| millis(step.time_s));
     wrong.or(difference).or(loss).or(fault).or(steps.last().copied())
+}
+
+/// The time of the harmed record's call, rounded as its path shows it.
+fn call_time(row: &PathRow) -> Option<f64> {
+    Some((row.harmed.as_ref()?.time_s * 1e3).round() / 1e3)
 }

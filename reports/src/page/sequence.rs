@@ -28,7 +28,7 @@ pub(super) fn diagram(path: &RecordPath) -> String {
         let other = row.compared.as_ref().filter(|_| row.differs);
         let other =
             other.map(|other| format!("<br><span class=\"hint\">for {compared}:</span> {}", escaped(&other.text)));
-        let time = row.harmed.as_ref().map_or(String::new(), |own| format!(" data-call-at=\"{}\"", own.time_s));
+        let time = row.harmed.as_ref().map_or(String::new(), |own| format!(" data-call-at=\"{:.3}\"", own.time_s));
         format!(
             "<li class=\"{class}\"{time}><p>{}<span class=\"hint\">{label}</span> {} {} <code>{}</code>{}</p>\
              <div class=\"{direction}\" style=\"margin-left:{:.2}%;width:{:.2}%\"></div></li>",

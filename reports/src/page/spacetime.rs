@@ -104,7 +104,7 @@ fn subjects(data: &Data) -> Vec<Subject<'_>> {
         let focus_s = if violation.event.is_none() && last_s.is_finite() { last_s } else { seen_s };
         let first_s = steps.fold(focus_s, f64::min).max(focus_s - LONGEST_S);
         all.push(Subject {
-            title: format!("{} at {focus_s:.3} s", violation.property),
+            title: format!("{} at {:.3} s", violation.property, crate::Step::cut_time(focus_s)),
             from_s: (first_s - BEFORE_S).max(-0.5),
             to_s: (focus_s + 0.02).min(end_s),
             focus_s: Some(focus_s),

@@ -242,6 +242,77 @@ fn the_page_loads_nothing_and_escapes_all_texts() {
     assert!(page.contains("<li class=\"reached\">✓ leader-elected</li><li class=\"missed\">✗ isr-shrunk</li>"));
 }
 
+/// The data that the scripts of the folder's page get.
+fn page_data(folder: &RunFolder) -> serde_json::Value {
+    let page = fs::read_to_string(write_report(folder, ReportOptions::default()).unwrap()).unwrap();
+    let (_, rest) = page.split_once("id=\"data\">").unwrap();
+    serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
+}
+
+#[test]
+fn a_lane_shows_when_its_broker_was_down() {
+    let cluster = &page_data(&folder("lanes"))["cluster"];
+    let down = serde_json::json!([{ "from": 3_000, "to": 6_000, "kind": "down", "label": "down", "detail": "" }]);
+    assert_eq!((&cluster["lanes"][0]["name"], &cluster["lanes"][0]["spans"]), (&"broker 1".into(), &down));
+    assert_eq!(cluster["lanes"][1]["spans"], serde_json::json!([]), "the fault has spared broker 2");
+    assert_eq!(cluster["at"], 3_000, "without a finding the cursor opens at the first fault");
+}
+
+#[test]
+fn an_unobserved_high_watermark_is_empty() {
+    // Earlier releases wrote 0 for it.
+    for unobserved in [-1, 0] {
+        let folder = folder("unobserved");
+        let mut table = folder.series().unwrap();
+        for row in &series()[..3] {
+            let high_watermark = if row.leader { row.high_watermark } else { unobserved };
+            table.push(&SeriesRow { high_watermark, ..row.clone() }).unwrap();
+        }
+        table.finish().unwrap();
+        let data = page_data(&folder);
+        let chart = data["panels"].as_array().unwrap().iter().find(|panel| panel["id"] == "offsets-orders-0").unwrap();
+        let lines = Vec::from_iter(chart["layers"].as_array().unwrap().iter().map(|layer| &layer["name"]));
+        assert_eq!(lines, ["b1 log end", "b1 high watermark", "b2 log end"]);
+        let read = |name: &str| fs::read_to_string(folder.path().join(name)).unwrap();
+        assert!(read("csv/replicas.csv").ends_with(",orders/0,2,6,\n"));
+        assert_eq!(read("series.csv").ends_with(",2,false,0,6,,\n"), unobserved < 0);
+    }
+}
+
+#[test]
+fn a_long_run_keeps_exact_offsets_at_its_faults() {
+    let folder = folder("thinned");
+    let mut table = folder.series().unwrap();
+    for offset in 0..40_000 {
+        let time_s = offset as f64 / 1e3;
+        table
+            .push(&SeriesRow { time_s, log_end_offset: offset, high_watermark: offset, ..series().remove(0) })
+            .unwrap();
+    }
+    table.finish().unwrap();
+    let data = page_data(&folder);
+    let samples: Vec<Vec<i64>> =
+        serde_json::from_value(data["cluster"]["partitions"][0]["replicas"][0]["samples"].clone()).unwrap();
+    assert!(samples.len() <= 30_000, "{}", samples.len());
+    let times = samples.iter().scan(0, |at, sample| {
+        *at += sample[0];
+        Some(*at)
+    });
+    let (_, last) = times.zip(&samples).take_while(|(at, _)| *at <= 3_000).last().unwrap();
+    assert_eq!(last[2], 3_000, "the log end at the crash");
+}
+
+#[test]
+fn repeated_notes_are_folded() {
+    let folder = folder("notes");
+    let notes = ["a fault hit nothing: 1", "a fault hit nothing: 1", "a fault hit nothing: 2", "a link is slow"];
+    folder.write_verdict(&VerdictRecord { notes: notes.map(String::from).to_vec(), ..verdict() }).unwrap();
+    let page = fs::read_to_string(write_report(&folder, ReportOptions::default()).unwrap()).unwrap();
+    let (shown, folded) = page.split_once("<summary>1 more note</summary>").unwrap();
+    assert!(shown.matches("hit nothing").count() == 1 && shown.contains("a link is slow"));
+    assert!(folded.contains("hit nothing: 2"));
+}
+
 #[test]
 fn an_unrecorded_run_has_a_report() {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("report").join("bare");

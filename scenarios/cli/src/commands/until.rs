@@ -12,14 +12,18 @@ use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::print_line;
 use super::{Exit, JsonReporter, TerminalReporter, json, say_error};
 
+/// In nanoseconds. It leaves out the last few, which count as the next millisecond because times in files are rounded.
+const REST_OF_MILLISECOND: u64 = 999_980;
+
 /// Replays a run as far as `options.until`, or to its end without that.
 pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
     let output = args.how.output;
     let Some(until) = options.until else { return super::all(&[request], options, Some(world), output) };
     // Findings and the page cut times to the millisecond, so a time includes the steps that are shown with it.
-    let millisecond = Span::from_millis(1).0;
     let until = match args.until {
-        Some(Until::After(span)) if span.0.is_multiple_of(millisecond) => Span(span.0.saturating_add(millisecond - 1)),
+        Some(Until::After(span)) if span.0.is_multiple_of(Span::from_millis(1).0) => {
+            Span(span.0.saturating_add(REST_OF_MILLISECOND))
+        }
         _ => until,
     };
     let inner: Box<dyn Reporter> = match output.message_format {

@@ -290,6 +290,26 @@ fn a_replay_can_end_early_and_print_a_brokers_events() {
 }
 
 #[test]
+fn a_replay_that_ends_early_prints_the_cluster_and_no_pass() {
+    let folder = scratch("until-state");
+    let plan = format!("{}/../../tests/planted/KIP-903.toml", env!("CARGO_MANIFEST_DIR"));
+    let until = |time: &str| tribunal(&folder, &["replay", &plan, "--bug", "KIP-903", "--until", time]);
+    let words = |text: String| Vec::from_iter(text.split_whitespace()).join(" ");
+    let early = until("3.4s");
+    let said = words(out(&early));
+    assert_eq!(early.status.code(), Some(0), "{early:?}");
+    assert!(said.starts_with("the cluster at 3.400 s") && said.contains("broker 4 down since 3.400 s"), "{said}");
+    assert!(said.contains("broker 2 leader 0 11 11 in") && said.contains("broker 4 down 0 11"), "{said}");
+    let page = std::fs::read_to_string(folder.join("target/tribunal/replay/latest/report.html")).unwrap();
+    assert!(!said.to_lowercase().contains("pass") && !page.contains(">PASS<"), "{said}");
+
+    // Broker 4 has returned with an empty disk, and joins the ISR within this millisecond.
+    let late = until("5.208s");
+    assert_eq!(late.status.code(), Some(100), "{late:?}");
+    assert!(words(out(&late)).contains("broker 4 follower 0 0 0 in lacks committed offsets 0 to 10"), "{late:?}");
+}
+
+#[test]
 fn impossible_hunts_are_refused_with_the_reason() {
     let folder = scratch("refused");
     let cases: [(&[&str], i32, &str); 6] = [

@@ -50,6 +50,7 @@ fn a_recording_is_replayed_without_the_cluster() {
     let part = tribunal(&folder, &["replay", "recording", "--until", "30", "--log", "broker1"]);
     assert!(out(&part).contains(" broker 1: Start\n"), "{}", out(&part));
     assert!(out(&part).contains("replayed 29 events"), "{}", out(&part));
+    assert!(out(&part).contains("the cluster at ") && !out(&part).contains("PASS"), "{}", out(&part));
     for (arguments, says) in [(["--log", "broker7"], "there is no broker 7"), (["--seed", "1"], "replayed as it is")] {
         let refused = tribunal(&folder, &[&["replay", "recording"], &arguments[..]].concat());
         assert_eq!(refused.status.code(), Some(2));

@@ -49,13 +49,21 @@ struct Point {
 }
 
 impl Replica {
+    /// A process that starts again knows no role yet.
+    fn forget_role(&mut self) {
+        (self.point.leader, self.point.epoch, self.point.high_watermark) = (false, None, None);
+    }
+
     fn observe(&mut self, obs: &Obs) {
         let point = &mut self.point;
         point.is_deleted = false;
         match *obs {
             Obs::Appended { batch, .. } => point.end = batch.last + 1,
             Obs::Truncated { end, .. } | Obs::LogStart { start: end, .. } => point.end = end,
-            Obs::LogOpened { kept, .. } => (point.end, self.is_opening) = (kept, true),
+            Obs::LogOpened { kept, .. } => {
+                (point.end, self.is_opening) = (kept, true);
+                self.forget_role();
+            }
             Obs::LogDeleted { .. } => {
                 (*point, self.is_opening) = (Point { is_deleted: true, ..Point::default() }, false)
             }
@@ -131,6 +139,13 @@ impl Series {
             }
         }
         self.rows.push((at, id, node, *point));
+    }
+
+    /// Notes that a process has ended. Kafka's brokers do not report that they open a log again.
+    pub(crate) fn observe_stop(&mut self, node: NodeId) {
+        let own =
+            self.replicas.iter_mut().filter(|((_, broker), replica)| *broker == node && !replica.reports_as_follower);
+        own.for_each(|(_, replica)| replica.forget_role());
     }
 
     /// Notes the state of an app's instance, if that is new.

@@ -340,6 +340,7 @@ impl Judge<Node> for Observer {
             _ => {}
         }
         self.calls.on_stop(node);
+        self.records.series.iter_mut().for_each(|series| series.observe_stop(node));
         self.outside.external.iter().for_each(|external| external.borrow_mut().see_stop(node));
         self.rules.iter_mut().for_each(|rules| rules.on_stop(node));
         self.beliefs.on_stop(node);
