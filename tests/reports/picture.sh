@@ -12,5 +12,5 @@ awk '/^# orders.toml$/ { found = 1 } found && /^```/ { exit } found' "$repositor
 # The run loses records, so it exits with 100.
 "$tribunal" run orders.toml --seed 0 --out runs >/dev/null || [[ $? == 100 ]]
 chromium --headless --no-sandbox --disable-gpu --no-first-run --disable-background-networking --hide-scrollbars \
-    --user-data-dir=profile --window-size=1170,1060 --virtual-time-budget=2000 \
+    --user-data-dir=profile --window-size=1170,1180 --virtual-time-budget=2000 \
     --screenshot="$repository/reports/pictures/report.png" runs/latest/report.html

@@ -189,6 +189,7 @@ impl Lanes<'_> {
         }
         for node in &fault.nodes {
             let is_broker = self.data.role(node) == Some(Role::Broker);
+            let has_instances = self.all.get(&format!("{node}/0")).is_some_and(|first| first.is_app);
             let lane = self.lane(node);
             let is_its_effect = |own: &Span| {
                 matches!(own.kind, Kind::Down | Kind::Paused)
@@ -197,7 +198,8 @@ impl Lanes<'_> {
             };
             lane.spans.push(match fault.kind.as_str() {
                 kind if OF_PROCESSES.contains(&kind) => {
-                    if lane.is_app || is_broker && lane.is_observed || lane.spans.iter().any(is_its_effect) {
+                    let is_known = lane.is_app || has_instances || is_broker && lane.is_observed;
+                    if is_known || lane.spans.iter().any(is_its_effect) {
                         continue;
                     }
                     // The fault had an effect that was not observed, so nothing says that the process was up.
