@@ -12,6 +12,7 @@
  * @typedef {{ end: number, at: number, is_exact: boolean, partition: string | null, lanes: Lane[], partitions: Partition[], wrong_steps: WrongStep[] }} ClusterData
  * @typedef {{ at: number, since: number, end: number, watermark: number, highest: number, leads: boolean, epoch: number, isr: number, isGrowth: boolean }} Sample
  * @typedef {{ broker: number, cells: string[], isDown: boolean, isSampled: boolean, remark: string }} ReplicaRow
+ * @typedef {ClusterHistory} RunHistory
  * @typedef {(tag: string, attributes?: object, ...children: (Node | string)[]) => HTMLElement} Make
  */
 
@@ -34,11 +35,14 @@ class ClusterHistory {
   samples(replica) {
     let all = this.decoded.get(replica);
     if (!all) {
+      /** @type {Pick<Sample, "at" | "highest" | "leads" | "epoch" | "isr">} */
       let last = { at: 0, highest: 0, leads: false, epoch: -1, isr: -1 };
       all = replica.samples.map(([after, length, end, watermark, leads, epoch, isr]) => {
         const at = last.at + after, isGrowth = leads === undefined, highest = end < 0 ? 0 : Math.max(last.highest, watermark);
         const role = isGrowth ? last : { leads: leads === 1, epoch, isr };
-        return last = { ...role, at, since: at - length, end, watermark, highest, isGrowth };
+        const sample = { ...role, at, since: at - length, end, watermark, highest, isGrowth };
+        last = sample;
+        return sample;
       });
       this.decoded.set(replica, all);
     }

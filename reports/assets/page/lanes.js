@@ -1,12 +1,14 @@
 // The lanes: a row for each node on the charts' time axis, with its process, its leadership and its faults.
 "use strict";
 
+/** @import { Lane, RunHistory, Span, WrongStep } from "./cluster.js" */
+
 /**
  * Returns the class of the lanes' canvas.
  * @param {any} Zoomable The base of all charts, in chart.js. @param {any} Colours @param {any} Tip
  */
 function defineLanes(Zoomable, Colours, Tip) {
-  const BAR = 20, ROW = 16, GAP = 7, MOST_LANES = 12, MOST_ROWS = 6;
+  const BAR = 20, ROW = 16, GAP = 7, MOST_LANES = 12, MOST_ROWS = 6, SHORTEST_LABEL = 30;
   /** @type {Record<string, [colour: number, opacity: number, name: string]>} */
   const KINDS = {
     up: [7, 0.14, "up"], leader: [0, 1, "leader"], down: [7, 1, "down"], paused: [1, 0.6, "paused or stopping"],
@@ -14,7 +16,7 @@ function defineLanes(Zoomable, Colours, Tip) {
   };
 
   return class Lanes extends Zoomable {
-    /** @param {HTMLCanvasElement} canvas @param {ClusterHistory} history @param {any} view @param {string} axis */
+    /** @param {HTMLCanvasElement} canvas @param {RunHistory} history @param {any} view @param {string} axis */
     constructor(canvas, history, view, axis) {
       super(canvas, view, 0);
       this.history = history;
@@ -23,6 +25,7 @@ function defineLanes(Zoomable, Colours, Tip) {
       this.shown = [];
       /** @type {WrongStep[]} */
       this.marks = [];
+      this.layout = "";
       this.changed();
       canvas.setAttribute("role", "img");
       canvas.setAttribute("aria-label", "The state of each node over time. Keys: plus and minus zoom, arrows move, 0 shows all.");
@@ -131,8 +134,8 @@ function defineLanes(Zoomable, Colours, Tip) {
      * @param {CanvasRenderingContext2D} g @param {Span[]} row In the order of drawing. @param {number} n @param {number[]} bar
      */
     name(g, row, n, [y, height]) {
-      const span = row[n], [from, to] = this.visiblePart(span);
-      if (to <= from) return;
+      const span = row[n], [from, to] = this.visiblePart(span), next = row[n + 1];
+      if (to <= from || next && next.from >= span.from && this.edges(next)[0] - from < SHORTEST_LABEL) return;
       /** The first pixel from `x` on that one of these spans takes. @param {Span[]} spans @param {number} x */
       const taken = (spans, x) => spans.reduce((least, other) => this.edges(other)[1] > x + 2 ? Math.min(least, this.edges(other)[0]) : least, this.width - this.right);
       const inside = Math.min(to, taken(row.slice(n + 1), from)), free = span.kind === "leader" ? to : taken(row, to);
