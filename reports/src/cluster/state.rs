@@ -46,15 +46,15 @@ struct ReplicaRow {
 }
 
 impl ClusterState {
-    /// The state at the end of a run.
+    /// The state at a time in seconds, or at the end of the run if that is earlier.
     ///
     /// # Errors
     /// If a file of the folder cannot be read.
-    pub fn at_end(folder: &RunFolder) -> Result<ClusterState, ReportError> {
+    pub fn at(folder: &RunFolder, time_s: f64) -> Result<ClusterState, ReportError> {
         let (data, path) = (Data::read(folder)?, folder.path().join("trace.bin"));
         let trace =
             if stored::exists(&path) { stored::read(&path).map_err(ReportError::io(&path))? } else { Vec::new() };
-        let at = millis(data.run.end_s);
+        let at = millis(data.run.end_s.min(time_s));
         let cluster = Cluster::read(folder, &data, &trace, &Detail { times: vec![at], main_partition: None })?;
         let nodes = cluster.lanes.iter().map(|lane| NodeState { name: lane.name.clone(), states: states(lane, at) });
         Ok(ClusterState {

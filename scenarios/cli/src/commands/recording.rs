@@ -202,7 +202,7 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
             };
             if let Some(folder) = replayed.folder.as_ref().filter(|_| args.until.is_some())
                 && let Err(error) =
-                    RunFolder::open(folder).and_then(|folder| super::until::print_state(&folder, output))
+                    RunFolder::open(folder).and_then(|folder| super::until::print_state(&folder, None, output))
             {
                 return Unseen::from(error).say(output);
             }

@@ -30,7 +30,7 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
         MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
     };
-    let mut reporter = PartReporter { inner, output, wants_page: options.report, shown: Ok(()) };
+    let mut reporter = PartReporter { inner, output, until, wants_page: options.report, shown: Ok(()) };
     let options = RunOptions { until: Some(until), report: false, ..options.clone() };
     let summary = execute(&[request], &options, world, &mut reporter);
     match summary.and_then(|summary| reporter.shown.map(|()| summary).map_err(RunError::from)) {
@@ -43,9 +43,10 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
     }
 }
 
-/// Prints the state of the cluster at the end of the run in this folder. Returns the time of that end, in seconds.
-pub(super) fn print_state(folder: &RunFolder, output: OutputArgs) -> Result<f64, ReportError> {
-    let state = ClusterState::at_end(folder)?;
+/// Prints the state of the cluster at `until`, or at the end of the run. Returns the time of the state, in seconds.
+pub(super) fn print_state(folder: &RunFolder, until: Option<Span>, output: OutputArgs) -> Result<f64, ReportError> {
+    // A run with brokers in child processes goes on for a moment while it ends.
+    let state = ClusterState::at(folder, until.map_or(f64::INFINITY, Span::as_secs_f64))?;
     match output.message_format {
         MessageFormat::Human => state.lines().iter().for_each(print_line),
         MessageFormat::Json => json::print(&json::Tagged { r#type: "cluster", value: &state }),
@@ -71,6 +72,7 @@ pub(super) const NO_VERDICT: &str = "No property is violated so far; some are ch
 struct PartReporter {
     inner: Box<dyn Reporter>,
     output: OutputArgs,
+    until: Span,
     wants_page: bool,
     shown: Result<(), ReportError>,
 }
@@ -88,7 +90,7 @@ impl PartReporter {
         if is_reported {
             self.inner.answered(&RunOutcome { report: report.clone(), ..run.clone() }, answer);
         }
-        let time_s = print_state(&folder, self.output)?;
+        let time_s = print_state(&folder, Some(self.until), self.output)?;
         if !is_reported {
             print_line(format!("stopped at {time_s:.3} s. {NO_VERDICT}"));
             report.iter().for_each(|page| print_line(format!("report: {}", page.display())));
