@@ -126,7 +126,7 @@ def test_the_space_time_diagram_opens_on_the_cause_and_expands(chromium, failed)
 def test_the_copied_command_replays_the_run(chromium, failed, tmp_path):
     page = opened(chromium, failed)
     page.execute_cdp_cmd("Browser.grantPermissions", {"permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"]})
-    button = page.find_element(By.CSS_SELECTOR, "button.copy")
+    button = page.find_element(By.CSS_SELECTOR, ".replay button.copy")
     button.click()
     wait(lambda: button.text == "copied")
     page.execute_script("""
