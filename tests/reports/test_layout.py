@@ -99,5 +99,6 @@ def test_a_step_moves_the_cursor_in_the_charts(chromium, pages):
     canvas, steps = chart(page, "chart-main"), page.find_elements(By.CSS_SELECTOR, ".cause button")
     place = (position(page, canvas, 6), 100)
     assert steps[0].text == "6.000 s" and pixels(canvas).getpixel(place) == (0, 96, 168), "a wait opens at its fault"
+    page.execute_script("scrollTo(0, 0)")
     steps[-1].click()
     wait(lambda: pixels(chart(page, "chart-main")).getpixel(place) != (0, 96, 168))
