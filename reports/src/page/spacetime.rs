@@ -104,7 +104,7 @@ fn subjects(data: &Data) -> Vec<Subject<'_>> {
         let focus_s = if violation.event.is_none() && last_s.is_finite() { last_s } else { seen_s };
         let first_s = steps.fold(focus_s, f64::min).max(focus_s - LONGEST_S);
         all.push(Subject {
-            title: format!("{} at {focus_s:.3} s", violation.property),
+            title: format!("{} at {:.3} s", violation.property, crate::Step::cut_time(focus_s)),
             from_s: (first_s - BEFORE_S).max(-0.5),
             to_s: (focus_s + 0.02).min(end_s),
             focus_s: Some(focus_s),
@@ -133,14 +133,18 @@ fn subjects(data: &Data) -> Vec<Subject<'_>> {
     all
 }
 
-/// The partition that a sentence names.
-fn partition_in(detail: &str, data: &Data) -> Option<String> {
+/// The partition that a sentence names, or else the first one.
+pub(super) fn partition_in(detail: &str, data: &Data) -> Option<String> {
+    named_partition(detail, data).or(data.replicas.partitions.first()).cloned()
+}
+
+pub(super) fn named_partition<'d>(detail: &str, data: &'d Data) -> Option<&'d String> {
     let named = |partition: &&String| {
         detail
             .match_indices(partition.as_str())
             .any(|(at, name)| !detail[at + name.len()..].starts_with(|next: char| next.is_ascii_digit()))
     };
-    data.replicas.partitions.iter().find(named).or(data.replicas.partitions.first()).cloned()
+    data.replicas.partitions.iter().find(named)
 }
 
 /// Reads the trace once and keeps the events in each subject's range of time.

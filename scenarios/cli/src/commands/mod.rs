@@ -57,6 +57,7 @@ mod spellings;
 mod sweep;
 mod terminal;
 mod tolerance;
+mod until;
 mod variations;
 mod welcome;
 mod worlds;

@@ -185,7 +185,7 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     // A recording has the contents of messages, so a traced broker's lines come from the replay itself.
     let in_words = Vec::from_iter(args.logs.iter().copied().filter(|log| !is_traced(&args.logs, log.id as i32)));
     // The folder of a long recording is large, so it is written only where it is needed.
-    let out = how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty()).then(usual_out));
+    let out = how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty() || args.until.is_some()).then(usual_out));
     let ran = run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report, output });
     let ran = ran.and_then(|(replayed, took)| {
         if let Some(folder) = &replayed.folder {
@@ -216,8 +216,14 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
                 true if replayed.is_partial() => Exit::NotReproduced,
                 true => Exit::AllHeld,
             };
+            if let Some(folder) = replayed.folder.as_ref().filter(|_| args.until.is_some())
+                && let Err(error) =
+                    RunFolder::open(folder).and_then(|folder| super::until::print_state(&folder, None, output))
+            {
+                return Unseen::from(error).say(output);
+            }
             match output.message_format {
-                MessageFormat::Human => print(&text(&replayed, took)),
+                MessageFormat::Human => print(&text(&replayed, took, args.until.is_some())),
                 MessageFormat::Json => json::print(&json::Tagged { r#type: "replayed", value: replayed }),
             }
             exit
@@ -388,6 +394,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         record.limit = Some(format!("only the events before event {} are replayed", partial.event));
         folder.write_verdict(record)?;
     }
+    folder.iter().filter(|_| args.until.is_some()).try_for_each(super::until::mark_as_part)?;
     verdict.unstruck.iter().for_each(|text| note(format!("note: {text}")));
     verdict.caveat().iter().for_each(|what| note(format!("warning: {what}")));
     let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
@@ -432,7 +439,7 @@ fn log(broker: i32, event: u64, after: Span, told: &[String], output: OutputArgs
     }
 }
 
-fn text(replayed: &Replayed, took: f64) -> String {
+fn text(replayed: &Replayed, took: f64, is_stopped: bool) -> String {
     let Replayed { events, brokers, seconds, hash, cut, judged, violations, chain, report, .. } = replayed;
     let brokers = if *brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let is_stored = replayed.diverged.as_ref().is_some_and(|diverged| diverged.stored_outputs);
@@ -447,6 +454,7 @@ fn text(replayed: &Replayed, took: f64) -> String {
     text.push_str(match (judged, violations.is_empty()) {
         (_, true) if replayed.is_partial() => "INCOMPLETE this build cannot replay the rest of the recording",
         (false, _) => replayed.unjudged,
+        (true, true) if is_stopped => super::until::NO_VERDICT,
         (true, true) => "PASS every broker property held",
         (true, false) => "FAIL a broker property is violated",
     });

@@ -242,6 +242,7 @@ impl Program for Context {
             let ago = tribunal_hosts::clock::since(at).as_nanos() as u64;
             run.note_app(tribunal_contract::Time(run.now().0.saturating_sub(ago)), instance, change);
         }
+        self.apps.borrow_mut().take_states().for_each(|(instance, state)| run.note_process(instance, state));
         if tribunal_hosts::clock::is_simulated() {
             self.note_activity(run);
         }

@@ -1,0 +1,132 @@
+//! `tribunal replay --until`: the beginning of a run, and the state of the cluster where it stops.
+
+use std::io::IsTerminal;
+
+use tribunal_contract::Span;
+use tribunal_reports::cluster::ClusterState;
+use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_world::internal::{RunError, RunOptions, RunRequest, World, execute};
+use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
+
+use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
+use super::output::print_line;
+use super::{Exit, JsonReporter, TerminalReporter, json, say_error};
+
+/// In nanoseconds. It leaves out the last few, which count as the next millisecond because times in files are rounded.
+const REST_OF_MILLISECOND: u64 = 999_980;
+
+/// Replays a run as far as `options.until`, or to its end without that.
+pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
+    let output = args.how.output;
+    let Some(until) = options.until else { return super::all(&[request], options, Some(world), output) };
+    // Findings and the page cut times to the millisecond, so a time includes the steps that are shown with it.
+    let until = match args.until {
+        Some(Until::After(span)) if span.0.is_multiple_of(Span::from_millis(1).0) => {
+            Span(span.0.saturating_add(REST_OF_MILLISECOND))
+        }
+        _ => until,
+    };
+    let inner: Box<dyn Reporter> = match output.message_format {
+        MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
+        MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
+    };
+    let mut reporter = PartReporter { inner, output, until, wants_page: options.report, shown: Ok(()) };
+    let options = RunOptions { until: Some(until), report: false, ..options.clone() };
+    let summary = execute(&[request], &options, world, &mut reporter);
+    match summary.and_then(|summary| reporter.shown.map(|()| summary).map_err(RunError::from)) {
+        // A part of a run need not reach what its scenario expects.
+        Ok(summary) => Exit::of(&Summary { scenarios: Vec::new(), ..summary }),
+        Err(error) => {
+            say_error(error, output);
+            Exit::Failed
+        }
+    }
+}
+
+/// Prints the state of the cluster at `until`, or at the end of the run. Returns the time of the state, in seconds.
+pub(super) fn print_state(folder: &RunFolder, until: Option<Span>, output: OutputArgs) -> Result<f64, ReportError> {
+    // A run with brokers in child processes goes on for a moment while it ends.
+    let state = ClusterState::at(folder, until.map_or(f64::INFINITY, Span::as_secs_f64))?;
+    match output.message_format {
+        MessageFormat::Human => state.lines().iter().for_each(print_line),
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "cluster", value: &state }),
+    }
+    Ok(state.time_s())
+}
+
+/// Keeps the folder of a part of a run, and so its page, from saying that the run has passed.
+pub(super) fn mark_as_part(folder: &RunFolder) -> Result<(), ReportError> {
+    let mut verdict = folder.read_verdict()?;
+    if verdict.verdict != "held" {
+        return Ok(());
+    }
+    verdict.verdict = "inconclusive".to_owned();
+    verdict.limit = Some(format!("--until has stopped the replay before its end. {NO_VERDICT}"));
+    folder.write_verdict(&verdict)
+}
+
+/// What a part of a run without a violation has shown.
+pub(super) const NO_VERDICT: &str = "No property is violated so far; some are checked only at the end of a run";
+
+/// Reports a violation as usual, and the state of the cluster in place of a pass.
+struct PartReporter {
+    inner: Box<dyn Reporter>,
+    output: OutputArgs,
+    until: Span,
+    wants_page: bool,
+    shown: Result<(), ReportError>,
+}
+
+impl PartReporter {
+    fn is_json(&self) -> bool {
+        self.output.message_format == MessageFormat::Json
+    }
+
+    fn show(&mut self, run: &RunOutcome, answer: &Answer) -> Result<(), ReportError> {
+        let Some(folder) = run.folder.as_deref().map(RunFolder::open).transpose()? else { return Ok(()) };
+        mark_as_part(&folder)?;
+        let report = self.wants_page.then(|| write_report(&folder, ReportOptions::default())).transpose()?;
+        let is_reported = self.is_json() || run.verdict != Verdict::Held;
+        if is_reported {
+            self.inner.answered(&RunOutcome { report: report.clone(), ..run.clone() }, answer);
+        }
+        let time_s = print_state(&folder, Some(self.until), self.output)?;
+        if !is_reported {
+            print_line(format!("stopped at {time_s:.3} s. {NO_VERDICT}"));
+            report.iter().for_each(|page| print_line(format!("report: {}", page.display())));
+        }
+        Ok(())
+    }
+}
+
+impl Reporter for PartReporter {
+    fn started(&mut self, runs: u64) {
+        if self.is_json() {
+            self.inner.started(runs);
+        }
+    }
+
+    fn run(&mut self, run: &RunOutcome) {
+        self.answered(run, &Answer::default());
+    }
+
+    fn wants_answers(&self) -> bool {
+        true
+    }
+
+    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
+        self.shown = self.show(run, answer);
+    }
+
+    fn scenario(&mut self, scenario: &ScenarioOutcome) {
+        if self.is_json() {
+            self.inner.scenario(scenario);
+        }
+    }
+
+    fn finished(&mut self, summary: &Summary) {
+        if self.is_json() {
+            self.inner.finished(summary);
+        }
+    }
+}
