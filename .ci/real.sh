@@ -74,6 +74,11 @@ phases() {
     python3 tests/accuracy/phases.py "$release" "$work/phases" "$@"
 }
 
+# Checks that the figures of generated scenarios are those of their history wherever they are shown: their seeds.
+same_figures() {
+    python3 tests/accuracy/same_figures.py "$release" "$work/same-figures" --drill "$@"
+}
+
 library_rules() {
     python3 tests/drivers/rules.py "$release" "$work/rules" "$@"
 }
@@ -91,7 +96,7 @@ system_calls() {
 }
 
 second_methods() {
-    figures 1..2 && phases 0..13 && switches --losses 12 --rows &&
+    figures 1..2 && phases 0..13 && same_figures 1..4 9..13 && switches --losses 12 --rows &&
         library_rules --clients librdkafka --rules gives-up-send gives-up-commit gives-up-poll loses-partitions refused-OffsetCommit &&
         system_calls 0 15 options space && on_hosts backoff
 }

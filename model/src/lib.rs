@@ -84,7 +84,8 @@ pub use invariants::{Invariants, ModelConfig, Sampled};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
 pub use objectives::{
-    AppCall, AppEvent, BlockedCall, Measure, Measured, Objective, Objectives, SlowSend, Wait, WaitKind, Waits,
+    AppCall, AppEvent, BlockedCall, Measure, Measured, Objective, Objectives, OtherWait, SlowSend, Wait, WaitKind,
+    WaitLog, Waits,
 };
 pub use outboxes::{OutboxPromise, Outboxes};
 pub use program::{ProgramCheck, ProgramProperty};

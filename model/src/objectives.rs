@@ -1,6 +1,7 @@
 //! Service objectives: limits on what the clients of a workload experience.
 
 mod applications;
+mod log;
 mod waits;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
@@ -9,6 +10,7 @@ use tribunal_protocol::Str;
 
 use self::applications::Applications;
 pub use self::applications::{AppCall, AppEvent, BlockedCall};
+pub use self::log::{OtherWait, WaitLog};
 use self::waits::{LongWaits, Reading};
 pub use self::waits::{SlowSend, Wait, WaitKind, Waits};
 use crate::{Entity, Names, Property, Subject, Violation};
@@ -127,6 +129,8 @@ struct Partition {
     positions: SortedMap<Reader, i64>,
     readers: SortedMap<Reader, Reading>,
     sent: SortedMap<i64, Time>,
+    /// The records that were due before readers waited for them, such as those behind an earlier transaction.
+    due: SortedMap<i64, Time>,
     /// The first poll of each offset by each reader, and the time from which that reader is measured.
     polled: Vec<(i64, Time, Time)>,
 }
@@ -171,6 +175,7 @@ pub struct Objectives {
     rebalance: Samples,
     stall: Option<Wait>,
     long: LongWaits,
+    log: WaitLog,
     slow: Vec<SlowSend>,
     /// Like `behind`, without the records from before a reader began.
     new_lag: Vec<u64>,
@@ -261,7 +266,8 @@ impl Objectives {
     /// A client has stopped: it owns nothing, and its sends have failed.
     pub fn on_stop(&mut self, at: Time, node: NodeId) {
         self.owners.values_mut().filter(|(owner, _)| *owner == node).for_each(|(_, since)| _ = since.get_or_insert(at));
-        while let Some((&send, _)) = self.sends.range((node, 0)..=(node, u64::MAX)).next() {
+        while let Some((&send, &(sent, _))) = self.sends.range((node, 0)..=(node, u64::MAX)).next() {
+            self.log.abandoned.insert((node, send.1, sent), at);
             self.complete(at, send, None);
         }
         self.end_application(at, node);
@@ -275,6 +281,9 @@ impl Objectives {
         let Some((sent, id)) = self.sends.remove(&send) else { return };
         let awaited = self.awaited_since(send, sent);
         let since = self.waited_since(at, send, (sent, id));
+        if since < sent {
+            self.log.due.insert((send.0, send.1, sent), since);
+        }
         self.add_write(id, since, at, offset.is_some());
         if self.is_slow(at.since(since)) {
             self.slow.push(SlowSend { node: send.0, id: send.1, partition: id, since, sent, until: at, offset });
@@ -285,6 +294,7 @@ impl Objectives {
         if let Some(since) = partition.silent_since.filter(|since| *since < at && id.partition >= 0) {
             self.outage.add(since, at.since(since).0, Some(id), None);
             self.long.add(WaitKind::Write, id, since, at);
+            self.log.add_outage(id, since, at);
         }
         if let Some(offset) = offset {
             if !partition.sent.is_empty() {
@@ -293,6 +303,9 @@ impl Objectives {
             partition.silent_since = (partition.waiting > 0).then_some(at);
             partition.acknowledged = at;
             partition.sent.insert(offset, awaited);
+            if since < awaited {
+                partition.due.insert(offset, since);
+            }
         }
     }
 
@@ -365,10 +378,9 @@ impl Objectives {
         }
         let mut delivery = Samples::default();
         for (id, partition) in &self.partitions {
-            for (sent, polled) in partition
-                .polled
-                .iter()
-                .filter_map(|(offset, at, from)| Some((*partition.sent.get(offset)?.max(from), at)))
+            let due = |offset: &i64| partition.due.get(offset).or(partition.sent.get(offset)).copied();
+            for (sent, polled) in
+                partition.polled.iter().filter_map(|(offset, at, from)| Some((due(offset)?.max(*from), at)))
             {
                 delivery.add(sent, polled.since(sent).0, Some(*id), None);
             }

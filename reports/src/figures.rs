@@ -128,7 +128,12 @@ const FIGURES: [Figure; 17] = [
         of: |run| Some(run.failed_but_written as f64),
         kind: Kind::Rare,
     },
-    Figure { key: "redelivered", name: "redelivered", of: |run| Some(run.redelivered as f64), kind: Kind::Rare },
+    Figure {
+        key: "redelivered",
+        name: "redelivered",
+        of: |run| Some(run.observed_redelivered()? as f64),
+        kind: Kind::Rare,
+    },
     Figure { key: "unsent", name: "unsent", of: |run| Some(run.unsent as f64), kind: Kind::Rare },
     Figure {
         key: "vanished_topics",
@@ -190,6 +195,12 @@ impl KeyFigures {
             _ => (name, text),
         });
         [("acknowledged", thousands(self.acknowledged))].into_iter().chain(known).collect()
+    }
+
+    /// The redelivered records. `None` if the run has followed no reader.
+    #[doc(hidden)]
+    pub fn observed_redelivered(&self) -> Option<u64> {
+        (self.redelivered > 0 || self.skipped.or(self.peak_lag).is_some()).then_some(self.redelivered)
     }
 
     /// The figures on one line.

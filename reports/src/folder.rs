@@ -35,7 +35,7 @@ impl PartialEq for RunFolder {
 impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 21] = [
+const FILES: [&str; 22] = [
     "answer.json",
     "steps.json",
     "conditions.json",
@@ -56,6 +56,7 @@ const FILES: [&str; 21] = [
     "system-calls.txt.zst",
     "trace.bin",
     "verdict.json",
+    crate::waits::FILE,
     "world.txt",
 ];
 
@@ -280,6 +281,18 @@ impl RunFolder {
     /// If it cannot be written.
     pub fn write_run(&self, run: &RunRecord) -> Result<(), ReportError> {
         self.write_json("run.json", run)
+    }
+
+    /// Writes `waits.json`.
+    #[doc(hidden)]
+    pub fn write_waits(&self, waits: &crate::WaitsRecord) -> Result<(), ReportError> {
+        self.write_json(crate::waits::FILE, waits)
+    }
+
+    /// Reads `waits.json`, which recordings and the folders of earlier releases lack.
+    pub(crate) fn read_waits(&self) -> Result<Option<crate::WaitsRecord>, ReportError> {
+        let name = crate::waits::FILE;
+        self.path.join(name).exists().then(|| self.read_json(name, "record of waits", FORMAT)).transpose()
     }
 
     /// Writes `conditions.json`.

@@ -14,7 +14,7 @@
 //! |---|---|
 //! | reading and writing the files | `folder.rs`, `run.rs`, `verdict.rs`, `data.rs` |
 //! | the path of a harmed record | `record_path.rs`, `page/sequence.rs` |
-//! | key figures and findings | `answer.rs`, `client_errors.rs`, `figures.rs`, `page/answer.rs`, `reruns.rs` |
+//! | key figures and findings | `answer.rs`, `client_errors.rs`, `figures.rs`, `page/answer.rs`, `reruns.rs`, `waits.rs` |
 //! | availability, latency, lag, recovery over time | `series/availability.rs`, `series/latency.rs`, `series/lag.rs`, `series/recovery.rs` |
 //! | owners, rebalances and lag of consumer groups | `groups.rs`, `series/groups.rs`, `charts/groups.rs` |
 //! | the contents of charts, and their drawing | `charts/panels.rs`, `charts/draw.rs` |
@@ -68,6 +68,7 @@ mod subjects;
 mod tables;
 mod text;
 mod verdict;
+mod waits;
 #[doc(hidden)]
 pub mod whole_file;
 #[doc(hidden)]
@@ -98,6 +99,8 @@ pub use shares::ShareDelivery;
 pub use subjects::SubjectRecord;
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
+#[doc(hidden)]
+pub use waits::WaitsRecord;
 
 /// Begins the note of a verdict that names the real brokers on which its plan ran.
 pub const REAL_BROKERS: &str = "real brokers: ";

@@ -65,6 +65,13 @@ impl Operation {
     pub fn latency_ms(&self) -> f64 {
         (self.completed_s - self.invoked_s) * 1e3
     }
+
+    /// Its time in seconds, up to `end_s` if it was not answered. It is exact to the nanosecond, so that it compares with a
+    /// limit as it did in the run.
+    pub(crate) fn took_s(&self, end_s: f64) -> f64 {
+        let until_s = if self.completed_s.is_finite() { self.completed_s } else { end_s };
+        ((until_s - self.invoked_s).max(0.0) * 1e9).round() / 1e9
+    }
 }
 
 /// The operations of a run's clients, ordered by their end.
@@ -185,6 +192,12 @@ impl Operations {
     pub fn of_kind<'o>(&'o self, name: &str) -> impl Iterator<Item = &'o Operation> + use<'o> {
         let kind = self.kind(name);
         self.all.iter().filter(move |op| Some(op.kind) == kind && self.in_workload[usize::from(op.client)])
+    }
+
+    /// The workload's sends, and the waits that the key figures count like one.
+    pub(crate) fn writes(&self) -> impl Iterator<Item = &Operation> {
+        let kinds = ["send", "unsent", "slow-commit"].map(|name| self.kind(name));
+        self.all.iter().filter(move |op| kinds.contains(&Some(op.kind)) && self.in_workload[usize::from(op.client)])
     }
 
     /// The indexes of the partitions, in the order of their names.

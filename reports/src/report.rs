@@ -44,7 +44,7 @@ impl Reading {
             Activity::read(&trace, &data.run, data.bins)
                 .map_err(|error| ReportError::Corrupt { path, why: error.to_string() })?
         };
-        Ok(Reading { series: Series::of(&data, activity), data, trace })
+        Ok(Reading { series: Series::with_waits(&data, activity, folder.read_waits()?.as_ref()), data, trace })
     }
 }
 
@@ -56,6 +56,7 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     let reading = Reading::of(folder)?;
     let (data, series) = (&reading.data, &reading.series);
     let (answer, mut panels) = (folder.read_answer()?, panels(data, series));
+    answer.figures.iter().for_each(|figures| crate::charts::mark_key_figures(&mut panels, figures));
     panels.extend(crate::reruns::panel(&answer.reruns, data.run.end_s));
     panels.extend(crate::shares::panels(folder, data)?);
     let scene = scene(data);

@@ -32,7 +32,12 @@ pub fn percent(share: f64) -> String {
 
 /// A duration in the unit that suits it.
 pub fn duration(seconds: f64) -> String {
-    if seconds < 0.9995 { format!("{:.0} ms", seconds * 1e3) } else { format!("{seconds:.1} s") }
+    match seconds {
+        // A time that was measured must not read as none.
+        5e-5..=5e-4 => format!("{:.1} ms", seconds * 1e3),
+        ..0.9995 => format!("{:.0} ms", seconds * 1e3),
+        _ => format!("{seconds:.1} s"),
+    }
 }
 
 /// Writes `b2` as `broker 2`, and `b2, b3` as `brokers 2, 3`. The names in `taken` belong to topics or groups.

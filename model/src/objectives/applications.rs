@@ -6,7 +6,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
-use super::{Objectives, PROMPT, WaitKind};
+use super::{Objectives, OtherWait, PROMPT, WaitKind};
 
 /// The longest start of a client that counts as no wait. The first transactional producer waits until `__transaction_state` is
 /// created, which it would not do in a running cluster.
@@ -145,7 +145,7 @@ impl Objectives {
         {
             let since = since.max(app.completed).min(at);
             self.add_outage(id, since, at);
-            self.add_slow_write(id, since, at);
+            self.add_slow_write(OtherWait { node, is_commit: true, partition: id, since, until: at });
         }
     }
 
@@ -157,15 +157,17 @@ impl Objectives {
             self.add_outage(id, from.max(completed).max(*first), at);
         }
         for due in all {
-            self.applications.unsent += u64::from(self.add_slow_write(id, due.max(from).min(at), at));
+            let wait = OtherWait { node, is_commit: false, partition: id, since: due.max(from).min(at), until: at };
+            self.applications.unsent += u64::from(self.add_slow_write(wait));
         }
     }
 
     /// Counts a wait like a send, if it is not prompt: a short one must not improve a percentile. Returns whether it counts.
-    fn add_slow_write(&mut self, id: TopicIdPartition, since: Time, until: Time) -> bool {
-        let is_slow = until.since(since) > PROMPT;
+    fn add_slow_write(&mut self, wait: OtherWait) -> bool {
+        let is_slow = wait.until.since(wait.since) > PROMPT;
         if is_slow {
-            self.add_write(id, since, until, false);
+            self.add_write(wait.partition, wait.since, wait.until, false);
+            self.log.others.push(wait);
         }
         is_slow
     }
@@ -174,6 +176,7 @@ impl Objectives {
         if since < until {
             self.outage.add(since, until.since(since).0, Some(id), None);
             self.long.add(WaitKind::Write, id, since, until);
+            self.log.add_outage(id, since, until);
         }
     }
 

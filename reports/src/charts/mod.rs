@@ -15,7 +15,7 @@ mod ticks;
 pub use draw::{png, svg};
 pub(crate) use panel::{Area, Overlay};
 pub use panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
-pub(crate) use panels::{axis, lines, log_axis, offsets, scene_of};
+pub(crate) use panels::{axis, lines, log_axis, mark_key_figures, offsets, scene_of};
 pub use panels::{distributions, panels, scene};
 pub(crate) use pictures::write_overlaid;
 pub use pictures::write_pictures;

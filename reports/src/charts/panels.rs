@@ -8,7 +8,7 @@ use crate::ObjectiveRecord;
 use crate::data::Data;
 use crate::operations::{Outcome, is_internal};
 use crate::run::Role;
-use crate::series::{Availability, Distribution, QUANTILE_NAMES, Series, Share};
+use crate::series::{Distribution, QUANTILE_NAMES, Series, Share};
 
 const BLUE: u8 = 0;
 const ORANGE: u8 = 1;
@@ -36,7 +36,7 @@ pub fn panels(data: &Data, series: &Series) -> Vec<Panel> {
         latency(data, series),
         quantiles(data, series),
         rate(data, series),
-        availability(data),
+        availability(data, series),
         leadership("leaders", data, &own),
         isr("isr", data, &own),
     ];
@@ -165,7 +165,7 @@ fn quantiles(data: &Data, series: &Series) -> Panel {
     let limits = limits.map(|one| level(data, format!("allowed {}", one.name), GREY, one.allowed));
     let layers: Vec<Layer> = (0..QUANTILE_NAMES.len()).rev().map(layer).chain(limits).collect();
     let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| layer.points.iter().map(|(_, y)| *y)));
-    panel("quantiles", "Latency of acknowledged sends, percentiles", time_axis(data), y, layers)
+    panel("quantiles", "Latency of sends, percentiles", time_axis(data), y, layers)
 }
 
 /// Points at the middle of bins. A missing bin breaks the line.
@@ -199,8 +199,8 @@ fn rate(data: &Data, series: &Series) -> Panel {
     lines("rate", "Rate by operation and outcome", "records/s", data, layers)
 }
 
-fn availability(data: &Data) -> Panel {
-    let availability = &Availability::prompt(data);
+fn availability(data: &Data, series: &Series) -> Panel {
+    let availability = &series.availability.prompt(data);
     let shares: Vec<&Share> = availability.partitions.iter().chain(&availability.clients).collect();
     let mut cells = Vec::new();
     for (row, share) in shares.iter().enumerate() {
@@ -343,6 +343,15 @@ fn lag(data: &Data, series: &Series) -> Panel {
         Layer { name, colour, draw, points: sums.iter().enumerate().map(point).collect() }
     });
     lines("lag", "Consumer lag", "records", data, layers.collect())
+}
+
+/// Adds the peak lag to the chart of lag, whose samples may miss it.
+pub(crate) fn mark_key_figures(panels: &mut [Panel], figures: &crate::KeyFigures) {
+    let Some((panel, peak)) = panels.iter_mut().find(|panel| panel.id == "lag").zip(figures.peak_lag) else { return };
+    let points = vec![(panel.x.from, peak as f64), (panel.x.to, peak as f64)];
+    let name = format!("peak lag, also between the samples: {}", crate::thousands(peak));
+    panel.layers.push(Layer { name, colour: GREY, draw: Draw::Dashes, points });
+    panel.y.to = panel.y.to.max(peak as f64 * 1.08);
 }
 
 /// The empirical distribution of latencies.

@@ -1,5 +1,7 @@
 //! The charts of a comparison.
 
+use tribunal_contract::StableSort;
+
 use super::figures::{Fault, Moment};
 use super::metrics::{Metric, Unit};
 use super::{Comparison, Figures, Group};
@@ -16,6 +18,11 @@ const SAME_TIME_S: f64 = 0.25;
 /// The points of the tail of latency.
 const TAIL: [(&str, f64); 6] =
     [("p50", 0.5), ("p90", 0.9), ("p95", 0.95), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)];
+
+/// The charts that are not of one figure.
+pub(super) const OF_ALL_GROUPS: [&str; 4] = ["overlay", "availability", "tail", "distributions"];
+/// Values of a knob that are further apart than this factor get a logarithmic axis.
+const WIDE: f64 = 30.0;
 
 /// All that is drawn.
 pub(super) struct Charts {
@@ -114,16 +121,17 @@ impl Comparison {
         let layers = Vec::from_iter(groups.map(|(nth, group)| self.layer(nth, points(group))));
         let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| &layer.points).map(|(_, ms)| *ms));
         let x = named_axis("percentile", TAIL.map(|(name, _)| name.to_owned()).into());
-        Panel::of_layers("tail", "Latency of acknowledged sends, over all seeds", x, y, layers)
+        Panel::of_layers("tail", "Latency of sends, over all seeds", x, y, layers)
     }
 
-    /// The chart of a figure by group: every run, and the median with the range.
+    /// The chart of a figure by group: every run, and the median with the range. In a sweep a line joins the medians.
     fn by_group(&self, metric: &Metric) -> Panel {
         let (mut runs, mut medians, mut intervals) = (Vec::new(), Vec::new(), Vec::new());
-        for (n, group) in self.groups.iter().enumerate() {
-            let x = n as f64 + 1.0;
-            runs.extend(group.runs.iter().filter_map(metric.of).map(|value| (x + 0.08, value)));
-            let Some([least, median, most]) = metric.range_and_median(group) else { continue };
+        let (axis_of_groups, places) = self.axis_of_groups();
+        let beside = if self.is_sweep() { 0.0 } else { 0.08 };
+        for (x, group) in places {
+            runs.extend(metric.values(group).map(|value| (x + beside, value)));
+            let [least, median, most] = metric.range_and_median(group).unwrap_or([f64::NAN; 3]);
             medians.push((x, median));
             if least < most {
                 intervals.extend([(x, least), (x, most), (x, f64::NAN)]);
@@ -137,12 +145,32 @@ impl Comparison {
             Unit::Seconds => axis("s", 0.0, values().fold(0.0, f64::max) * 1.1),
         };
         let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
-        let x = named_axis(self.first_column(), self.groups.iter().map(|group| group.label.clone()).collect());
-        let mut layers = vec![layer("a run", 5, Draw::Crosses, runs), layer("median", 0, Draw::Circles, medians)];
-        if !intervals.is_empty() {
-            layers.insert(1, layer("range", 0, Draw::Line, intervals));
+        let mut layers = vec![layer("a run", 5, Draw::Crosses, runs)];
+        layers.extend((!intervals.is_empty()).then(|| layer("range", 5, Draw::Line, intervals)));
+        if self.is_sweep() {
+            layers.push(layer("median", 0, Draw::Line, medians));
+        } else {
+            medians.retain(|(_, median)| median.is_finite());
+            layers.push(layer("median", 0, Draw::Circles, medians));
         }
-        Panel::of_layers(metric.id, metric.title, x, y, layers)
+        Panel::of_layers(metric.id, metric.title, axis_of_groups, y, layers)
+    }
+
+    /// The axis of the groups, and each at its place, from the left. Numbers keep their distances, so that a line has its true shape.
+    fn axis_of_groups(&self) -> (Axis, Vec<(f64, &Group)>) {
+        let Some((numbers, unit)) = self.numbers().filter(|_| self.is_sweep()) else {
+            let names = self.groups.iter().map(|group| group.label.clone()).collect();
+            return (named_axis(self.first_column(), names), (1..).map(f64::from).zip(&self.groups).collect());
+        };
+        let mut places = Vec::from_iter(numbers.into_iter().zip(&self.groups));
+        places.stable_sort_by(|a, b| a.0.total_cmp(&b.0));
+        let (least, most) = (places[0].0, places[places.len() - 1].0);
+        let label = if unit.is_empty() { self.knob.clone() } else { format!("{} ({unit})", self.knob) };
+        let margin = (most - least) * 0.05;
+        match least > 0.0 && most > least * WIDE {
+            true => (log_axis(&label, [least, most].into_iter()), places),
+            false => (axis(&label, least - margin, most + margin), places),
+        }
     }
 
     /// The faults that all runs of some group have at the same time, and whether there are others.

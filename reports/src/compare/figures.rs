@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use hdrhistogram::Histogram;
 use tribunal_contract::StableSort;
 
+use super::doubts::Doubt;
 use super::settings::Settings;
 use super::statistics::Mean;
 use crate::data::Data;
-use crate::series::{Availability, Distribution, Series, Window, send_histogram};
-use crate::{KeyFigures, Reading, ReportError, RunFolder};
+use crate::series::{Distribution, Series, Window, send_histogram};
+use crate::{Answer, KeyFigures, Reading, ReportError, RunFolder};
 
 /// The figures of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,7 +19,7 @@ pub struct Figures {
     pub seed: String,
     /// The properties that did not hold, expected or not.
     pub broken: Vec<String>,
-    /// The median latency of acknowledged sends, in milliseconds.
+    /// The median latency of sends, in milliseconds.
     pub p50_ms: f64,
     /// The 0.99 quantile of that latency, in milliseconds.
     pub p99_ms: f64,
@@ -42,20 +43,19 @@ pub struct Figures {
     pub(super) faults: Vec<Fault>,
     /// The share of sends that were acknowledged promptly.
     pub(super) available: Option<f64>,
-    /// Empty for a folder without them.
-    pub(super) key: KeyFigures,
+    /// `None` for a folder without them.
+    pub(super) key: Option<KeyFigures>,
+    pub(super) doubt: Option<Doubt>,
 }
 
 impl Figures {
     /// A figure of sends, which means nothing without any.
-    #[doc(hidden)]
-    pub fn if_sent(&self, value: f64) -> Option<f64> {
+    pub(super) fn if_sent(&self, value: f64) -> Option<f64> {
         (!self.moments.is_empty()).then_some(value)
     }
 
-    /// The same for a figure of acknowledged sends.
-    #[doc(hidden)]
-    pub fn if_acknowledged(&self, value: f64) -> Option<f64> {
+    /// A figure of latency, which means nothing if every send was refused at once.
+    pub(super) fn if_timed(&self, value: f64) -> Option<f64> {
         self.moments.iter().any(|moment| moment.p99_ms.is_some()).then_some(value)
     }
 }
@@ -67,7 +67,7 @@ pub(super) struct Moment {
     pub(super) sends: u64,
     /// Those that were acknowledged promptly.
     pub(super) prompt: u64,
-    /// `None` if none was acknowledged.
+    /// `None` if all were refused at once.
     pub(super) p99_ms: Option<f64>,
 }
 
@@ -86,6 +86,8 @@ pub struct Group {
     pub label: String,
     /// Its runs.
     pub runs: Vec<Figures>,
+    /// The runs that were asked for and never began.
+    pub(super) not_run: usize,
     pub(super) sends: Histogram<u64>,
     pub(super) settings: Settings,
     /// Where the timeouts of its runs come from.
@@ -98,6 +100,7 @@ impl Group {
         Group {
             label,
             runs: Vec::new(),
+            not_run: 0,
             sends: send_histogram(None),
             settings: Settings::default(),
             defaults: String::new(),
@@ -106,10 +109,22 @@ impl Group {
 
     /// Adds a run.
     pub fn add(&mut self, data: &Data, series: &Series) {
-        let sends = send_histogram(Some(&data.operations));
-        // Adding cannot fail: both histograms have the same precision and grow on demand.
-        let _ = self.sends.add(&sends);
+        self.add_run(data, series, None, Doubt::of(data, &Answer::default(), false));
+    }
+
+    /// A key figure wins over its series, which in the folder of an earlier release leave out the waits of blocked sends.
+    fn add_run(&mut self, data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) {
+        if !doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short) {
+            // Adding cannot fail: both histograms have the same precision and grow on demand.
+            let _ = self.sends.add(send_histogram(Some(data)));
+        }
+        let of_key = |figure: fn(&KeyFigures) -> Option<f64>| key.as_ref().and_then(figure);
         let [p50_ms, _, p99_ms, max_ms] = series.latency.send.quantiles_ms;
+        let p50_ms = of_key(|key| key.send_p50_s).map_or(p50_ms, |seconds| seconds * 1e3);
+        let p99_ms = of_key(|key| key.send_p99_s).map_or(p99_ms, |seconds| seconds * 1e3);
+        let outage_s = of_key(|key| Some(key.write_outage.as_ref()?.length_s)).unwrap_or(series.availability.longest_s);
+        let ops = &data.operations;
+        let records = ops.of_kind("send").chain(ops.of_kind("unsent")).count();
         let availability = &series.availability;
         self.defaults.clone_from(&data.conditions.defaults);
         // An empty `sum` is a negative zero.
@@ -125,7 +140,7 @@ impl Group {
             settings.set("planted bugs", verdict.bugs.join(", "));
         }
         self.add_settings(settings);
-        let prompt = Availability::prompt(data).overall;
+        let prompt = availability.prompt(data).overall;
         let moments = (0..data.bins.count).filter(|bin| prompt.sends[*bin] > 0).map(|bin| Moment {
             at_s: data.bins.middle_s(bin),
             sends: prompt.sends[bin],
@@ -143,20 +158,25 @@ impl Group {
         });
         self.runs.push(Figures {
             // The longest wait may be too short for a window.
-            outages_s: availability.longest_s.max(in_all),
+            outages_s: outage_s.max(in_all),
             moments: moments.collect(),
             end_s: data.run.end_s,
             faults: faults.collect(),
             seed: verdict.seed.clone(),
             broken,
-            available: prompt.total(),
-            key: KeyFigures::default(),
+            available: of_key(|key| key.availability).or(prompt.total()),
+            key,
+            doubt,
             p50_ms,
             p99_ms,
-            max_ms,
-            acknowledged: availability.overall.total().unwrap_or(1.0),
+            max_ms: max_ms.max(p99_ms),
+            acknowledged: if records > 0 {
+                availability.overall.ok.iter().sum::<u64>() as f64 / records as f64
+            } else {
+                1.0
+            },
             unavailable_s: unavailable / availability.partitions.len().max(1) as f64,
-            outage_s: availability.longest_s,
+            outage_s,
             delivery_s: (series.latency.delivery.count > 0).then(|| series.latency.delivery.quantiles_ms[3] / 1e3),
             failover_s: Mean::of(failovers).map(|mean| mean.mean),
         });
@@ -173,11 +193,16 @@ impl Group {
     /// If the run cannot be read.
     pub fn add_folder(&mut self, folder: &RunFolder) -> Result<(), ReportError> {
         let Reading { data, series, .. } = Reading::of(folder)?;
-        self.add(&data, &series);
-        if let Some((run, key)) = self.runs.last_mut().zip(folder.read_answer()?.figures) {
-            run.key = key;
-        }
+        let answer = folder.read_answer()?;
+        let doubt = Doubt::of(&data, &answer, folder.path().join(crate::waits::FILE).exists());
+        self.add_run(&data, &series, answer.figures, doubt);
         Ok(())
+    }
+
+    /// Notes that the group should have this many runs.
+    #[doc(hidden)]
+    pub fn expect_runs(&mut self, runs: usize) {
+        self.not_run = runs.saturating_sub(self.runs.len());
     }
 
     /// Adds the runs of another group.
@@ -187,10 +212,11 @@ impl Group {
             self.defaults = other.defaults;
             self.add_settings(other.settings);
         }
+        self.not_run += other.not_run;
         self.runs.extend(other.runs);
     }
 
-    /// The latency of acknowledged sends over all runs.
+    /// The latency of sends over all runs that reached their end.
     pub fn distribution(&self) -> Distribution {
         Distribution::of(&self.sends)
     }

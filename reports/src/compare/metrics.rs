@@ -23,7 +23,7 @@ pub(super) struct Metric {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     pub(super) unit: Unit,
-    pub(super) of: fn(&Figures) -> Option<f64>,
+    of: fn(&Figures) -> Option<f64>,
 }
 
 /// In the order of the CSV columns, which scripts may read by position.
@@ -34,7 +34,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "send p50",
         title: "Latency of sends, p50",
         unit: Unit::Milliseconds,
-        of: |run| run.if_acknowledged(run.p50_ms),
+        of: |run| run.if_timed(run.p50_ms),
     },
     Metric {
         id: "p99",
@@ -42,7 +42,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "send p99",
         title: "Latency of sends, p99",
         unit: Unit::Milliseconds,
-        of: |run| run.if_acknowledged(run.p99_ms),
+        of: |run| run.if_timed(run.p99_ms),
     },
     Metric {
         id: "max",
@@ -50,7 +50,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "send max",
         title: "Latency of sends, max",
         unit: Unit::Milliseconds,
-        of: |run| run.if_acknowledged(run.max_ms),
+        of: |run| run.if_timed(run.max_ms),
     },
     Metric {
         id: "acknowledged",
@@ -88,7 +88,7 @@ pub(super) static METRICS: [Metric; 17] = [
         id: "delivery",
         column: "slowest_delivery_s",
         name: "slowest delivery",
-        title: "Slowest delivery, with the consumers' start",
+        title: "Slowest delivery to a group or consumer",
         unit: Unit::Seconds,
         of: |run| run.delivery_s,
     },
@@ -98,7 +98,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "lost",
         title: "Acknowledged records that were lost",
         unit: Unit::Records,
-        of: |run| Some(run.key.lost? as f64),
+        of: |run| Some(run.key.as_ref()?.lost? as f64),
     },
     Metric {
         id: "duplicated",
@@ -106,7 +106,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "duplicated",
         title: "Records that were written more than once",
         unit: Unit::Records,
-        of: |run| Some(run.key.duplicated? as f64),
+        of: |run| Some(run.key.as_ref()?.duplicated? as f64),
     },
     Metric {
         id: "available",
@@ -122,7 +122,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "consumer stall",
         title: "Longest consumer stall",
         unit: Unit::Seconds,
-        of: |run| Some(run.key.consumer_stall.as_ref()?.length_s),
+        of: |run| Some(run.key.as_ref()?.consumer_stall.as_ref()?.length_s),
     },
     Metric {
         id: "peak-lag",
@@ -130,7 +130,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "peak lag",
         title: "Peak lag of a group or consumer",
         unit: Unit::Records,
-        of: |run| Some(run.key.peak_lag? as f64),
+        of: |run| Some(run.key.as_ref()?.peak_lag? as f64),
     },
     Metric {
         id: "redelivered",
@@ -138,7 +138,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "redelivered",
         title: "Records that a group or consumer polled again",
         unit: Unit::Records,
-        of: |run| run.key.peak_lag.map(|_| run.key.redelivered as f64),
+        of: |run| Some(run.key.as_ref()?.observed_redelivered()? as f64),
     },
     Metric {
         id: "skipped",
@@ -146,7 +146,7 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "skipped",
         title: "Records that a group or consumer never processed",
         unit: Unit::Records,
-        of: |run| Some(run.key.skipped? as f64),
+        of: |run| Some(run.key.as_ref()?.skipped? as f64),
     },
     Metric {
         id: "reordered",
@@ -154,7 +154,9 @@ pub(super) static METRICS: [Metric; 17] = [
         name: "reordered",
         title: "Records that are behind a later one of their producer",
         unit: Unit::Records,
-        of: |run| run.key.lost.map(|_| run.key.reordered as f64),
+        of: |run| {
+            run.key.as_ref().filter(|key| key.lost.is_some() || key.reordered > 0).map(|key| key.reordered as f64)
+        },
     },
     Metric {
         id: "outages",
@@ -185,8 +187,23 @@ const KEY: [&str; 12] = [
 const RARE: [&str; 4] = ["duplicated", "reordered", "skipped", "redelivered"];
 
 impl Metric {
+    /// Its value in a run. One that a limit has cut short has no figures, as in `tribunal run`.
+    pub(super) fn value(&self, run: &Figures) -> Option<f64> {
+        (self.of)(run).filter(|_| run.key.is_some() || !run.is_cut_short())
+    }
+
+    /// Its values in the runs that reached their end. A harm counts in the others too: it has happened, whatever would have followed.
+    pub(super) fn values(&self, group: &Group) -> impl Iterator<Item = f64> {
+        let counts = move |run: &Figures, value: f64| !run.is_cut_short() || self.counts_harm() && value > 0.0;
+        group.runs.iter().filter_map(move |run| self.value(run).filter(|value| counts(run, *value)))
+    }
+
     pub(super) fn range_and_median(&self, group: &Group) -> Option<[f64; 3]> {
-        range_and_median(group.runs.iter().filter_map(self.of))
+        range_and_median(self.values(group))
+    }
+
+    pub(super) fn median(&self, group: &Group) -> Option<f64> {
+        self.range_and_median(group).map(|[_, median, _]| median)
     }
 
     /// Whether it counts the records that something has happened to.
@@ -215,15 +232,31 @@ impl Metric {
         number + unit
     }
 
+    /// A value as a table shows it, so that a reader who subtracts two cells gets the difference of the sentence.
+    pub(super) fn rounded(&self, value: f64) -> f64 {
+        let (number, unit) = self.parts(value);
+        let scale = match (self.unit, unit) {
+            (Unit::Milliseconds, " s") => 1e3,
+            (Unit::Seconds, " ms") => 1e-3,
+            _ => 1.0,
+        };
+        number.replace(',', "").parse().map_or(value, |number: f64| number * scale)
+    }
+
     /// A clause that says by how much it has grown or fallen.
     pub(super) fn change(&self, by: f64) -> String {
         let (name, word) = (self.name, |more: &'static str, less: &'static str| if by > 0.0 { more } else { less });
+        let points = format!("{:.4}", by.abs());
+        let points = points.trim_end_matches('0').trim_end_matches('.');
         let records =
             if by.abs() < 9.95 && by.fract() != 0.0 { format!("{:.1}", by.abs()) } else { self.shown(by.abs()) };
         match self.unit {
+            Unit::Records if self.counts_harm() && by.abs() == 1.0 => {
+                format!("1 {} record is {name}", word("more", "fewer"))
+            }
             Unit::Records if self.counts_harm() => format!("{records} {} records are {name}", word("more", "fewer")),
             Unit::Records => format!("{name} is {records} records {}", word("higher", "lower")),
-            Unit::Percent => format!("{name} is {} points {}", three_digits(by.abs()), word("higher", "lower")),
+            Unit::Percent => format!("{name} is {points} points {}", word("higher", "lower")),
             _ => format!("{name} is {} {}", self.shown(by.abs()), word("longer", "shorter")),
         }
     }
@@ -231,10 +264,14 @@ impl Metric {
     fn cell(&self, group: &Group) -> String {
         let Some(values) = self.range_and_median(group) else { return "–".to_owned() };
         let [least, (median, unit), most] = values.map(|value| self.parts(value));
-        match (&least, &most) {
+        let text = match (&least, &most) {
             _ if least == most => median + unit,
             ((least, low), (most, high)) if low == high => format!("{median}{unit} ({least}–{most})"),
             ((least, low), (most, high)) => format!("{median}{unit} ({least}{low}–{most}{high})"),
+        };
+        match (self.values(group).count(), group.requested()) {
+            (known, all) if known < all => format!("{text} in {known} of {all}"),
+            _ => text,
         }
     }
 }
@@ -268,7 +305,7 @@ impl Comparison {
 
     /// Whether some run has more than 0 of it.
     pub(super) fn occurs(&self, metric: &Metric) -> bool {
-        self.groups.iter().flat_map(|group| &group.runs).any(|run| (metric.of)(run) > Some(0.0))
+        self.groups.iter().flat_map(|group| &group.runs).any(|run| metric.value(run) > Some(0.0))
     }
 
     pub(super) fn first_column(&self) -> &str {
@@ -279,9 +316,11 @@ impl Comparison {
     pub fn rows(&self, key: bool) -> Vec<Vec<String>> {
         let metrics = self.metrics(key);
         let has_broken = key && self.groups.iter().any(|group| !group.broken().is_empty());
+        let has_cut = key && self.groups.iter().any(|group| group.cut_short() > 0);
         let header = [self.first_column()]
             .into_iter()
             .chain(metrics.iter().map(|metric| metric.name))
+            .chain(has_cut.then_some("cut short"))
             .chain(has_broken.then_some("violated"));
         let rows = self.groups.iter().map(|group| {
             let broken = || {
@@ -290,6 +329,7 @@ impl Comparison {
             [group.label.clone()]
                 .into_iter()
                 .chain(metrics.iter().map(|metric| metric.cell(group)))
+                .chain(has_cut.then(|| format!("{} of {}", group.cut_short(), group.requested())))
                 .chain(has_broken.then(broken))
                 .collect()
         });

@@ -2,7 +2,9 @@
 
 mod charts;
 mod conclusion;
+mod doubts;
 mod figures;
+mod line;
 mod metrics;
 mod page;
 mod settings;
@@ -89,6 +91,11 @@ impl Comparison {
     /// If a file cannot be written.
     pub fn write(&self, folder: &Path, options: ReportOptions) -> Result<PathBuf, ReportError> {
         let drawn = self.charts();
+        // An earlier comparison in this folder may have had figures that this one has not observed.
+        let ids = metrics::METRICS.iter().map(|metric| metric.id).chain(charts::OF_ALL_GROUPS);
+        for name in ids.flat_map(|id| ["svg", "png"].map(|ending| format!("{id}.{ending}"))) {
+            drop(std::fs::remove_file(folder.join("charts").join(name)));
+        }
         write_overlaid(&drawn.panels, (&drawn.scene, &drawn.overlay), &folder.join("charts"), options.png)?;
         self.write_csv(&folder.join("compare.csv"))?;
         let page = folder.join("compare.html");

@@ -1,8 +1,8 @@
 //! The page of a comparison.
 
-use super::Comparison;
 use super::charts::Charts;
 use super::metrics::METRICS;
+use super::{Comparison, Figures};
 use crate::ReportError;
 use crate::page::{Section, charts, escaped, existing_charts, page_of_charts, table};
 use crate::text::cells;
@@ -16,36 +16,61 @@ const SHOWN_SETTINGS: usize = 10;
 impl Comparison {
     pub(super) fn page(&self, drawn: &Charts) -> String {
         let (panels, first) = (&drawn.panels, ["overlay", "availability", "tail"]);
-        let others = Vec::from_iter(panels.iter().map(|panel| panel.id.as_str()).filter(|id| !first.contains(id)));
+        let leading = self.leading().map(|metric| metric.id);
+        let ids = panels.iter().map(|panel| panel.id.as_str());
+        let others = Vec::from_iter(ids.filter(|id| !first.contains(id) && Some(*id) != leading));
         let mut over_time = existing_charts(&first[..2], panels);
         if drawn.has_other_faults && !over_time.is_empty() {
             over_time += "<p class=\"hint\">Faults whose times differ between the seeds are not drawn.</p>";
         }
-        let sections = [
+        let mut sections = [
             Section { id: "over-time", title: "Latency and availability over time", body: over_time },
             Section { id: "tail", title: "Tail of latency", body: existing_charts(&first[2..], panels) },
             Section { id: "figures", title: "Figures", body: self.figures() },
             Section { id: "charts", title: "Charts of the figures", body: charts(&others) },
             Section { id: "runs", title: "Runs", body: self.runs() },
         ];
-        page_of_charts(&self.title, &self.head(), &sections, panels, Some((&drawn.scene, &drawn.overlay)))
+        if self.is_sweep() {
+            sections[..3].rotate_right(1);
+        }
+        page_of_charts(
+            &self.title,
+            &self.head(&existing_charts(leading.as_slice(), panels)),
+            &sections,
+            panels,
+            Some((&drawn.scene, &drawn.overlay)),
+        )
     }
 
-    /// The settings that differ, and the conclusion.
-    fn head(&self) -> String {
-        let mut out = format!("<h1>{}</h1>", escaped(&self.title));
+    /// The result, with the `chart` of a sweep's leading figure, and the settings that differ.
+    fn head(&self, chart: &str) -> String {
+        let paragraphs = |class: &str, texts: &[String]| {
+            String::from_iter(texts.iter().map(|text| format!("<p class=\"{class}\">{}</p>", escaped(text))))
+        };
+        let badge =
+            if self.is_conclusive() { "" } else { "<span class=\"badge warn\" id=\"verdict\">INCONCLUSIVE</span>" };
+        let mut out = format!("<h1>{badge}{}</h1>", escaped(&self.title));
+        out += &paragraphs("conclusion", self.doubt().as_slice());
+        out += &paragraphs("note", &self.reasons());
+        out += &(paragraphs("conclusion", self.line().as_slice()) + chart);
+        out += &paragraphs("conclusion", &self.conclusions());
         out.extend((!self.about.is_empty()).then(|| format!("<p>{}</p>", escaped(&self.about))));
-        let (rows, labels) = (self.different_settings(), self.groups.iter().map(|group| group.label.as_str()));
+        if self.is_sweep() && self.groups.len() > 1 {
+            let sentences = paragraphs("note", &self.against_first());
+            out += &format!("<details><summary>Each value against the first</summary>{sentences}</details>");
+        }
+        let labels = self.groups.iter().filter(|group| !group.runs.is_empty()).map(|group| group.label.as_str());
+        let rows = self.different_settings();
         let settings = table(&Vec::from_iter(["setting that differs"].into_iter().chain(labels)), &rows);
         out += &match rows.len() {
             0 => "<p>No setting differs.</p>".to_owned(),
+            _ if self.is_sweep() => format!("<details><summary>The settings that differ</summary>{settings}</details>"),
             1..=SHOWN_SETTINGS => settings,
             many => format!("<details><summary>{many} settings differ</summary>{settings}</details>"),
         };
-        out.extend(self.conclusions().iter().map(|text| format!("<p class=\"conclusion\">{}</p>", escaped(text))));
         out + &format!(
-            "<p class=\"hint\">These are differences of the means of {}. One is beyond chance if their 95% confidence intervals \
-             do not overlap.</p>",
+            "<p class=\"hint\">Figures are medians over {}. A difference is beyond chance if the 95% confidence intervals of the \
+             means do not overlap.</p>",
             self.seeds()
         )
     }
@@ -73,19 +98,21 @@ impl Comparison {
     }
 
     fn runs(&self) -> String {
-        let metrics = &self.metrics(true);
+        let (metrics, has_doubts) = (&self.metrics(true), !self.is_conclusive());
         let header = [self.first_column(), "seed"]
             .into_iter()
             .chain(metrics.iter().map(|metric| metric.name))
-            .chain(["violated"]);
+            .chain(["violated"])
+            .chain(has_doubts.then_some("inconclusive"));
         let rows = self.groups.iter().flat_map(|group| {
             group.runs.iter().map(move |run| {
                 let figures =
-                    metrics.iter().map(|metric| (metric.of)(run).map_or("–".into(), |value| metric.shown(value)));
+                    metrics.iter().map(|metric| metric.value(run).map_or("–".into(), |value| metric.shown(value)));
                 [group.label.clone(), run.seed.clone()]
                     .into_iter()
                     .chain(figures)
                     .chain([run.broken.join(", ")])
+                    .chain(has_doubts.then(|| why(run)))
                     .collect()
             })
         });
@@ -100,13 +127,17 @@ impl Comparison {
         let mut header =
             Vec::from_iter([self.first_column(), "seed"].into_iter().chain(METRICS.iter().map(|metric| metric.column)));
         header.insert(8, "did_not_hold");
+        header.push("inconclusive");
         out.write_record(cells(header)).map_err(wrong)?;
         for group in &self.groups {
             for run in &group.runs {
                 let mut row = vec![group.label.clone(), run.seed.clone()];
-                row.extend(METRICS.iter().map(|m| (m.of)(run).map_or_else(String::new, |value| format!("{value:.6}"))));
+                row.extend(
+                    METRICS.iter().map(|m| m.value(run).map_or_else(String::new, |value| format!("{value:.6}"))),
+                );
                 // Scripts may read the columns by position, so this one keeps its place.
                 row.insert(8, run.broken.join(" "));
+                row.push(why(run));
                 out.write_record(cells(&row)).map_err(wrong)?;
             }
         }
@@ -115,11 +146,19 @@ impl Comparison {
     }
 }
 
+/// Why a run is inconclusive. Empty if it is not.
+fn why(run: &Figures) -> String {
+    run.doubt.as_ref().map(|doubt| doubt.why.clone()).unwrap_or_default()
+}
+
 /// A table whose first row is its header, with figures between the labels and the violated properties.
 fn numbers(rows: &[Vec<String>]) -> String {
-    let header = rows[0]
-        .iter()
-        .enumerate()
-        .map(|(nth, name)| if nth == 0 || name == "violated" { name.clone() } else { format!("#{name}") });
+    let header = rows[0].iter().enumerate().map(|(nth, name)| {
+        if nth == 0 || ["violated", "inconclusive"].contains(&name.as_str()) {
+            name.clone()
+        } else {
+            format!("#{name}")
+        }
+    });
     table(&Vec::from_iter(Vec::from_iter(header).iter().map(String::as_str)), &rows[1..])
 }

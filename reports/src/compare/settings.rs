@@ -58,11 +58,13 @@ impl Settings {
 }
 
 impl Comparison {
-    /// Each setting that differs, followed by its value in each group.
+    /// Each setting that differs, followed by its value in each group that has runs.
     #[doc(hidden)]
     pub fn different_settings(&self) -> Vec<Vec<String>> {
         let keys: SortedSet<&String> = self.groups.iter().flat_map(|group| group.settings.0.keys()).collect();
-        let values = |key: &String| Vec::from_iter(self.groups.iter().map(|group| group.settings.0.get(key)));
+        // The settings of a group without runs are unknown, and must not count as a difference.
+        let known = || self.groups.iter().filter(|group| !group.runs.is_empty());
+        let values = |key: &String| Vec::from_iter(known().map(|group| group.settings.0.get(key)));
         // What only some seeds draw, such as a random fault, is no difference between the groups.
         let is_chosen = |values: &[Option<&Option<String>>]| values.iter().flatten().any(|value| value.is_some());
         let rows = keys.into_iter().map(|key| (key, values(key)));

@@ -14,7 +14,7 @@ pub(super) fn lines(reading: &Reading) -> String {
         line["isr_shrinks"] = json!(effect.isr_shrinks);
         line["sends_failed"] = json!(effect.failed);
         line["sends_unknown"] = json!(effect.unknown);
-        line["unavailable_s"] = json!(effect.unavailable_s);
+        line["unavailable_s"] = json!(series.availability.overall.total().map(|_| effect.unavailable_s));
         all.push(line);
     }
     all.extend(series.recovery.rows.iter().map(|row| {

@@ -10,7 +10,7 @@ use crate::{Answer, Finding, KeyFigures, Outage};
 pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
     let sends = &series.latency.send;
     (sends.count > 0).then(|| KeyFigures {
-        acknowledged: sends.count,
+        acknowledged: series.availability.overall.ok.iter().sum(),
         write_outage: Some(Outage { length_s: series.availability.longest_s, ..Outage::default() }),
         send_p50_s: Some(sends.quantiles_ms[0] / 1e3),
         send_p99_s: Some(sends.quantiles_ms[2] / 1e3),

@@ -79,9 +79,10 @@ impl<'p> DrillPage<'p> {
         [scenario, run]: [&Path; 2],
     ) -> Result<(), ReportError> {
         let path = self.folder.join(run);
-        let data = Data::read(&RunFolder::open(&path)?)?;
-        let plot =
-            thumbnail(&data, &Latency::of(&data)).map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
+        let folder = RunFolder::open(&path)?;
+        let data = Data::read(&folder)?;
+        let plot = thumbnail(&data, &Latency::of(&data, folder.read_waits()?.as_ref()))
+            .map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
         let cell = |(column, (text, is_bad)): (&&str, &(String, bool))| {
             let class = if *is_bad { "n bad" } else { "n" };
             format!("<td class=\"{class}\" data-column=\"{}\">{}</td>", escaped(column), escaped(text))

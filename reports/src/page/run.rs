@@ -11,7 +11,7 @@ use super::{PageData, Section, answer, charts, cycle, document, existing_charts}
 use crate::charts::{Overlay, Panel, Scene};
 use crate::data::Data;
 use crate::operations::{Outcome, is_internal};
-use crate::series::{Availability, Distribution, QUANTILE_NAMES, Series};
+use crate::series::{Distribution, QUANTILE_NAMES, Series};
 use crate::steps::Steps;
 use crate::words::count;
 use crate::{Answer, Finding, OutputLine, PropertyRecord, ViolationRecord};
@@ -315,13 +315,13 @@ fn latency(series: &Series) -> String {
     let names: Vec<String> = QUANTILE_NAMES.iter().map(|name| format!("#{name}")).collect();
     let mut header = vec!["operation", "#count", "#mean"];
     header.extend(names.iter().map(String::as_str));
-    let hint = "<p class=\"hint\">A send is measured from when it was due to its acknowledgement, a delivery from then to \
-                when a consumer had the record. Drag to zoom, double-click for all; with a chart focused, + − ← → 0.</p>";
+    let hint = "<p class=\"hint\">A send is measured from when it was due to its outcome, a delivery from then to \
+                when a group or consumer first had the record. Drag to zoom, double-click for all; with a chart focused, + − ← → 0.</p>";
     format!("{hint}{}{}", table(&header, &rows), charts(&["latency", "quantiles", "distribution"]))
 }
 
 fn availability(data: &Data, series: &Series) -> String {
-    let availability = &Availability::prompt(data);
+    let availability = &series.availability.prompt(data);
     if availability.overall.total().is_none() && series.recovery.rows.is_empty() {
         return String::new();
     }
@@ -338,13 +338,13 @@ fn availability(data: &Data, series: &Series) -> String {
     out += &charts(&["availability", "rate"]);
     let rows = availability.partitions.iter().map(|of| {
         let windows: Vec<_> = availability.windows.iter().filter(|window| window.partition == of.name).collect();
-        let longest = windows.iter().map(|window| window.length_s()).fold(0.0, f64::max);
+        let longest = windows.iter().map(|window| window.length_s()).reduce(f64::max);
         vec![
             of.name.clone(),
             share(of),
             windows.len().to_string(),
             format!("{:.2} s", availability.unavailable_s(&of.name)),
-            format!("{longest:.2} s"),
+            longest.map_or("–".to_owned(), |longest| format!("{longest:.2} s")),
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
@@ -458,7 +458,7 @@ fn faults(data: &Data, series: &Series) -> String {
         say(effect.failed, "send failed", "sends failed");
         say(effect.unknown, "send unknown", "sends unknown");
         if effect.unavailable_s > 0.0 {
-            did.push(format!("outage {:.2} s", effect.unavailable_s));
+            did.push(format!("outages of {:.2} s, added over partitions", effect.unavailable_s));
         }
         if effect.slowest_ms > 0.0 {
             did.push(format!("slowest send {}", milliseconds(effect.slowest_ms)));

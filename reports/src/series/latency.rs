@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 use hdrhistogram::Histogram;
 use tribunal_contract::{SortedMap, StableSort};
 
-use crate::data::{Bins, Data};
-use crate::operations::{Operation, Operations, Outcome};
+use super::UNAVAILABLE_AFTER_S;
+use crate::data::Data;
+use crate::operations::{Operation, Outcome};
+use crate::{GroupEvent, WaitsRecord};
 
 /// The quantiles that reports show.
 pub const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
@@ -18,13 +20,13 @@ pub(crate) const QUANTILE_NAMES: [&str; 4] = ["p50", "p95", "p99", "max"];
 /// The latencies of operations.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Latency {
-    /// Acknowledged sends: from the due time of the record to its acknowledgement.
+    /// Sends, as in the key figures: from the due time of the record to its outcome, without those that failed within 0.5 s.
     pub send: Distribution,
-    /// Deliveries: from the due time of a record to its receipt by a consumer. Each consumer counts.
+    /// Deliveries: from the due time of a record until each group or consumer first polls it.
     pub delivery: Distribution,
-    /// Acknowledged sends by client.
+    /// Those sends by client.
     pub by_client: BTreeMap<String, Distribution>,
-    /// The quantiles of acknowledged sends, by the bin of their due time. Bins without sends are left out.
+    /// The quantiles of those sends, by the bin of their due time. Bins without sends are left out.
     pub by_bin: Vec<BinQuantiles>,
     /// Single operations, thinned out if there are very many. Extremes are kept.
     pub raw: Vec<RawPoint>,
@@ -79,16 +81,25 @@ fn record(histogram: &mut Histogram<u64>, latency_ms: f64) {
     let _ = histogram.record((latency_ms.max(0.0) * 1e3).round() as u64);
 }
 
-fn quantiles_ms(histogram: &Histogram<u64>) -> [f64; 4] {
-    QUANTILES.map(|quantile| histogram.value_at_quantile(quantile) as f64 / 1e3)
+/// The values at [`QUANTILES`], by the rank that the key figures use. `values` must not be empty.
+fn quantiles(values: &mut [f64]) -> [f64; 4] {
+    QUANTILES.map(|quantile| {
+        let rank = (values.len() * (quantile * 1e3).round() as usize).div_ceil(1_000);
+        *values.select_nth_unstable_by(rank - 1, f64::total_cmp).1
+    })
 }
 
-/// The latencies of acknowledged sends, in microseconds. Empty without operations.
-pub(crate) fn send_histogram(ops: Option<&Operations>) -> Histogram<u64> {
+/// The latency of a write in milliseconds. A quick refusal has none, because it must not improve a percentile.
+pub(super) fn counted_ms(op: &Operation, data: &Data) -> Option<f64> {
+    let took_s = op.took_s(data.run.end_s);
+    (op.outcome == Outcome::Ok || took_s > UNAVAILABLE_AFTER_S).then_some(took_s * 1e3)
+}
+
+/// The latencies of a run's sends, in microseconds. Empty without a run.
+pub(crate) fn send_histogram(data: Option<&Data>) -> Histogram<u64> {
     let mut all = histogram();
-    for op in ops.into_iter().flat_map(timed).filter(|op| op.outcome == Outcome::Ok) {
-        record(&mut all, op.latency_ms());
-    }
+    let latencies = data.into_iter().flat_map(|data| data.operations.writes().filter_map(|op| counted_ms(op, data)));
+    latencies.for_each(|latency_ms| record(&mut all, latency_ms));
     all
 }
 
@@ -102,10 +113,22 @@ impl Distribution {
         });
         Distribution {
             count,
-            quantiles_ms: quantiles_ms(histogram),
+            quantiles_ms: QUANTILES.map(|quantile| histogram.value_at_quantile(quantile) as f64 / 1e3),
             mean_ms: histogram.mean() / 1e3,
             empirical: steps.collect(),
         }
+    }
+
+    /// The distribution of these milliseconds. Only its empirical curve is rounded.
+    fn exact(mut values: Vec<f64>) -> Distribution {
+        let mut all = histogram();
+        values.iter().for_each(|latency_ms| record(&mut all, *latency_ms));
+        let mut distribution = Distribution::of(&all);
+        if !values.is_empty() {
+            distribution.mean_ms = values.iter().sum::<f64>() / values.len() as f64;
+            distribution.quantiles_ms = quantiles(&mut values);
+        }
+        distribution
     }
 }
 
@@ -141,45 +164,40 @@ impl Thinning {
 }
 
 impl Latency {
-    pub(crate) fn of(data: &Data) -> Latency {
-        let ops = &data.operations;
-        let mut latency = Latency { kinds: ops.kinds.clone(), ..Latency::default() };
+    pub(crate) fn of(data: &Data, waits: Option<&WaitsRecord>) -> Latency {
+        let mut latency = Latency { kinds: data.operations.kinds.clone(), ..Latency::default() };
         let mut thinning = Thinning { end_s: data.run.end_s, cells: SortedMap::new() };
-        latency.sends(ops, data.bins, data.run.end_s, &mut thinning);
-        latency.deliveries(ops, &mut thinning);
+        latency.sends(data, &mut thinning);
+        latency.deliveries(data, waits, &mut thinning);
         latency.raw = thinning.finish();
         latency
     }
 
-    fn sends(&mut self, ops: &Operations, bins: Bins, end_s: f64, thinning: &mut Thinning) {
-        let mut all = histogram();
-        let mut clients: SortedMap<u16, Histogram<u64>> = SortedMap::new();
-        let mut by_bin: Vec<Option<Histogram<u64>>> = vec![None; bins.count];
-        for op in timed(ops) {
-            let latency_ms = op.latency_ms();
-            if op.outcome == Outcome::Ok {
-                record(&mut all, latency_ms);
-                record(clients.entry(op.client).or_insert_with(histogram), latency_ms);
-                record(by_bin[bins.of_time(op.invoked_s)].get_or_insert_with(histogram), latency_ms);
+    fn sends(&mut self, data: &Data, thinning: &mut Thinning) {
+        let (ops, bins) = (&data.operations, data.bins);
+        let mut clients: SortedMap<u16, Vec<f64>> = SortedMap::new();
+        let mut by_bin: Vec<Vec<f64>> = vec![Vec::new(); bins.count];
+        for op in ops.writes() {
+            if let Some(latency_ms) = counted_ms(op, data) {
+                clients.entry(op.client).or_default().push(latency_ms);
+                by_bin[bins.of_time(op.invoked_s)].push(latency_ms);
             }
-            let shown = if latency_ms.is_finite() { latency_ms } else { (end_s - op.invoked_s).max(0.0) * 1e3 };
             let (time_s, kind, outcome) = (op.invoked_s, op.kind, op.outcome);
-            thinning.add(RawPoint { time_s, latency_ms: shown, kind, outcome });
+            thinning.add(RawPoint { time_s, latency_ms: op.took_s(data.run.end_s) * 1e3, kind, outcome });
         }
-        self.send = Distribution::of(&all);
-        let named = |(client, histogram): (u16, Histogram<u64>)| {
-            (ops.clients[usize::from(client)].clone(), Distribution::of(&histogram))
-        };
+        self.send = Distribution::exact(by_bin.concat());
+        let named =
+            |(client, values): (u16, Vec<f64>)| (ops.clients[usize::from(client)].clone(), Distribution::exact(values));
         self.by_client = clients.into_iter().map(named).collect();
-        let of_bin = |(bin, histogram): (usize, Option<Histogram<u64>>)| {
-            let histogram = histogram?;
-            Some(BinQuantiles { bin, count: histogram.len(), quantiles_ms: quantiles_ms(&histogram) })
-        };
-        self.by_bin = by_bin.into_iter().enumerate().filter_map(of_bin).collect();
+        let filled = by_bin.iter_mut().enumerate().filter(|(_, values)| !values.is_empty());
+        self.by_bin = filled
+            .map(|(bin, values)| BinQuantiles { bin, count: values.len() as u64, quantiles_ms: quantiles(values) })
+            .collect();
     }
 
-    /// Adds the deliveries: from the due time of a record to its receipt by a consumer of the workload.
-    fn deliveries(&mut self, ops: &Operations, thinning: &mut Thinning) {
+    /// Adds the deliveries, as the objective `delivery_latency` measures them.
+    fn deliveries(&mut self, data: &Data, waits: Option<&WaitsRecord>, thinning: &mut Thinning) {
+        let ops = &data.operations;
         let mut due: Vec<Vec<f64>> = vec![Vec::new(); ops.partitions.len()];
         for op in ops.of_kind("send").filter(|op| op.outcome == Outcome::Ok && op.offset >= 0) {
             let Some(due) = due.get_mut(usize::from(op.partition)) else { continue };
@@ -189,24 +207,33 @@ impl Latency {
             }
             due[place] = op.invoked_s;
         }
-        let kind = self.kinds.len() as u16;
+        let assigned = data.groups.iter().filter(|record| record.event == GroupEvent::Assigned);
+        let groups: SortedMap<&String, &String> = assigned.map(|record| (&record.node, &record.group)).collect();
+        let (kind, [assign, poll]) = (self.kinds.len() as u16, ["assign", "poll"].map(|name| ops.kind(name)));
         self.kinds.push("delivery".to_owned());
-        let mut all = histogram();
-        for poll in ops.of_kind("poll") {
-            let Some(due) = due.get(usize::from(poll.partition)) else { continue };
-            let first = poll.offset.max(0) as usize;
-            for due_s in due.iter().skip(first).take(poll.records as usize).filter(|due_s| due_s.is_finite()) {
-                let latency_ms = (poll.completed_s - due_s) * 1e3;
-                record(&mut all, latency_ms);
-                thinning.add(RawPoint { time_s: *due_s, latency_ms, kind, outcome: Outcome::Ok });
+        // The furthest position in each partition of each group, and of each consumer without one.
+        let (mut all, mut positions) = (Vec::new(), SortedMap::<(Result<&String, u16>, u16), usize>::new());
+        let reads = ops.all.iter().filter(|op| [assign, poll].contains(&Some(op.kind)));
+        for op in reads.filter(|op| ops.in_workload[usize::from(op.client)]) {
+            let Some(due) = due.get(usize::from(op.partition)) else { continue };
+            let group = groups.get(&ops.clients[usize::from(op.client)]).copied();
+            let position = positions.entry((group.ok_or(op.client), op.partition)).or_default();
+            let first = op.offset.max(0) as usize;
+            if Some(op.kind) == assign {
+                // A consumer without a group starts afresh with its process.
+                *position = if group.is_some() { first.max(*position) } else { first };
+                continue;
             }
+            let start_s = group.zip(waits).and_then(|(group, waits)| waits.group_starts_s.get(group));
+            let end = first + op.records as usize;
+            for due_s in due.iter().take(end).skip(first.max(*position)).filter(|due_s| due_s.is_finite()) {
+                let time_s = start_s.map_or(*due_s, |start_s| start_s.max(*due_s));
+                let latency_ms = (op.completed_s - time_s).max(0.0) * 1e3;
+                all.push(latency_ms);
+                thinning.add(RawPoint { time_s, latency_ms, kind, outcome: Outcome::Ok });
+            }
+            *position = end.max(*position);
         }
-        self.delivery = Distribution::of(&all);
+        self.delivery = Distribution::exact(all);
     }
-}
-
-/// The operations that wait for an answer. A poll returns at once, and an assignment is not a request.
-fn timed(ops: &Operations) -> impl Iterator<Item = &Operation> {
-    let untimed = ["poll", "assign"].map(|name| ops.kind(name));
-    ops.all.iter().filter(move |op| !untimed.contains(&Some(op.kind)) && ops.in_workload[usize::from(op.client)])
 }

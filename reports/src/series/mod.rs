@@ -21,6 +21,7 @@ pub use latency::{BinQuantiles, Distribution, Latency, QUANTILES, RawPoint};
 pub use rate::{Rate, RateSeries};
 pub use recovery::{Effect, Recovery, RecoveryRow};
 
+use crate::WaitsRecord;
 use crate::data::Data;
 
 /// All series of a run.
@@ -45,9 +46,14 @@ pub struct Series {
 impl Series {
     /// Computes all series. `activity` comes from the trace, which is read separately.
     pub fn of(data: &Data, activity: Activity) -> Series {
-        let availability = Availability::of(data);
+        Series::with_waits(data, activity, None)
+    }
+
+    /// Computes all series with the waits that the run has measured, so that they agree with its key figures.
+    pub(crate) fn with_waits(data: &Data, activity: Activity, waits: Option<&WaitsRecord>) -> Series {
+        let availability = Availability::of(data, waits);
         Series {
-            latency: Latency::of(data),
+            latency: Latency::of(data, waits),
             rate: Rate::of(data),
             recovery: Recovery::of(data, &availability),
             lag: Lag::of(data),

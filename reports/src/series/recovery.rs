@@ -2,6 +2,7 @@
 //! acknowledgement and a full ISR again.
 
 use super::availability::{Availability, Window};
+use super::latency::counted_ms;
 use crate::data::Data;
 use crate::operations::{Operation, Outcome};
 use crate::replicas::LeaderStart;
@@ -51,7 +52,7 @@ pub struct Effect {
     pub failed: usize,
     /// The number of sends due while it lasted whose outcome is unknown.
     pub unknown: usize,
-    /// The largest latency of a send due while it lasted, in milliseconds.
+    /// The largest latency of a send due while it lasted, in milliseconds. 0 without such a send.
     pub slowest_ms: f64,
     /// The sum over partitions of their unavailable time because of the fault, until they were back, in seconds.
     pub unavailable_s: f64,
@@ -153,11 +154,12 @@ fn effect(
         match op.outcome {
             Outcome::Fail => effect.failed += 1,
             Outcome::Info => effect.unknown += 1,
-            Outcome::Ok => effect.slowest_ms = effect.slowest_ms.max(op.latency_ms()),
+            Outcome::Ok => {}
         }
+        effect.slowest_ms = effect.slowest_ms.max(counted_ms(op, data).unwrap_or(0.0));
     }
     let overlaps = |window: &&Window| window.start_s <= ended_s && window.end_s >= began_s;
     let lengths = availability.windows.iter().filter(overlaps).map(|window| window.end_s - window.start_s.max(began_s));
-    effect.unavailable_s = lengths.sum();
+    effect.unavailable_s = lengths.fold(0.0, |sum, length| sum + length);
     effect
 }

@@ -83,7 +83,7 @@ impl Series {
             let partitions = all.partitions.iter().map(|share| ("partition", share));
             partitions.chain(all.clients.iter().map(|share| ("client", share))).chain([("all", &all.overall)])
         }
-        let prompt = Availability::prompt(data);
+        let prompt = self.availability.prompt(data);
         let rows = named(&self.availability).zip(named(&prompt)).flat_map(|((of, share), (_, prompt))| {
             (0..data.bins.count).filter(|bin| share.sends[*bin] > 0).map(move |bin| {
                 let start = decimal(data.bins.start_s(bin));
@@ -140,6 +140,7 @@ impl Series {
     }
 
     fn faults_sheet(&self, data: &Data) -> Sheet {
+        let has_sends = self.availability.overall.total().is_some();
         let rows = data.faults.iter().zip(&self.recovery.effects).map(|(fault, effect)| {
             vec![
                 fault.fault.to_string(),
@@ -151,8 +152,8 @@ impl Series {
                 effect.isr_shrinks.to_string(),
                 effect.failed.to_string(),
                 effect.unknown.to_string(),
-                decimal(effect.slowest_ms),
-                decimal(effect.unavailable_s),
+                observed(effect.slowest_ms > 0.0, effect.slowest_ms),
+                observed(has_sends, effect.unavailable_s),
             ]
         });
         Sheet {
@@ -223,10 +224,10 @@ impl Series {
     fn disk_sheet(&self, data: &Data) -> Sheet {
         let rows = self.activity.syncs.iter().flat_map(|(broker, bins)| {
             bins.iter().enumerate().filter(|(_, bin)| bin.count + bin.queue > 0).map(move |(n, bin)| {
-                let mean_ms = bin.total_ms / bin.count.max(1) as f64;
+                let times = [bin.total_ms / bin.count as f64, bin.slowest_ms].map(|ms| observed(bin.count > 0, ms));
                 let start = decimal(data.bins.start_s(n));
                 let counts = [bin.count, bin.queue].map(|count| count.to_string()).to_vec();
-                [vec![start, broker.clone()], counts, vec![decimal(mean_ms), decimal(bin.slowest_ms)]].concat()
+                [vec![start, broker.clone()], counts, times.to_vec()].concat()
             })
         });
         Sheet {
@@ -307,6 +308,11 @@ impl Sheet {
         }
         out.flush().map_err(ReportError::io(&path))
     }
+}
+
+/// A figure, or an empty cell if there was nothing to measure.
+fn observed(is_observed: bool, value: f64) -> String {
+    if is_observed { decimal(value) } else { String::new() }
 }
 
 /// A figure to the millionth of its unit, without trailing zeros.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use tribunal_contract::{ConnId, Lane, NodeId, SyncOp, Time};
+use tribunal_reports::compare::{Comparison, Group};
 use tribunal_reports::{
     FORMAT, FaultRecord, GroupEvent, GroupRecord, NodeRecord, OperationRow, RUN_FORMAT, Reading, ReportOptions, Role,
     RunFolder, RunRecord, SeriesRow, TopicRecord, VerdictRecord, write_report,
@@ -186,9 +187,9 @@ pub(crate) fn folder(test: &str) -> RunFolder {
 #[test]
 fn figures_of_a_known_run_are_exact() {
     let Reading { series, data, .. } = Reading::of(&folder("figures")).unwrap();
-    assert_eq!(series.latency.send.count, 17);
+    assert_eq!(series.latency.send.count, 18, "a send that fails after a wait counts");
     assert!((series.latency.send.quantiles_ms[0] - 10.0).abs() < 0.02, "{:?}", series.latency.send.quantiles_ms);
-    assert!((series.latency.send.quantiles_ms[3] - 2106.0).abs() < 3.0, "{:?}", series.latency.send.quantiles_ms);
+    assert!((series.latency.send.quantiles_ms[3] - 2106.0).abs() < 1e-6, "{:?}", series.latency.send.quantiles_ms);
     assert_eq!(series.latency.delivery.count, 17);
     let [window] = &series.availability.windows[..] else { panic!("{:?}", series.availability.windows) };
     assert!((window.start_s - 3.0).abs() < 1e-9 && (window.end_s - 5.01).abs() < 1e-9, "{window:?}");
@@ -240,6 +241,19 @@ fn the_page_loads_nothing_and_escapes_all_texts() {
     assert!(page.contains("--bug &lt;none&gt;") && page.contains("# &lt;plan&gt;"));
     assert!(page.contains("A promise of &lt;two&gt; words."), "the promise stands on the page");
     assert!(page.contains("<li class=\"reached\">✓ leader-elected</li><li class=\"missed\">✗ isr-shrunk</li>"));
+}
+
+#[test]
+fn a_run_that_never_began_makes_a_sweep_inconclusive() {
+    let folder = folder("missing-runs");
+    let mut groups = ["1s", "2s"].map(|value| Group::new(value.to_owned()));
+    groups[0].add_folder(&folder).unwrap();
+    groups.iter_mut().for_each(|group| group.expect_runs(1));
+    let sweep = Comparison { knob: "timeout".to_owned(), groups: groups.into(), ..Comparison::default() };
+    assert_eq!(sweep.line().unwrap(), "longest outage by timeout: 1s → 2.01 s · 2s → cut short");
+    let page =
+        fs::read_to_string(sweep.write(&folder.path().join("sweep"), ReportOptions::default()).unwrap()).unwrap();
+    assert!(page.contains(">INCONCLUSIVE<") && page.contains("timeout = 2s: the command ended before 1 run"));
 }
 
 #[test]

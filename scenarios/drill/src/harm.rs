@@ -125,8 +125,9 @@ impl Harm {
                 (run.stops.contains(&self) && !is_usual).then(|| format!("{} until it returns", self.text()))
             }
             _ => self.worse_figure(run, reference).map(|figure| {
+                let usual = reference.0.iter().filter_map(|one| (figure.of)(one)).reduce(f64::max);
                 let [own, usual] =
-                    [figure.value(run), reference.most(|one| figure.value(one))].map(|value| figure.text(value));
+                    [(figure.of)(run), usual].map(|value| value.map_or("none".to_owned(), |value| figure.text(value)));
                 format!("{} {own} instead of {usual}", figure.name)
             }),
         }

@@ -84,8 +84,9 @@ impl Run {
     }
 }
 
-/// Counts the wait for a transaction coordinator as a write outage, if the producer's rate does not explain the gap.
-fn count_transaction_waits(Measured { figures, topics, .. }: &mut Measured, scenario: &Scenario) {
+/// Lets a gap between transactions show a stop of writes, if the producer's rate does not explain it. The key figures stay those
+/// of the run's report.
+fn count_transaction_waits(Measured { topics, .. }: &mut Measured, scenario: &Scenario) {
     for topic in &scenario.topics {
         let Some(own) = topics.get_mut(&topic.name) else { continue };
         let rates =
@@ -94,10 +95,8 @@ fn count_transaction_waits(Measured { figures, topics, .. }: &mut Measured, scen
         let Some(gap) = own.transaction_gap.take().filter(|gap| gap.length_s > usual.as_secs_f64() * 5.0) else {
             continue;
         };
-        for outage in [&mut own.write_outage, &mut figures.write_outage] {
-            if outage.as_ref().is_none_or(|outage| outage.length_s < gap.length_s) {
-                *outage = Some(gap.clone());
-            }
+        if own.write_outage.as_ref().is_none_or(|outage| outage.length_s < gap.length_s) {
+            own.write_outage = Some(gap);
         }
     }
 }

@@ -80,7 +80,7 @@ pub(crate) enum Command {
     Report(ReportArgs),
     /// Converts a run for other tools
     Export(ExportArgs),
-    /// Runs a scenario at each value of its `[sweep]`, over seeds, and compares them
+    /// Runs a scenario at several values of one key, over seeds, and compares them
     #[command(after_help = EXIT_CODES)]
     Sweep(SweepArgs),
     /// Measures the speed of the simulator, and compares it with others
@@ -397,8 +397,21 @@ pub(crate) enum ExportFormat {
 
 #[derive(Debug, Args)]
 pub(crate) struct SweepArgs {
-    /// Scenario files with a [sweep], folders of them, or built-in names [default: all built-in sweeps]
+    /// Scenario files, folders of them, or built-in names [default: all built-in sweeps]
     pub(crate) paths: Vec<PathBuf>,
+    /// The key to vary, such as cluster.session_timeout, or several with commas [default: the knob of the file's [sweep]]
+    #[arg(long, value_name = "KEY", requires = "values", help_heading = "Selection")]
+    pub(crate) knob: Option<String>,
+    /// Its values, such as 3s,6s,9s; for several keys, lists such as [3,2],[5,3] [default: those of the file's [sweep]]
+    #[arg(
+        long,
+        value_name = "A,B",
+        requires = "paths",
+        conflicts_with = "clients",
+        allow_hyphen_values = true,
+        help_heading = "Selection"
+    )]
+    pub(crate) values: Vec<String>,
     /// These seeds for each value, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,

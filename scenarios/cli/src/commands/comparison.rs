@@ -39,6 +39,28 @@ pub(super) struct Request<'r> {
 struct Written<'p> {
     path: &'p Path,
     notes: Vec<String>,
+    #[serde(flatten)]
+    result: Conclusion,
+    /// The label of each side, and its figures.
+    groups: Vec<serde_json::Value>,
+}
+
+/// What a comparison or a sweep shows, as JSON.
+#[derive(Serialize)]
+pub(super) struct Conclusion {
+    inconclusive: bool,
+    reasons: Vec<String>,
+    conclusions: Vec<String>,
+}
+
+impl Conclusion {
+    pub(super) fn of(comparison: &Comparison) -> Conclusion {
+        Conclusion {
+            inconclusive: !comparison.is_conclusive(),
+            reasons: comparison.reasons(),
+            conclusions: comparison.line().into_iter().chain(comparison.conclusions()).collect(),
+        }
+    }
 }
 
 pub(super) fn compare(request: &Request<'_>) -> Exit {
@@ -56,31 +78,56 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
     let notes = merged_notes(&notes);
     let aside = notes.iter().map(|text| format!("note: {}", shown_note(text)));
     let written = comparison.and_then(|comparison| {
+        let answer = [doubts(&comparison), comparison.conclusions()].concat();
         match request.output.message_format {
             MessageFormat::Json => aside.for_each(note),
-            MessageFormat::Human if request.prints_only_path => {
-                comparison.conclusions().into_iter().chain(aside).for_each(note);
-            }
+            MessageFormat::Human if request.prints_only_path => answer.into_iter().chain(aside).for_each(note),
             MessageFormat::Human => {
-                let answer = String::from_iter(comparison.conclusions().iter().map(line_of));
+                let answer = String::from_iter(answer.iter().map(line_of));
                 print(&(answer + &settings(&comparison) + &figures(&comparison) + &terminal::notes(&notes)));
             }
         }
-        comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))
+        let page = comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))?;
+        Ok((page, comparison))
     });
     written.map_or_else(
         |exit| exit,
-        |page| {
+        |(page, comparison)| {
             match request.output.message_format {
                 MessageFormat::Human => print_line(page.display()),
                 MessageFormat::Json => {
-                    let notes = notes.iter().map(|text| shown_note(text)).collect();
-                    json::print(&json::Tagged { r#type: "written", value: Written { path: &page, notes } });
+                    let side = |group: &Group| {
+                        let (runs, cut_short) = (group.runs.len(), group.cut_short());
+                        serde_json::json!({ "label": group.label, "runs": runs, "cut_short": cut_short, "figures": ranges(group) })
+                    };
+                    let value = Written {
+                        path: &page,
+                        notes: notes.iter().map(|text| shown_note(text)).collect(),
+                        result: Conclusion::of(&comparison),
+                        groups: comparison.groups.iter().map(side).collect(),
+                    };
+                    json::print(&json::Tagged { r#type: "written", value });
                 }
             }
-            Exit::AllHeld
+            exit(&comparison)
         },
     )
+}
+
+pub(super) fn exit(comparison: &Comparison) -> Exit {
+    if comparison.is_conclusive() { Exit::AllHeld } else { Exit::Inconclusive }
+}
+
+/// The lines that say why a comparison is inconclusive, if it is.
+pub(super) fn doubts(comparison: &Comparison) -> Vec<String> {
+    let reasons = comparison.reasons().into_iter().map(|reason| format!("  {reason}"));
+    comparison.doubt().map(|doubt| format!("INCONCLUSIVE {doubt}")).into_iter().chain(reasons).collect()
+}
+
+/// The least value, the median and the greatest of each figure that a group has.
+pub(super) fn ranges(group: &Group) -> serde_json::Value {
+    let range = |[min, median, max]: [f64; 3]| serde_json::json!({ "min": min, "median": median, "max": max });
+    group.ranges().map(|(name, values)| (name, range(values))).collect()
 }
 
 fn unreadable(error: ReportError, output: OutputArgs) -> Exit {

@@ -46,7 +46,7 @@ const SHORT: [(&str, &[&str], &str); 25] = [
     ),
     ("serve", &["--create orders:3:3", "--deterministic -- pytest"], "brokers listen create scenario"),
     ("shrink", &["target/tribunal/latest"], "seed regressions"),
-    ("sweep", &["acks.toml"], "seeds png world"),
+    ("sweep", &["acks.toml", "orders.toml --knob workload.acks --values 1,all"], "knob values seeds png world"),
     ("validate", &["orders.toml"], ""),
 ];
 

@@ -54,6 +54,7 @@ mod shrink;
 mod slurm;
 mod spellings;
 mod sweep;
+mod sweep_values;
 mod terminal;
 mod tolerance;
 mod variations;

@@ -15,7 +15,7 @@ use tribunal_world::internal::World;
 use super::args::{DEFAULT_OUT, MessageFormat, SweepArgs};
 use super::output::line_of;
 use super::report::say_written;
-use super::{Exit, complain, json, print, say_error, select};
+use super::{Exit, comparison, complain, json, print, say_error, select, sweep_values};
 
 /// The runs at a value of the knob, as JSON.
 #[derive(Serialize)]
@@ -25,14 +25,24 @@ struct PointRecord<'g> {
     knob: &'g str,
     value: &'g str,
     runs: usize,
+    /// The runs that were cut short or never began.
+    cut_short: usize,
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
     max_ms: Option<f64>,
     acknowledged: Option<f64>,
     unavailable_s: Option<f64>,
     failover_s: Option<f64>,
-    /// The least value, the median and the greatest of each figure. Those above are means.
+    /// The least value, the median and the greatest of each figure. Those above are the medians.
     figures: serde_json::Value,
+}
+
+/// The result of a sweep, as JSON.
+#[derive(Serialize)]
+struct SweepRecord<'s> {
+    sweep: &'s str,
+    #[serde(flatten)]
+    result: comparison::Conclusion,
 }
 
 pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
@@ -40,7 +50,7 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
         say_error("this build has no world to run plans in", args.output);
         return Exit::Failed;
     };
-    let scenarios = match scenarios(&args.paths, &args.clients) {
+    let scenarios = match scenarios(args) {
         Ok(scenarios) => scenarios,
         Err(wrong) => return complain(&wrong, args.output),
     };
@@ -58,6 +68,7 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
         }
         match one(&request, args, world) {
             Ok(Exit::AllHeld) => {}
+            Ok(Exit::Inconclusive) if exit != Exit::AllHeld => {}
             Ok(other) => exit = other,
             Err(error) => {
                 say_error(error, args.output);
@@ -68,12 +79,22 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
     exit
 }
 
-/// The scenarios of the paths, or all built-in sweeps. Each must have a `[sweep]`, unless `clients` are compared.
-fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, select::Wrong> {
+/// The scenarios of the paths, or all built-in sweeps. Each must have a `[sweep]`, unless the flags give one.
+fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
+    let SweepArgs { paths, clients, .. } = args;
     let sources: Vec<Source> = if paths.is_empty() { files::sweeps().collect() } else { select::files(paths)? };
     let mut all = Vec::new();
     for source in sources {
-        let mut scenario = Scenario::parse(super::worlds::for_world(source)).map_err(files::LoadError::from)?;
+        let source = super::worlds::for_world(source);
+        let mut scenario = Scenario::parse(source.clone()).map_err(files::LoadError::from)?;
+        if !args.values.is_empty() {
+            let Some(knob) = args.knob.as_ref().or(scenario.sweep.as_ref().map(|own| &own.knob)) else {
+                let why =
+                    format!("{}: there is no [sweep] in it, so name the key of --values with --knob", scenario.path);
+                return Err(select::Wrong::Usage(why));
+            };
+            scenario.sweep = Some(sweep_values::sweep(&source, knob, &args.values)?);
+        }
         if !clients.is_empty() {
             let point = |client: &Client| {
                 let mut point = scenario.clone();
@@ -92,7 +113,7 @@ fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, sel
         }
         if scenario.sweep.is_none() {
             let why = format!(
-                "{}: there is no [sweep] in it; add one with a `knob` and its `values`, or give two files to `tribunal compare`",
+                "{}: there is no [sweep] in it; name a key and its values, as in --knob cluster.session_timeout --values 3s,6s",
                 scenario.path
             );
             return Err(select::Wrong::Usage(why));
@@ -111,43 +132,51 @@ fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Ex
         MessageFormat::Human => print(&(shown(&outcome) + &super::terminal::notes(&notes))),
         MessageFormat::Json => {
             outcome.comparison.groups.iter().for_each(|group| record(&outcome, group));
+            let (sweep, result) = (&outcome.comparison.title, comparison::Conclusion::of(&outcome.comparison));
+            json::print(&json::Tagged { r#type: "sweep", value: SweepRecord { sweep, result } });
             notes
                 .iter()
                 .for_each(|note| super::output::note(format!("note: {}", tribunal_reports::words::shown_note(note))));
         }
     }
     say_written(&page, args.output);
-    Ok(Exit::of(&outcome.summary))
+    Ok(match Exit::of(&outcome.summary) {
+        Exit::AllHeld => comparison::exit(&outcome.comparison),
+        worse => worse,
+    })
 }
 
 fn record(outcome: &SweepOutcome, group: &Group) {
-    let mean = |of: fn(&tribunal_reports::compare::Figures) -> Option<f64>| group.mean(of).map(|mean| mean.mean);
+    let figures = comparison::ranges(group);
+    let median = |name: &str| figures[name]["median"].as_f64();
     json::print(&PointRecord {
         r#type: "sweep-point",
         sweep: &outcome.comparison.title,
         knob: &outcome.comparison.knob,
         value: &group.label,
         runs: group.runs.len(),
-        p50_ms: mean(|run| run.if_acknowledged(run.p50_ms)),
-        p99_ms: mean(|run| run.if_acknowledged(run.p99_ms)),
-        max_ms: mean(|run| run.if_acknowledged(run.max_ms)),
-        acknowledged: mean(|run| run.if_sent(run.acknowledged)),
-        unavailable_s: mean(|run| run.if_sent(run.unavailable_s)),
-        failover_s: mean(|run| run.failover_s),
-        figures: group
-            .ranges()
-            .map(|(name, [min, median, max])| (name, serde_json::json!({ "min": min, "median": median, "max": max })))
-            .collect(),
+        cut_short: group.cut_short(),
+        p50_ms: median("p50_ms"),
+        p99_ms: median("p99_ms"),
+        max_ms: median("max_ms"),
+        acknowledged: median("acknowledged_percent").map(|percent| percent / 100.0),
+        unavailable_s: median("unavailable_s"),
+        failover_s: median("failover_s"),
+        figures: figures.clone(),
     });
 }
 
-/// A table with a line for each value: the median and the range over its runs.
+/// The leading figure over the values, and a table with a line for each value: the median and the range over its runs.
 fn shown(outcome: &SweepOutcome) -> String {
     let comparison = &outcome.comparison;
-    let title = [&comparison.title[..], &comparison.about].join(": ");
-    let mut text = tribunal_language::text::message(title.trim_end_matches(": ")) + "\n";
+    let mut text = String::from_iter(comparison::doubts(comparison).iter().map(line_of));
+    text += &line_of(match comparison.line() {
+        Some(line) => format!("{}: {}  {line}", comparison.title, comparison.bars()),
+        None => format!("{}: no run has a figure", comparison.title),
+    });
     text.extend(comparison.conclusions().iter().map(|sentence| line_of(format!("  {sentence}"))));
-    text += &super::comparison::figures(comparison);
+    text.extend(comparison.about.lines().map(|line| line_of(format!("  {line}"))));
+    text += &comparison::figures(comparison);
     for (value, seed, what) in &outcome.violated {
         text += &line_of(format!("  FAIL {} = {value}, seed {seed:#x}: {what}", comparison.knob));
     }

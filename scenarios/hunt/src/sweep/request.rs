@@ -91,6 +91,7 @@ impl SweepRequest {
             }
             outcome.comparison.groups[point].merge(group);
         }
+        outcome.comparison.groups.iter_mut().for_each(|group| group.expect_runs(seeds.len()));
         Ok((outcome, merged_notes(&notes)))
     }
 

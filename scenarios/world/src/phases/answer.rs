@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_language::internal::{Producer, Workload};
-use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait};
-use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage};
+use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait, WaitLog};
+use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
 use super::Run;
 use super::vanished::Vanished;
@@ -146,7 +146,27 @@ impl<'p> Run<'p> {
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_long_commit(plan, figures)));
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
         answer.figures = figures;
+        let has_begun = self.looks.next_look.is_some();
+        let is_stopped = self.kernel.stop().is_some() && !self.ending.audited;
+        answer.cut_short_s = (!has_begun || is_stopped || self.is_cut_short())
+            .then(|| if has_begun { seconds(self.kernel.now(), self.zero) } else { 0.0 });
         Some(answer)
+    }
+
+    /// Writes `waits.json`, if the run has measured its waits.
+    pub(super) fn write_waits(
+        &self,
+        folder: &RunFolder,
+        log: Option<&WaitLog>,
+        measures: &Measures,
+    ) -> Result<(), ReportError> {
+        let Some(log) = log else { return Ok(()) };
+        let longest = measures.waits.as_ref().and_then(|waits| waits.outage).filter(|_| log.outages.is_empty());
+        let mut record = WaitsRecord::default();
+        record.outages = log.outages.iter().copied().chain(longest).map(|wait| self.outage(wait)).collect();
+        record.group_starts_s =
+            log.group_starts.iter().map(|(group, at)| (group.to_string(), seconds(*at, self.zero))).collect();
+        folder.write_waits(&record)
     }
 
     pub(super) fn library_messages(&self) -> crate::external::LibraryMessages {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, StableSort, Time};
 use tribunal_language::internal::{Plan, Topic, Workload};
-use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind};
+use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind, WaitLog};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
     Conditions, CycleRecord, NodeRecord, Outcome, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord,
@@ -181,7 +181,9 @@ impl Run<'_> {
         let figures = self.key_figures(&promises, sends, &judgement.accounts, vanished, &mut measures);
         notes.extend(self.kernel.observer_mut().tallies.counts.note_figures(figures.as_ref()));
         violations.extend(self.kernel.observer().tallies.counts.exceeded(now));
-        let objectives = self.kernel.observer_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
+        let mut objectives = self.kernel.observer_mut().checks.objectives.take();
+        let waits = objectives.as_mut().map(|objectives| objectives.take_log(now));
+        let objectives = objectives.filter(|_| !self.is_cut_short());
         measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish_with_onsets(now, &self.names));
         let measured = Vec::from_iter(measures.missed.iter().map(|(one, _)| one.clone()));
         measures.missed.retain(|(one, _)| one.violation.is_some());
@@ -223,7 +225,9 @@ impl Run<'_> {
                 readers: judgement.accounts.iter().map(records::reader).collect(),
                 ..build::conditions(self.plan, &build::broker_settings(self.plan))
             };
-            let written = self.write_records(folder, &conditions, &promises, &outcomes);
+            let written = self
+                .write_records(folder, &conditions, &promises, &outcomes, waits.as_ref())
+                .and_then(|is_compressed| self.write_waits(folder, waits.as_ref(), &measures).map(|()| is_compressed));
             notes.extend(written.map_err(|error| self.with_verdict(error, &told))?.then(|| {
                 "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them".to_owned()
             }));
@@ -294,12 +298,13 @@ impl Run<'_> {
         conditions: &Conditions,
         promises: &Promises,
         outcomes: &[PropertyRecord],
+        waits: Option<&WaitLog>,
     ) -> Result<bool, ReportError> {
         let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?;
         let spool = spool.add(Contents::of(&self.kernel), &self.names, self.zero)?;
         let is_compressed = spool.is_compressed;
         folder.write_conditions(conditions)?;
-        spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
+        spool.finish(Contents { waits, ..Contents::of(&self.kernel) }, &self.names, self.zero)?;
         self.write_scene(folder, &promises.read_committed)?;
         folder.write_properties(&self.served.results.with_outcomes(outcomes.to_vec()))?;
         Ok(is_compressed)

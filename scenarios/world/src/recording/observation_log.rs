@@ -82,6 +82,7 @@ impl ObservationLog {
             series: Some(&self.series),
             history,
             ends: &SortedMap::new(),
+            waits: None,
             may_compress: false,
         };
         Spool::new(folder)?.add(contents, names, zero)?.finish(contents, names, zero)?;

@@ -7,14 +7,14 @@ use tribunal_common::{Obs, PartitionState, TopicIdPartition, TransactionOutcome}
 use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::internal::{Action, Plan};
 use tribunal_model::libraries::error_name;
-use tribunal_model::{History, Names, Op, OpKind};
+use tribunal_model::{History, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
 
 use crate::faults::fault_log::Happened;
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Line<'a> {
     time_s: f64,
     client: &'a str,
@@ -41,6 +41,12 @@ struct Line<'a> {
     truncated: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transaction: Option<u64>,
+    /// When its wait began, if that was before `time_s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due_s: Option<f64>,
+    /// When the client stopped, if this send had no outcome by then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    abandoned_s: Option<f64>,
 }
 
 /// The state of replicas over time, collected while a run is recorded.
@@ -174,7 +180,7 @@ fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
 
 pub(crate) fn write_history(
     mut lines: tribunal_reports::JsonLines,
-    history: &History,
+    (history, waits): (&History, &WaitLog),
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
@@ -184,7 +190,21 @@ pub(crate) fn write_history(
     let text = |value| history.values().get(value).map(|bytes| masked(String::from_utf8_lossy(bytes).into_owned()));
     let mut topics: SortedMap<String, Vec<Uuid>> = SortedMap::new();
     let mut partition_of: SortedMap<(NodeId, u64), String> = SortedMap::new();
+    let mut others = waits.others.iter().peekable();
+    let push_other = |lines: &mut tribunal_reports::JsonLines, wait: &OtherWait| {
+        lines.push(&Line {
+            time_s: seconds(wait.until, zero),
+            client: &names.of_node(wait.node),
+            event: if wait.is_commit { "slow-commit" } else { "unsent" },
+            partition: names.of_partition(wait.partition),
+            due_s: Some(seconds(wait.since, zero)),
+            ..Line::default()
+        })
+    };
     for Op { at, node, kind } in history.ops() {
+        while let Some(wait) = others.next_if(|wait| wait.until < *at) {
+            push_other(&mut lines, wait)?;
+        }
         let client = clients.entry(*node).or_insert_with(|| names.of_node(*node)).as_str();
         let place = match *kind {
             OpKind::Acknowledged { partition, .. }
@@ -198,22 +218,15 @@ pub(crate) fn write_history(
         let mut line = Line {
             time_s: seconds(*at, zero),
             client,
-            event: "",
             partition: place.map_or_else(String::new, |id| names.of_partition(id)),
             deleted_before: place.and_then(|id| deleted_before(&mut topics, names, id)),
-            record: None,
-            offset: None,
-            timestamp_ms: None,
-            key: None,
-            value: None,
-            error: None,
-            definite: None,
-            truncated: None,
-            transaction: None,
+            ..Line::default()
         };
         match *kind {
             OpKind::Send { id, key, value, .. } => {
                 line.event = "send";
+                [line.due_s, line.abandoned_s] = [&waits.due, &waits.abandoned]
+                    .map(|times| times.get(&(*node, id, *at)).map(|time| seconds(*time, zero)));
                 partition_of.insert((*node, id), line.partition.clone());
                 (line.record, line.key, line.value) = (Some(id), text(key), text(value));
             }
@@ -259,6 +272,7 @@ pub(crate) fn write_history(
         }
         lines.push(&line)?;
     }
+    others.try_for_each(|wait| push_other(&mut lines, wait))?;
     lines.finish()
 }
 
@@ -272,10 +286,11 @@ fn deleted_before(topics: &mut SortedMap<String, Vec<Uuid>>, names: &Names, id: 
     (before > 0).then_some(before)
 }
 
-/// Writes a row for each send, with its outcome, and a row for each run of consecutive records that a poll returned.
+/// Writes a row for each send and each wait that counts like one, from its due time to its outcome, and a row for each run of
+/// consecutive records that a poll returned.
 pub(crate) fn write_operations(
     folder: &RunFolder,
-    history: &History,
+    (history, waits): (&History, &WaitLog),
     ends: &SortedMap<NodeId, Time>,
     names: &Names,
     zero: Time,
@@ -306,12 +321,13 @@ pub(crate) fn write_operations(
         row.outcome = outcome.to_owned();
         row
     };
+    let mut outcomes: SortedMap<(NodeId, Time), TransactionOutcome> = SortedMap::new();
     let mut poll: Option<(OperationRow, (NodeId, Time, TopicIdPartition))> = None;
     for Op { at, node, kind } in history.ops() {
         if let OpKind::Polled { partition, offset, .. } = *kind {
             let key = (*node, *at, history.partition(partition));
             match &mut poll {
-                Some((row, of)) if *of == key => row.records += 1,
+                Some((row, of)) if *of == key && row.offset == Some(offset - row.records as i64) => row.records += 1,
                 open => {
                     let mut next = completed(row(*node, "poll", *at, key.2), *at, *at, "ok");
                     next.offset = Some(offset);
@@ -324,8 +340,14 @@ pub(crate) fn write_operations(
         }
         match *kind {
             OpKind::Send { id, partition, .. } => {
-                sends.insert((*node, id), (*at, history.partition(partition)));
+                let (key, partition) = ((*node, id, *at), history.partition(partition));
+                let from = waits.due.get(&key).copied().unwrap_or(*at);
+                match waits.abandoned.get(&key) {
+                    Some(end) => table.push(&completed(row(*node, "send", from, partition), from, *end, "info"))?,
+                    None => _ = sends.insert((*node, id), (from, partition)),
+                }
             }
+            OpKind::TransactionEnded { outcome, .. } => _ = outcomes.insert((*node, *at), outcome),
             OpKind::Acknowledged { id, offset, .. } => {
                 if let Some((from, partition)) = sends.remove(&(*node, id)) {
                     let mut row = completed(row(*node, "send", from, partition), from, *at, "ok");
@@ -342,6 +364,7 @@ pub(crate) fn write_operations(
                 }
             }
             OpKind::Assigned { partition, offset } => {
+                poll.take().iter().try_for_each(|(earlier, _)| table.push(earlier))?;
                 let mut row = completed(row(*node, "assign", *at, history.partition(partition)), *at, *at, "ok");
                 row.offset = Some(offset);
                 table.push(&row)?;
@@ -351,6 +374,15 @@ pub(crate) fn write_operations(
     }
     if let Some((row, _)) = poll {
         table.push(&row)?;
+    }
+    for &OtherWait { node, is_commit, partition, since, until, .. } in &waits.others {
+        let (operation, outcome) = match outcomes.range((node, since)..=(node, until)).next_back() {
+            _ if !is_commit => ("unsent", "fail"),
+            Some((_, TransactionOutcome::Committed)) => ("slow-commit", "ok"),
+            Some((_, TransactionOutcome::Aborted)) => ("slow-commit", "fail"),
+            None => ("slow-commit", "info"),
+        };
+        table.push(&completed(row(node, operation, since, partition), since, until, outcome))?;
     }
     // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
     for ((node, _), (from, partition)) in sends {

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use tribunal_common::Obs;
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_model::{History, Names};
+use tribunal_model::{History, Names, WaitLog};
 use tribunal_reports::stored::Sink;
 use tribunal_reports::{JsonLines, ReportError, RunFolder, SeriesRow, Table};
 use tribunal_sim::trace::{Trace, TraceWriter};
@@ -36,6 +36,8 @@ pub(crate) struct Contents<'a> {
     pub(crate) history: &'a History,
     /// When the clients have ended that did so before the run.
     pub(crate) ends: &'a SortedMap<NodeId, Time>,
+    /// The waits that the history does not show. `None` if the run has not measured them.
+    pub(crate) waits: Option<&'a WaitLog>,
     /// Whether large files may be compressed, which the verdict must then say.
     pub(crate) may_compress: bool,
 }
@@ -52,6 +54,7 @@ impl<'a> Contents<'a> {
             series: observer.records.series.as_ref(),
             history: &observer.checks.history,
             ends: &observer.clients.ends,
+            waits: None,
             may_compress: true,
         }
     }
@@ -122,8 +125,10 @@ impl Spool {
         if self.is_compressed {
             history.sink().compress().map_err(failed(folder))?;
         }
-        records::write_history(history, contents.history, names, zero)?;
-        records::write_operations(folder, contents.history, contents.ends, names, zero)
+        let unmeasured = WaitLog::default();
+        let waits = contents.waits.unwrap_or(&unmeasured);
+        records::write_history(history, (contents.history, waits), names, zero)?;
+        records::write_operations(folder, (contents.history, waits), contents.ends, names, zero)
     }
 }
 

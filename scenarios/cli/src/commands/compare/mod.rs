@@ -13,7 +13,7 @@ use tribunal_language::{Seeds, Source, files, parse_seeds};
 use tribunal_reports::words::{count, describe_brokers};
 use tribunal_reports::{ReportOptions, RunFolder};
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, Verdict, World, execute};
+use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, World, execute};
 
 use self::rows::{Agreement, Row, Run};
 use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, parse_count};
@@ -62,7 +62,7 @@ pub(crate) struct CompareArgs {
 enum Outcome {
     Same,
     Different,
-    /// A run has reached a limit, or could not be made.
+    /// A run was cut short, or could not be made.
     Inconclusive,
     /// One of the worlds cannot run the scenario.
     Skipped,
@@ -210,10 +210,17 @@ impl Comparison<'_> {
             self.folders.push(out.join(self.scenario).display().to_string());
         }
         self.rows = rows::of(&runs, f64::from(args.tolerance) / 100.0, args.strict);
-        let limited = runs.iter().flatten().find(|run| run.outcome.verdict == Verdict::Inconclusive);
-        self.reason = limited.and_then(|run| run.outcome.limit.clone());
-        self.outcome = match limited {
-            _ if self.rows.iter().any(|row| row.agreement == Agreement::Different) => Outcome::Different,
+        let doubts = runs.iter().zip([SIM, self.world]).filter_map(|(runs, world)| {
+            let all = Vec::from_iter(runs.iter().filter_map(Run::doubt));
+            Some(format!("{world}, {} ({} of {})", all.first()?, all.len(), count(runs.len() as u64, "run")))
+        });
+        self.reason = doubts.reduce(|first, second| format!("{first}; {second}"));
+        // A violation in only one world is a difference, however early it has ended its run.
+        let decides = |row: &&Row| self.reason.is_none() || ["verdict", "property"].contains(&row.kind);
+        self.outcome = match self.reason {
+            _ if self.rows.iter().filter(decides).any(|row| row.agreement == Agreement::Different) => {
+                Outcome::Different
+            }
             Some(_) => Outcome::Inconclusive,
             None => Outcome::Same,
         };

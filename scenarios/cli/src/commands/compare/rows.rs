@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use tribunal_model::Property;
 use tribunal_reports::words::duration;
 use tribunal_reports::{Answer, KeyFigures, Outcome, PropertyRecord, thousands};
 use tribunal_world::internal::{RunOutcome, Verdict};
@@ -43,7 +44,7 @@ impl Agreement {
 
 #[derive(Serialize)]
 pub(super) struct Row {
-    kind: &'static str,
+    pub(super) kind: &'static str,
     name: String,
     /// The value in each run.
     sim: Vec<Option<f64>>,
@@ -77,7 +78,7 @@ const FIGURES: [Figure; 9] = [
     ("lost", "lost", Rule::Occurrences, |run| Some(run.lost? as f64)),
     ("duplicated", "duplicated", Rule::Occurrences, |run| Some(run.duplicated? as f64)),
     ("failed", "failed sends", Rule::Occurrences, |run| Some(run.failed as f64)),
-    ("redelivered", "redelivered", Rule::Occurrences, |run| Some(run.redelivered as f64)),
+    ("redelivered", "redelivered", Rule::Occurrences, |run| Some(run.observed_redelivered()? as f64)),
     ("write_outage_s", "longest outage", Rule::Seconds, |run| Some(run.write_outage.as_ref()?.length_s)),
     ("consumer_stall_s", "consumer stall", Rule::Seconds, |run| Some(run.consumer_stall.as_ref()?.length_s)),
     ("send_p50_s", "send p50", Rule::Seconds, |run| run.send_p50_s),
@@ -105,7 +106,7 @@ impl Rule {
         let Some(spread) = spread(values) else { return "-".to_owned() };
         let [least, median, most] = match self {
             Rule::Ever | Rule::Usually => {
-                return format!("{} of {}", values.iter().flatten().sum::<f64>(), values.len());
+                return format!("{} of {}", values.iter().flatten().sum::<f64>(), values.iter().flatten().count());
             }
             Rule::Amount | Rule::Occurrences => spread.map(|value| thousands(value as u64)),
             Rule::Seconds => spread.map(duration),
@@ -115,6 +116,15 @@ impl Rule {
 }
 
 impl Run {
+    /// Why its figures cover only a part of the scenario, or not what that asks for.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let RunOutcome { seed, limit, violations, .. } = &self.outcome;
+        let has_crashed = violations.iter().any(|one| one.property == Property::Panic);
+        let first = violations.first().filter(|_| has_crashed || self.answer.cut_short_s.is_some());
+        let violation = first.map(|first| format!("a violation of {} has cut the run short", first.property.name()));
+        Some(format!("seed {seed:#x}: {}", limit.clone().or(violation)?))
+    }
+
     /// The violated properties, including those that the scenario expects or allows.
     fn violated(&self) -> impl Iterator<Item = &'static str> {
         let RunOutcome { violations, expected, allowed, .. } = &self.outcome;
@@ -143,20 +153,24 @@ pub(super) fn of(runs: &[Vec<Run>; 2], tolerance: f64, is_strict: bool) -> Vec<R
     };
     let mut rows = vec![row("verdict", "fails", "failed runs", Rule::Ever, &fails)];
     for name in BTreeSet::from_iter(runs.iter().flatten().flat_map(Run::violated)) {
-        let violates = |run: &Run| run.checks(name).then(|| f64::from(run.violated().any(|own| own == name)));
+        let violates = |run: &Run| {
+            let is_violated = run.violated().any(|own| own == name);
+            (run.checks(name) && (is_violated || run.doubt().is_none())).then(|| f64::from(is_violated))
+        };
         rows.push(row("property", name, &format!("runs that violate {name}"), Rule::Usually, &violates));
     }
-    rows.extend(
-        FIGURES
-            .map(|(key, label, rule, of)| row("figure", key, label, rule, &|run| of(run.answer.figures.as_ref()?))),
-    );
+    rows.extend(FIGURES.map(|(key, label, rule, of)| {
+        row("figure", key, label, rule, &|run| {
+            of(run.answer.figures.as_ref().filter(|_| run.answer.cut_short_s.is_none())?)
+        })
+    }));
     let errors = runs.iter().flatten().flat_map(|run| &run.answer.errors);
     for (is_handled, operation, error) in
         BTreeSet::from_iter(errors.map(|one| (!one.failed, &one.operation, &one.error)))
     {
         let count = |run: &Run| {
             let own = run.answer.errors.iter().find(|one| (&one.operation, &one.error) == (operation, error));
-            Some(own.map_or(0, |one| one.count) as f64)
+            run.answer.cut_short_s.is_none().then(|| own.map_or(0, |one| one.count) as f64)
         };
         let (kind, verb) = if is_handled { ("handled-error", "got") } else { ("error", "failed with") };
         let mut row = row(
