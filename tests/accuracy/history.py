@@ -26,6 +26,7 @@ class Write:
     value: str | None = None
     offset: int | None = None
     has_failed: bool = False
+    is_abandoned: bool = False
     is_committed: bool = True
 
     @property
@@ -60,12 +61,13 @@ class History:
             if event == "send":
                 write = Write(event, client, line["partition"], line.get("due_s", time), time, line.get("abandoned_s", run["end_s"]))
                 write.record, write.value, write.is_committed = line["record"], line.get("value"), client not in transactions
+                write.is_abandoned = "abandoned_s" in line
                 transactions.get(client, []).append(write)
                 waiting[client, line["record"]] = write
                 self.writes.append(write)
             elif event in ("acknowledged", "failed"):
                 write = waiting.pop((client, line["record"]))
-                write.end, write.offset, write.has_failed = time, line.get("offset"), event == "failed"
+                write.end, write.offset, write.has_failed = min(time, write.end), line.get("offset"), event == "failed"
             elif event in ("unsent", "slow-commit"):
                 self.writes.append(Write(event, client, line["partition"], line["due_s"], time, time))
             elif event == "transaction-begun":
@@ -85,7 +87,8 @@ class History:
         waits = [0.0]
         for partition in {write.partition for write in self.writes if not write.partition.endswith("/-1")}:
             own = [write for write in self.writes if write.partition == partition and write.event == "send"]
-            for last, ack in pairwise([-math.inf, *sorted({write.end for write in own if write.is_acknowledged}), math.inf]):
+            ends = {write.end for write in own if write.is_acknowledged or write.is_abandoned}
+            for last, ack in pairwise([-math.inf, *sorted(ends), math.inf]):
                 waiting = [write for write in own if write.end > last and write.sent <= ack]
                 if waiting:
                     waits.append(min(ack, max(write.end for write in waiting)) - max(last, min(write.sent for write in waiting)))

@@ -213,7 +213,7 @@ def drill_mistakes(program: Path, work: Path) -> Iterator[str]:
     work.mkdir(parents=True, exist_ok=True)
     scenario = replace(transactions(Random(0)), faults=[], topic={"min_insync": 2})
     (work / "drilled.toml").write_text(scenario.text())
-    only = ["--only", "leader-crash,transaction-coordinator-crash", "--no-remedies", "--seeds", "0..1", "-j", 1]
+    only = ["--only", "broker-crash,transaction-coordinator-crash", "--no-remedies", "--seeds", "0..1", "-j", 1]
     all_rows = records(program, "drill-row", "drill", work / "drilled.toml", *only, "--out", work)
     yield from ["the drill has no rows"] * (not all_rows)
     for row in all_rows:

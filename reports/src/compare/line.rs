@@ -73,8 +73,8 @@ impl Comparison {
         let sentence = match (names.len(), groups.iter().all(|group| group.runs.len() > 1)) {
             (0, true) => "nothing differs beyond chance".to_owned(),
             (0, false) => "no key figure differs by a tenth; one seed says little about others".to_owned(),
-            (_, true) => format!("beyond chance, the values differ in {}", names.join(", ")),
-            (_, false) => format!("the values differ in {}; with one seed that may be chance", names.join(", ")),
+            (_, true) => format!("figures that differ beyond chance: {}", names.join(", ")),
+            (_, false) => format!("figures that differ: {}; with one seed that may be chance", names.join(", ")),
         };
         Some(match groups.len() == self.groups.len() {
             true => format!("{sentence}."),

@@ -167,7 +167,8 @@ fn find(item: Option<&Item>, path: &str, at: Place, all: &mut Vec<Place>) {
             entries.for_each(|(index, entry)| find(Some(entry), rest, below(Some(index)), all));
         }
         // A new table in a fault would be a second action.
-        None if !["cluster", "expect", "settings"].contains(&name) => {}
+        None if name != "settings" && at.tables.iter().any(|(_, index)| index.is_some()) => {}
+        None if at.tables.is_empty() && !["cluster", "expect"].contains(&name) => {}
         inner => find(inner, rest, below(None), all),
     }
 }

@@ -296,7 +296,9 @@ pub(crate) fn write_operations(
     zero: Time,
 ) -> Result<(), ReportError> {
     let mut table = folder.operations()?;
-    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)> = SortedMap::new();
+    // The due time and the partition of each send without an outcome, and when its client stopped waiting for one.
+    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition, Option<Time>)> = SortedMap::new();
+    let mut unanswered = Vec::new();
     let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
         let (topic, partition) = topic_and_partition(names, id);
         // Records that the client rejected have no partition.
@@ -342,23 +344,22 @@ pub(crate) fn write_operations(
             OpKind::Send { id, partition, .. } => {
                 let (key, partition) = ((*node, id, *at), history.partition(partition));
                 let from = waits.due.get(&key).copied().unwrap_or(*at);
-                match waits.abandoned.get(&key) {
-                    Some(end) => table.push(&completed(row(*node, "send", from, partition), from, *end, "info"))?,
-                    None => _ = sends.insert((*node, id), (from, partition)),
-                }
+                let earlier = sends.insert((*node, id), (from, partition, waits.abandoned.get(&key).copied()));
+                unanswered.extend(earlier.map(|send| (*node, send)));
             }
             OpKind::TransactionEnded { outcome, .. } => _ = outcomes.insert((*node, *at), outcome),
             OpKind::Acknowledged { id, offset, .. } => {
-                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                if let Some((from, partition, _)) = sends.remove(&(*node, id)) {
                     let mut row = completed(row(*node, "send", from, partition), from, *at, "ok");
                     row.offset = (offset >= 0).then_some(offset);
                     table.push(&row)?;
                 }
             }
             OpKind::Failed { id, error, definite } => {
-                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                if let Some((from, partition, abandoned)) = sends.remove(&(*node, id)) {
                     let outcome = if definite { "fail" } else { "info" };
-                    let mut row = completed(row(*node, "send", from, partition), from, *at, outcome);
+                    let mut row =
+                        completed(row(*node, "send", from, partition), from, abandoned.unwrap_or(*at), outcome);
                     row.error = error_name(error).to_owned();
                     table.push(&row)?;
                 }
@@ -385,9 +386,10 @@ pub(crate) fn write_operations(
         table.push(&completed(row(node, operation, since, partition), since, until, outcome))?;
     }
     // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
-    for ((node, _), (from, partition)) in sends {
+    unanswered.extend(sends.into_iter().map(|((node, _), send)| (node, send)));
+    for (node, (from, partition, abandoned)) in unanswered {
         let open = row(node, "send", from, partition);
-        table.push(&match ends.get(&node) {
+        table.push(&match abandoned.as_ref().or(ends.get(&node)) {
             Some(end) => completed(open, from, *end, "info"),
             None => open,
         })?;
