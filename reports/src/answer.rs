@@ -18,7 +18,7 @@ pub struct Answer {
     /// `None` if the run was cut short, or its clients report no history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub figures: Option<KeyFigures>,
-    /// When a limit, a violation or a request ended the run before its last phase, in seconds since the workload's zero.
+    /// When a limit, a violation, a failed program or `--until` ended the run before its last phase, in seconds since the workload's zero.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_s: Option<f64>,
     /// One for each cause that fails the run, the worst harm first.

@@ -33,7 +33,7 @@ def sends(folder):
         elif line["event"] in ("acknowledged", "failed"):
             begun = open_.pop(key)
             outcome = "ok" if line["event"] == "acknowledged" else "fail" if line["definite"] else "info"
-            done.append((begun["partition"], begun["time_s"], line["time_s"], outcome, line.get("offset")))
+            done.append((begun["partition"], begun.get("due_s", begun["time_s"]), line["time_s"], outcome, line.get("offset")))
     return done + [(line["partition"], line["time_s"], math.inf, "info", None) for line in open_.values()]
 
 
@@ -57,7 +57,7 @@ def test_quantiles_of_latency_are_those_of_the_history(folder):
     width = min(float(b["start_s"]) - float(a["start_s"]) for a, b in zip(table, table[1:]))
     bins = {}
     for _, due, end, outcome, _ in sends(folder):
-        if outcome == "ok":
+        if outcome == "ok" or end - due > 0.5:
             bins.setdefault(math.floor(due / width + 1e-9), []).append((end - due) * 1e3)
     assert len(bins) == len(table)
     for row in table:
@@ -69,7 +69,7 @@ def test_quantiles_of_latency_are_those_of_the_history(folder):
 
 def test_the_page_shows_the_quantiles_of_all_sends(folder):
     page = (folder / "report.html").read_text()
-    values = [(end - due) * 1e3 for _, due, end, outcome, _ in sends(folder) if outcome == "ok"]
+    values = [(end - due) * 1e3 for _, due, end, outcome, _ in sends(folder) if outcome == "ok" or end - due > 0.5]
     row = page[page.index("<td>send</td>"):].split("</tr>")[0]
     cells = [cell.split("</td>")[0] for cell in row.split('<td class="n">')[1:]]
     assert int(cells[0].replace(",", "")) == len(values)

@@ -124,11 +124,16 @@ def test_the_stall_is_the_longest_wait_for_a_sent_record(folder):
     near(figures(folder)["consumer_stall"]["length_s"], max(stalls), 0, 1e-6)
 
 
-def test_a_delivery_lasts_from_its_own_send(folder):
+def test_a_delivery_lasts_from_its_own_send_to_its_first_poll(folder):
     sent_at = {line["value"]: line["time_s"] for line in history(folder) if (line["client"], line["event"]) == ("producer 0", "send")}
     acknowledged = set(records(folder))
-    times = [(line["time_s"] - sent_at[line["value"]]) * 1e3 for lines in readings(folder).values() for line in lines
-             if (line["partition"], line["offset"], line.get("value")) in acknowledged]
+    assigned = min(line["time_s"] for line in map(json.loads, (folder / "groups.jsonl").open()) if line["event"] == "assigned")
+    fault = json.loads((folder / "faults.jsonl").open().readline())["began_s"]
+    times = []
+    for (reader, _), lines in readings(folder).items():
+        first = {line["offset"]: line for line in reversed(lines) if line["event"] == "polled"}
+        times += [(line["time_s"] - max(sent_at[line["value"]], min(assigned, fault) if reader == "g" else 0)) * 1e3
+                  for line in first.values() if (line["partition"], line["offset"], line["value"]) in acknowledged]
     row = (folder / "report.html").read_text().split("<td>delivery</td>")[1].split("</tr>")[0]
     count, mean, *_, longest = (float(cell.split("<")[0].split()[0].replace(",", "")) for cell in row.split('<td class="n">')[1:])
     assert count == len(times)

@@ -25,7 +25,8 @@ impl Comparison {
         let metrics = self.metrics(true);
         let sentence = |group: &Group| {
             let has_seeds = first.runs.len() > 1 && group.runs.len() > 1;
-            let clauses = Vec::from_iter(metrics.iter().filter_map(|metric| clause(metric, first, group)));
+            let clauses = metrics.iter().filter_map(|metric| clause(metric, first, group));
+            let clauses = Vec::from_iter(violations(first, group).into_iter().chain(clauses));
             let clauses = clauses.join(", ");
             let result = match (clauses.is_empty(), has_seeds) {
                 _ if !first.is_conclusive() || !group.is_conclusive() => "inconclusive".to_owned(),
@@ -50,6 +51,16 @@ impl Comparison {
         counts.dedup();
         list(counts.into_iter().map(|runs| count(runs, "seed")))
     }
+}
+
+/// The properties that only one of two groups violates, a clause for each group that has such.
+pub(super) fn violations(first: &Group, group: &Group) -> Vec<String> {
+    let only = |(own, other): (&Group, &Group)| {
+        let shared = other.broken();
+        let names = Vec::from_iter(own.broken().into_keys().filter(|name| !shared.contains_key(name)));
+        (!names.is_empty()).then(|| format!("only {} violates {}", own.label, list(names)))
+    };
+    [(group, first), (first, group)].into_iter().filter_map(only).collect()
 }
 
 /// How a figure differs between two groups, if it does.

@@ -20,12 +20,12 @@ impl Doubt {
         let lacks_its_end = !knows_its_end && data.is_simulated() && data.run.healed_s.is_none();
         let inferred = (lacks_its_end && !verdict.violations.is_empty()).then_some(data.run.end_s);
         let end_s = answer.cut_short_s.or(inferred);
-        let panic = verdict.violations.iter().find(|violation| violation.property == "panic");
-        let why = match (&verdict.limit, panic, end_s, verdict.violations.first()) {
+        let crash = verdict.violations.iter().find(|violation| ["panic", "program"].contains(&&*violation.property));
+        let why = match (&verdict.limit, crash, end_s, verdict.violations.first()) {
             (Some(limit), ..) => {
                 return Some(Doubt { is_cut_short: end_s.is_some() || answer.figures.is_none(), why: limit.clone() });
             }
-            (_, Some(panic), ..) => format!("the run crashed: {}", panic.detail),
+            (_, Some(crash), ..) => format!("the run ended early: {}", crash.detail),
             (_, _, Some(end_s), Some(first)) => {
                 format!("a violation of {} ended the run at {end_s:.1} s", first.property)
             }

@@ -1,6 +1,6 @@
 //! The result of a sweep: one figure as a line over the values of the knob.
 
-use super::conclusion::clause;
+use super::conclusion::{clause, violations};
 use super::metrics::{Metric, Unit};
 use super::{Comparison, Group};
 use crate::series::UNAVAILABLE_AFTER_S;
@@ -69,7 +69,8 @@ impl Comparison {
         let groups = Vec::from_iter(self.groups.iter().filter(|group| group.is_conclusive()));
         groups.get(1)?;
         let responding = self.metrics(true).into_iter().filter(|metric| self.responds(metric));
-        let names = Vec::from_iter(responding.map(|metric| metric.name));
+        let has_violations = groups.iter().any(|group| !violations(groups[0], group).is_empty());
+        let names = Vec::from_iter(responding.map(|metric| metric.name).chain(has_violations.then_some("violations")));
         let sentence = match (names.len(), groups.iter().all(|group| group.runs.len() > 1)) {
             (0, true) => "nothing differs beyond chance".to_owned(),
             (0, false) => "no key figure differs by a tenth; one seed says little about others".to_owned(),

@@ -41,7 +41,8 @@ impl Comparison {
     /// If a run cannot be read.
     pub fn of_runs(folders: &[PathBuf]) -> Result<Comparison, ReportError> {
         let world = |path: &Path| {
-            std::fs::read_to_string(path.join("world.txt")).map_or("sim".to_owned(), |name| name.trim().to_owned())
+            std::fs::read_to_string(path.join("world.txt"))
+                .map_or("sim".to_owned(), |name| name.trim().replace('\n', " "))
         };
         let runs =
             Vec::from_iter(folders.iter().flat_map(|given| runs_in(given).into_iter().map(move |run| (given, run))));

@@ -403,14 +403,7 @@ pub(crate) struct SweepArgs {
     #[arg(long, value_name = "KEY", requires = "values", help_heading = "Selection")]
     pub(crate) knob: Option<String>,
     /// Its values, such as 3s,6s,9s; for several keys, lists such as [3,2],[5,3] [default: those of the file's [sweep]]
-    #[arg(
-        long,
-        value_name = "A,B",
-        requires = "paths",
-        conflicts_with = "clients",
-        allow_hyphen_values = true,
-        help_heading = "Selection"
-    )]
+    #[arg(long, value_name = "A,B", requires = "paths", allow_hyphen_values = true, help_heading = "Selection")]
     pub(crate) values: Vec<String>,
     /// These seeds for each value, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
@@ -430,7 +423,7 @@ pub(crate) struct SweepArgs {
     pub(crate) output: OutputArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
-    /// Compare client libraries, as `run --client` names them; repeat it for each. The files must have no [sweep]
+    /// Compare client libraries, as `run --client` names them; repeat it for each. The files must have no [sweep]. With --values, one library runs them all
     #[arg(long = "client", value_name = "NAME", requires = "paths", help_heading = "World")]
     pub(crate) clients: Vec<tribunal_language::internal::Client>,
 }

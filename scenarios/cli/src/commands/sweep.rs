@@ -96,17 +96,28 @@ fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
             scenario.sweep = Some(sweep_values::sweep(&source, knob, &args.values)?);
         }
         if !clients.is_empty() {
-            let point = |client: &Client| {
-                let mut point = scenario.clone();
+            let source_with = |mut point: Scenario, client: &Client| {
                 Workload::use_client(&mut point.workloads, client);
-                SweepPoint { value: client.to_string(), source: Source::new(&*scenario.path, point.to_toml()) }
+                Source::new(&*point.path, point.to_toml())
             };
-            let sweep = Sweep { knob: "client".to_owned(), points: clients.iter().map(point).collect() };
-            if scenario.sweep.replace(sweep).is_some() {
-                return Err(select::Wrong::Usage(format!(
-                    "{}: remove its [sweep], or leave out --client",
-                    scenario.path
-                )));
+            let usage = |why: &str| Err(select::Wrong::Usage(format!("{}: {why}", source.name())));
+            match (&mut scenario.sweep, &clients[..]) {
+                (None, _) => {
+                    let point = |client: &Client| SweepPoint {
+                        value: client.to_string(),
+                        source: source_with(scenario.clone(), client),
+                    };
+                    let points = clients.iter().map(point).collect();
+                    scenario.sweep = Some(Sweep { knob: "client".to_owned(), points });
+                }
+                (Some(_), _) if args.values.is_empty() => return usage("remove its [sweep], or leave out --client"),
+                (Some(sweep), [client]) => {
+                    for point in &mut sweep.points {
+                        let own = Scenario::parse(point.source.clone()).map_err(files::LoadError::from)?;
+                        point.source = source_with(own, client);
+                    }
+                }
+                (Some(_), _) => return usage("a sweep varies one thing: with --values, give only one --client"),
             }
             // As in `run`: a scenario's own seeds are meant for the simulator's speed.
             scenario.seeds = Seeds { end: scenario.seeds.start + 1, ..scenario.seeds };

@@ -86,9 +86,11 @@ fn a_run_that_a_limit_has_cut_short_has_no_figures() {
 #[test]
 fn a_run_that_a_violation_or_until_has_ended_makes_a_comparison_inconclusive() {
     let folder = scratch("compared-cut");
-    let name = "writes-below-min-insync-are-refused";
-    words(&folder, &format!("run {name} --seed 0 --no-report --out whole"));
-    words(&folder, &format!("run {name} --bug KAFKA-15583 --fail-fast --no-report --out violated"));
+    fs::write(folder.join("whole.toml"), SLOW).unwrap();
+    fs::write(folder.join("violated.toml"), SLOW.replace("session_timeout = \"5s\"", "latency = \"60s\"")).unwrap();
+    for side in ["whole", "violated"] {
+        words(&folder, &format!("run {side}.toml --seed 0 --no-report --out {side}"));
+    }
     words(&folder, "replay whole/latest --until 1s --out stopped");
     for (side, why) in [("violated", "a violation of "), ("stopped", "the run was stopped at 1.0 s")] {
         let done = words(&folder, &format!("report --compare whole/latest {side}/latest --message-format json"));
@@ -99,6 +101,16 @@ fn a_run_that_a_violation_or_until_has_ended_makes_a_comparison_inconclusive() {
         let outages = [0, 1].map(|side| written["groups"][side]["figures"]["outage_s"].is_object());
         assert_eq!(outages, [true, false], "{written}");
     }
+}
+
+#[test]
+fn a_violation_on_one_side_is_in_the_conclusion() {
+    let folder = scratch("compared-violation");
+    fs::write(folder.join("slow.toml"), SLOW).unwrap();
+    fs::write(folder.join("s.toml"), SLOW.replace("slow", "strict") + "expect = { longest_outage = '1s' }").unwrap();
+    let done = words(&folder, "compare slow.toml s.toml --seed 0");
+    assert!(out(&done).starts_with("strict against slow: only strict violates outage-objective"), "{}", out(&done));
+    assert_eq!(done.status.code(), Some(0), "the run has reached its end");
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl SweepRequest {
             notes[point].1.extend(run.notes.iter().filter(|note| !known.contains(&kind_of_note(note))).cloned());
             outcome.summary.count(run.verdict);
             if run.verdict == Verdict::Violated {
-                let what: Vec<&str> = run.violations.iter().map(|violation| violation.property.name()).collect();
+                let what: Vec<&str> = run.violations.iter().map(|violation| violation.name()).collect();
                 outcome.violated.push((sweep.points[point].value.clone(), seed, what.join(", ")));
             }
             outcome.comparison.groups[point].merge(group);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_language::internal::{Producer, Workload};
-use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait, WaitLog};
+use tribunal_model::{Account, Deliveries, ProgramProperty, Promises, Property, SendCounts, Wait, WaitLog};
 use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
 use super::Run;
@@ -147,7 +147,10 @@ impl<'p> Run<'p> {
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
         answer.figures = figures;
         let has_begun = self.looks.next_look.is_some();
-        let is_stopped = self.kernel.stop().is_some() && !self.ending.audited;
+        let has_failed = self.served.results.violations().any(|(property, _)| property == ProgramProperty::Program);
+        // Only a run with a program may end without its final reads.
+        let is_stopped =
+            has_failed || !self.ending.audited && (self.kernel.stop().is_some() || self.serving().is_none());
         answer.cut_short_s = (!has_begun || is_stopped || self.is_cut_short())
             .then(|| if has_begun { seconds(self.kernel.now(), self.zero) } else { 0.0 });
         Some(answer)

@@ -121,7 +121,7 @@ impl Run {
         let RunOutcome { seed, limit, violations, .. } = &self.outcome;
         let has_crashed = violations.iter().any(|one| one.property == Property::Panic);
         let first = violations.first().filter(|_| has_crashed || self.answer.cut_short_s.is_some());
-        let violation = first.map(|first| format!("a violation of {} has cut the run short", first.property.name()));
+        let violation = first.map(|first| format!("a violation of {} has cut the run short", first.name()));
         Some(format!("seed {seed:#x}: {}", limit.clone().or(violation)?))
     }
 
