@@ -2,7 +2,9 @@
 
 mod charts;
 mod conclusion;
+mod doubts;
 mod figures;
+mod line;
 mod metrics;
 mod page;
 mod settings;
@@ -39,7 +41,8 @@ impl Comparison {
     /// If a run cannot be read.
     pub fn of_runs(folders: &[PathBuf]) -> Result<Comparison, ReportError> {
         let world = |path: &Path| {
-            std::fs::read_to_string(path.join("world.txt")).map_or("sim".to_owned(), |name| name.trim().to_owned())
+            std::fs::read_to_string(path.join("world.txt"))
+                .map_or("sim".to_owned(), |name| name.trim().replace('\n', " "))
         };
         let runs =
             Vec::from_iter(folders.iter().flat_map(|given| runs_in(given).into_iter().map(move |run| (given, run))));
@@ -89,6 +92,11 @@ impl Comparison {
     /// If a file cannot be written.
     pub fn write(&self, folder: &Path, options: ReportOptions) -> Result<PathBuf, ReportError> {
         let drawn = self.charts();
+        // An earlier comparison in this folder may have had figures that this one has not observed.
+        let ids = metrics::METRICS.iter().map(|metric| metric.id).chain(charts::OF_ALL_GROUPS);
+        for name in ids.flat_map(|id| ["svg", "png"].map(|ending| format!("{id}.{ending}"))) {
+            drop(std::fs::remove_file(folder.join("charts").join(name)));
+        }
         write_overlaid(&drawn.panels, (&drawn.scene, &drawn.overlay), &folder.join("charts"), options.png)?;
         self.write_csv(&folder.join("compare.csv"))?;
         let page = folder.join("compare.html");

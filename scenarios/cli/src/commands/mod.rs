@@ -55,6 +55,7 @@ mod shrink;
 mod slurm;
 mod spellings;
 mod sweep;
+mod sweep_values;
 mod terminal;
 mod tolerance;
 mod until;

@@ -86,11 +86,12 @@ impl SweepRequest {
             notes[point].1.extend(run.notes.iter().filter(|note| !known.contains(&kind_of_note(note))).cloned());
             outcome.summary.count(run.verdict);
             if run.verdict == Verdict::Violated {
-                let what: Vec<&str> = run.violations.iter().map(|violation| violation.property.name()).collect();
+                let what: Vec<&str> = run.violations.iter().map(|violation| violation.name()).collect();
                 outcome.violated.push((sweep.points[point].value.clone(), seed, what.join(", ")));
             }
             outcome.comparison.groups[point].merge(group);
         }
+        outcome.comparison.groups.iter_mut().for_each(|group| group.expect_runs(seeds.len()));
         Ok((outcome, merged_notes(&notes)))
     }
 

@@ -5,14 +5,14 @@ use tribunal_common::{TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::internal::{Action, Plan};
 use tribunal_model::libraries::error_name;
-use tribunal_model::{History, Names, Op, OpKind};
+use tribunal_model::{History, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder};
 
 use crate::faults::fault_log::Happened;
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Line<'a> {
     time_s: f64,
     client: &'a str,
@@ -39,6 +39,12 @@ struct Line<'a> {
     truncated: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transaction: Option<u64>,
+    /// When its wait began, if that was before `time_s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due_s: Option<f64>,
+    /// When the client stopped, if this send had no outcome by then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    abandoned_s: Option<f64>,
 }
 
 /// Simulated seconds since the workload's zero; negative in the warm-up.
@@ -82,7 +88,7 @@ pub(super) fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (Strin
 
 pub(crate) fn write_history(
     mut lines: tribunal_reports::JsonLines,
-    history: &History,
+    (history, waits): (&History, &WaitLog),
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
@@ -92,7 +98,21 @@ pub(crate) fn write_history(
     let text = |value| history.values().get(value).map(|bytes| masked(String::from_utf8_lossy(bytes).into_owned()));
     let mut topics: SortedMap<String, Vec<Uuid>> = SortedMap::new();
     let mut partition_of: SortedMap<(NodeId, u64), String> = SortedMap::new();
+    let mut others = waits.others.iter().peekable();
+    let push_other = |lines: &mut tribunal_reports::JsonLines, wait: &OtherWait| {
+        lines.push(&Line {
+            time_s: seconds(wait.until, zero),
+            client: &names.of_node(wait.node),
+            event: if wait.is_commit { "slow-commit" } else { "unsent" },
+            partition: names.of_partition(wait.partition),
+            due_s: Some(seconds(wait.since, zero)),
+            ..Line::default()
+        })
+    };
     for Op { at, node, kind } in history.ops() {
+        while let Some(wait) = others.next_if(|wait| wait.until < *at) {
+            push_other(&mut lines, wait)?;
+        }
         let client = clients.entry(*node).or_insert_with(|| names.of_node(*node)).as_str();
         let place = match *kind {
             OpKind::Acknowledged { partition, .. }
@@ -106,22 +126,15 @@ pub(crate) fn write_history(
         let mut line = Line {
             time_s: seconds(*at, zero),
             client,
-            event: "",
             partition: place.map_or_else(String::new, |id| names.of_partition(id)),
             deleted_before: place.and_then(|id| deleted_before(&mut topics, names, id)),
-            record: None,
-            offset: None,
-            timestamp_ms: None,
-            key: None,
-            value: None,
-            error: None,
-            definite: None,
-            truncated: None,
-            transaction: None,
+            ..Line::default()
         };
         match *kind {
             OpKind::Send { id, key, value, .. } => {
                 line.event = "send";
+                [line.due_s, line.abandoned_s] = [&waits.due, &waits.abandoned]
+                    .map(|times| times.get(&(*node, id, *at)).map(|time| seconds(*time, zero)));
                 partition_of.insert((*node, id), line.partition.clone());
                 (line.record, line.key, line.value) = (Some(id), text(key), text(value));
             }
@@ -167,6 +180,7 @@ pub(crate) fn write_history(
         }
         lines.push(&line)?;
     }
+    others.try_for_each(|wait| push_other(&mut lines, wait))?;
     lines.finish()
 }
 
@@ -180,16 +194,19 @@ fn deleted_before(topics: &mut SortedMap<String, Vec<Uuid>>, names: &Names, id: 
     (before > 0).then_some(before)
 }
 
-/// Writes a row for each send, with its outcome, and a row for each run of consecutive records that a poll returned.
+/// Writes a row for each send and each wait that counts like one, from its due time to its outcome, and a row for each run of
+/// consecutive records that a poll returned.
 pub(crate) fn write_operations(
     folder: &RunFolder,
-    history: &History,
+    (history, waits): (&History, &WaitLog),
     ends: &SortedMap<NodeId, Time>,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
     let mut table = folder.operations()?;
-    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)> = SortedMap::new();
+    // The due time and the partition of each send without an outcome, and when its client stopped waiting for one.
+    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition, Option<Time>)> = SortedMap::new();
+    let mut unanswered = Vec::new();
     let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
         let (topic, partition) = topic_and_partition(names, id);
         // Records that the client rejected have no partition.
@@ -214,12 +231,13 @@ pub(crate) fn write_operations(
         row.outcome = outcome.to_owned();
         row
     };
+    let mut outcomes: SortedMap<(NodeId, Time), TransactionOutcome> = SortedMap::new();
     let mut poll: Option<(OperationRow, (NodeId, Time, TopicIdPartition))> = None;
     for Op { at, node, kind } in history.ops() {
         if let OpKind::Polled { partition, offset, .. } = *kind {
             let key = (*node, *at, history.partition(partition));
             match &mut poll {
-                Some((row, of)) if *of == key => row.records += 1,
+                Some((row, of)) if *of == key && row.offset == Some(offset - row.records as i64) => row.records += 1,
                 open => {
                     let mut next = completed(row(*node, "poll", *at, key.2), *at, *at, "ok");
                     next.offset = Some(offset);
@@ -232,24 +250,30 @@ pub(crate) fn write_operations(
         }
         match *kind {
             OpKind::Send { id, partition, .. } => {
-                sends.insert((*node, id), (*at, history.partition(partition)));
+                let (key, partition) = ((*node, id, *at), history.partition(partition));
+                let from = waits.due.get(&key).copied().unwrap_or(*at);
+                let earlier = sends.insert((*node, id), (from, partition, waits.abandoned.get(&key).copied()));
+                unanswered.extend(earlier.map(|send| (*node, send)));
             }
+            OpKind::TransactionEnded { outcome, .. } => _ = outcomes.insert((*node, *at), outcome),
             OpKind::Acknowledged { id, offset, .. } => {
-                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                if let Some((from, partition, _)) = sends.remove(&(*node, id)) {
                     let mut row = completed(row(*node, "send", from, partition), from, *at, "ok");
                     row.offset = (offset >= 0).then_some(offset);
                     table.push(&row)?;
                 }
             }
             OpKind::Failed { id, error, definite } => {
-                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                if let Some((from, partition, abandoned)) = sends.remove(&(*node, id)) {
                     let outcome = if definite { "fail" } else { "info" };
-                    let mut row = completed(row(*node, "send", from, partition), from, *at, outcome);
+                    let mut row =
+                        completed(row(*node, "send", from, partition), from, abandoned.unwrap_or(*at), outcome);
                     row.error = error_name(error).to_owned();
                     table.push(&row)?;
                 }
             }
             OpKind::Assigned { partition, offset } => {
+                poll.take().iter().try_for_each(|(earlier, _)| table.push(earlier))?;
                 let mut row = completed(row(*node, "assign", *at, history.partition(partition)), *at, *at, "ok");
                 row.offset = Some(offset);
                 table.push(&row)?;
@@ -260,10 +284,20 @@ pub(crate) fn write_operations(
     if let Some((row, _)) = poll {
         table.push(&row)?;
     }
+    for &OtherWait { node, is_commit, partition, since, until, .. } in &waits.others {
+        let (operation, outcome) = match outcomes.range((node, since)..=(node, until)).next_back() {
+            _ if !is_commit => ("unsent", "fail"),
+            Some((_, TransactionOutcome::Committed)) => ("slow-commit", "ok"),
+            Some((_, TransactionOutcome::Aborted)) => ("slow-commit", "fail"),
+            None => ("slow-commit", "info"),
+        };
+        table.push(&completed(row(node, operation, since, partition), since, until, outcome))?;
+    }
     // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
-    for ((node, _), (from, partition)) in sends {
+    unanswered.extend(sends.into_iter().map(|((node, _), send)| (node, send)));
+    for (node, (from, partition, abandoned)) in unanswered {
         let open = row(node, "send", from, partition);
-        table.push(&match ends.get(&node) {
+        table.push(&match abandoned.as_ref().or(ends.get(&node)) {
             Some(end) => completed(open, from, *end, "info"),
             None => open,
         })?;
