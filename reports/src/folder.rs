@@ -35,7 +35,7 @@ impl PartialEq for RunFolder {
 impl Eq for RunFolder {}
 
 /// The files of a run's own record. A repeated run removes them first.
-const FILES: [&str; 22] = [
+const FILES: [&str; 23] = [
     "answer.json",
     "steps.json",
     "cluster.jsonl",
