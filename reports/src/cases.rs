@@ -1,5 +1,6 @@
 //! Test cases in the formats of CI systems: JUnit XML, GitHub annotations and a GitHub step summary.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -46,6 +47,20 @@ impl Suite {
         self.cases.iter().filter_map(|case| Some((case.name.as_str(), case.failure.as_ref()?)))
     }
 
+    /// The names of the cases, with a number after each repetition: CI systems show only one case of a name.
+    fn distinct_names(&self) -> Vec<String> {
+        let plain = |case: &Case| crate::text::xml_characters(&crate::text::printable(&case.name));
+        let (mut taken, mut seen) = (BTreeSet::from_iter(self.cases.iter().map(plain)), BTreeSet::new());
+        let distinct = |name: String| match seen.insert(name.clone()) {
+            true => name,
+            false => (2..usize::MAX)
+                .map(|nth| format!("{name} ({nth})"))
+                .find(|own| taken.insert(own.clone()))
+                .unwrap_or(name),
+        };
+        self.cases.iter().map(plain).map(distinct).collect()
+    }
+
     /// JUnit XML.
     ///
     /// # Errors
@@ -61,7 +76,7 @@ impl Suite {
     pub fn junit_with(&self, outputs: &[String]) -> Result<String, String> {
         let mut outputs = outputs.iter();
         let mut suite = TestSuite::new(self.name);
-        for Case { name, time, failure } in &self.cases {
+        for (Case { time, failure, .. }, name) in self.cases.iter().zip(self.distinct_names()) {
             let status = failure.as_ref().map_or_else(TestCaseStatus::success, |failure| {
                 let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
                 status.set_message(&failure.message).set_type(&failure.kind).set_description(&failure.body);

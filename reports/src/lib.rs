@@ -24,6 +24,7 @@
 //! | masking secrets | `secrets.rs` |
 //! | the causes of a violation | `causal/graph.rs`, `causal/story.rs`, `page/cycle.rs` |
 //! | several runs side by side; the record of a hunt | `compare/mod.rs`, `hunt.rs` |
+//! | the table of a whole command; JUnit and GitHub | `overview.rs`, `page/overview.rs`, `cases.rs` |
 //! | Perfetto, ShiViz, Jepsen, JSON lines | `export` |
 //!
 //! The crate knows the formats of the files. It does not know how a run works.
@@ -49,6 +50,8 @@ pub mod machine;
 mod observations;
 pub mod operations;
 mod output;
+#[doc(hidden)]
+pub mod overview;
 pub mod page;
 pub mod program_hunt;
 mod properties;

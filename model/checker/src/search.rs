@@ -72,6 +72,19 @@ pub struct Found {
     pub estimate: Option<Estimate>,
 }
 
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Ends every search of this process, as its time limit would.
+#[doc(hidden)]
+pub fn interrupt_searches() {
+    IS_INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
+/// Whether a search that `began` then must end.
+pub(crate) fn is_out_of_time(began: Instant, time: Option<Duration>) -> bool {
+    IS_INTERRUPTED.load(Ordering::Relaxed) || time.is_some_and(|time| began.elapsed() > time)
+}
+
 /// The time for the estimate.
 const GUESS: Duration = Duration::from_secs(3);
 
@@ -176,7 +189,8 @@ impl World {
     /// Searches the states.
     pub fn search(self: &Arc<World>, search: Search) -> Found {
         let (found, seen) = self.search_and_sample(search);
-        let estimate = matches!(found.stopped, Stopped::Limit).then(|| self.estimate_beyond(&seen, GUESS));
+        let estimates = matches!(found.stopped, Stopped::Limit) && !IS_INTERRUPTED.load(Ordering::Relaxed);
+        let estimate = estimates.then(|| self.estimate_beyond(&seen, GUESS));
         Found { estimate, ..found }
     }
 
@@ -222,7 +236,7 @@ impl World {
         // stateright does not check its time limit with one thread.
         while !checker.is_done() {
             std::thread::sleep(Duration::from_millis(5));
-            if search.time.is_some_and(|time| began.elapsed() > time) {
+            if is_out_of_time(began, search.time) {
                 out_of_time = true;
                 stop.store(true, Ordering::Relaxed);
             }

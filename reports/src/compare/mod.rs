@@ -82,6 +82,14 @@ impl Comparison {
         Comparison { title, groups, ..Comparison::default() }
     }
 
+    /// Says under the title that an interruption has left only some of the runs.
+    #[doc(hidden)]
+    pub fn note_interruption(&mut self, done: u64, requested: u64) {
+        let note =
+            format!("Interrupted after {} of {}.", crate::thousands(done), crate::words::count(requested, "run"));
+        self.about = [&note[..], &self.about].join(" ").trim_end().to_owned();
+    }
+
     /// Writes `compare.html`, `compare.csv` and a picture of each chart into a folder, which it creates. Returns the
     /// path of the page.
     ///

@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use super::html::paragraphs;
 use super::{Section, escaped, page_of_charts};
 use crate::ReportError;
 use crate::RunFolder;
 use crate::charts::thumbnail;
 use crate::data::Data;
+use crate::overview::Overview;
 use crate::series::Latency;
 
 /// Collects the rows of a drill. It takes plain text, and paths relative to the page.
@@ -14,6 +16,7 @@ use crate::series::Latency;
 pub struct DrillPage<'p> {
     folder: &'p Path,
     columns: &'p [&'p str],
+    topics: String,
     rows: String,
     risks: String,
     unranked: Vec<String>,
@@ -28,6 +31,7 @@ impl<'p> DrillPage<'p> {
         DrillPage {
             folder,
             columns,
+            topics: String::new(),
             rows: String::new(),
             risks: String::new(),
             unranked: Vec::new(),
@@ -35,6 +39,11 @@ impl<'p> DrillPage<'p> {
             remarks: String::new(),
             has_warning: false,
         }
+    }
+
+    /// Opens the page with the harms of each topic.
+    pub fn topics(&mut self, overview: &Overview) {
+        self.topics = overview.table(self.folder);
     }
 
     /// Adds a risk after the graver ones. Each line has a label.
@@ -131,7 +140,10 @@ impl<'p> DrillPage<'p> {
             columns.collect::<String>(),
             self.rows
         );
-        let mut sections = vec![Section { id: "failures", title: "Failures", body: table }];
+        let mut sections = vec![
+            Section { id: "topics", title: "Topics", body: self.topics },
+            Section { id: "failures", title: "Failures", body: table },
+        ];
         if !self.risks.is_empty() || !self.unranked.is_empty() {
             let body = format!("<ol>{}</ol>{}", self.risks, paragraphs(&self.unranked));
             sections.push(Section { id: "risks", title: "Risks", body });
@@ -158,8 +170,4 @@ fn labelled(title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) -> S
         escaped(title),
         String::from_iter(lines.chain(links))
     )
-}
-
-fn paragraphs(lines: &[String]) -> String {
-    lines.iter().map(|line| format!("<p class=\"text\">{}</p>", escaped(line))).collect()
 }

@@ -1,6 +1,7 @@
 //! Pieces of HTML. Every text goes through [`escaped`].
 
 use std::fmt::Write as _;
+use std::path::Path;
 
 /// Escapes a text for an element or an attribute.
 pub(crate) fn escaped(text: &str) -> String {
@@ -15,6 +16,27 @@ pub(crate) fn escaped(text: &str) -> String {
         }
     }
     out
+}
+
+/// The escaped address of a file for a page in `folder`. `None` unless the file is in or below that folder.
+pub(crate) fn href(file: &Path, folder: &Path) -> Option<String> {
+    let (file, folder) = (file.canonicalize().ok()?, folder.canonicalize().ok()?);
+    let path = file.strip_prefix(folder).ok()?.to_str()?.replace('%', "%25").replace('#', "%23").replace('?', "%3F");
+    Some(format!("./{}", escaped(&path)))
+}
+
+/// The `nth` command of a page, with a button that copies it.
+pub(crate) fn command(nth: usize, text: &str) -> String {
+    format!(
+        "<div class=\"replay\"><code id=\"replay-{nth}\">{}</code>\
+         <button class=\"copy\" type=\"button\" data-of=\"replay-{nth}\">copy</button></div>",
+        escaped(text)
+    )
+}
+
+/// A paragraph for each line.
+pub(crate) fn paragraphs(lines: &[String]) -> String {
+    lines.iter().map(|line| format!("<p class=\"text\">{}</p>", escaped(line))).collect()
 }
 
 /// Serializes a value as JSON that is safe in a script element.

@@ -5,8 +5,8 @@ mod seeds;
 
 use std::path::{Path, PathBuf};
 
-pub use self::seeds::{hunt_file, write_hunt_page};
-use super::html::{escaped, table};
+pub use self::seeds::{hunt_file, write_hunt_page, write_interrupted_hunt_page};
+use super::html::{command, escaped, href, table};
 use super::{Section, page_of_charts};
 use crate::ReportError;
 use crate::charts::Panel;
@@ -91,21 +91,18 @@ impl HuntPage<'_> {
 }
 
 fn link(report: &Path, page: &Path) -> Option<String> {
-    let (report, folder) = (report.canonicalize().ok()?, page.with_file_name(".").canonicalize().ok()?);
-    let path = report.strip_prefix(folder).ok()?.to_str()?.replace('%', "%25").replace('#', "%23").replace('?', "%3F");
-    Some(format!("<p><a href=\"./{}\">Report of this run</a></p>", escaped(&path)))
+    Some(format!("<p><a href=\"{}\">Report of this run</a></p>", href(report, &page.with_file_name("."))?))
 }
 
 fn finding(n: usize, found: &ShownFinding<'_>, page: &Path) -> String {
     format!(
         "<div class=\"violation\"><p><strong>{}</strong></p>{}<p class=\"hint\">Signature <code>{}</code>, {}</p>\
-         <div class=\"replay\"><code id=\"replay-{n}\">{}</code>\
-         <button class=\"copy\" type=\"button\" data-of=\"replay-{n}\">copy</button></div>{}{}</div>",
+         {}{}{}</div>",
         escaped(&found.harm),
         found.steps,
         escaped(found.signature),
         found.frequency,
-        escaped(found.replay),
+        command(n, found.replay),
         found.report.as_ref().and_then(|report| link(report, page)).unwrap_or_default(),
         found.details,
     )

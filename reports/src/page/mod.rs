@@ -8,6 +8,7 @@ mod drill;
 mod html;
 mod hunt;
 mod output;
+mod overview;
 mod run;
 mod sequence;
 mod spacetime;
@@ -20,6 +21,8 @@ use serde::Serialize;
 pub use drill::DrillPage;
 pub use html::thousands;
 pub(crate) use html::{escaped, table};
+#[doc(hidden)]
+pub use hunt::write_interrupted_hunt_page;
 pub use hunt::{hunt_file, write_hunt_page};
 pub(crate) use run::answered_page;
 pub use run::run_page;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tribunal_contract::StableSort;
 use tribunal_hunt::internal::reduce_fully;
-use tribunal_world::internal::RunError;
+use tribunal_world::internal::{RunError, unless_interrupted};
 
 use crate::changes::{Edit, Set};
 use crate::failures::{self, Failure, Kind, Target};
@@ -65,8 +65,15 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) 
     for (number, &(at, harm)) in (1..).zip(&open) {
         runner.begin(format!("finding the cause of harm {number} of {}", open.len()));
         let (row, kind) = (&rows[at], rows[at].failure.kind);
-        let (causes, sound) = causes(runner, row, harm, known)?;
+        let found = unless_interrupted(causes(runner, row, harm, known))?;
         let row = &mut rows[at];
+        let Some((causes, sound)) = found else {
+            // Only further runs could tell the other harms from chance.
+            let runs = Some(row.with(harm)).filter(|_| harm.is_stop() || !harm.is_relative(kind)).unwrap_or_default();
+            let what = runs.worst_in(harm).and_then(|run| harm.shown(kind, run, &row.sound));
+            row.unexplained.extend(what.map(|what| (harm, what)));
+            continue;
+        };
         row.sound = sound;
         let Some(run) = row.with(harm).worst_in(harm).cloned() else { continue };
         let (what, is_alone) = (harm.shown(kind, &run, &row.sound).unwrap_or_default(), causes.len() == 1);

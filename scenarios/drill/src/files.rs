@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use tribunal_language::Seeds;
 use tribunal_reports::page::DrillPage;
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::RunError;
+use tribunal_world::internal::{GRACE, RunError, unless_interrupted, with_grace};
 
 use crate::changes::Set;
 use crate::measure::{record, save};
@@ -21,7 +21,7 @@ impl Report<'_> {
             (&self.runner, Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| row.not_run.is_none())));
         runner.each(&rows, |number, (at, row)| {
             runner.begin(format!("writing report {number} of {}", rows.len()));
-            self.write_row(*at, row)
+            with_grace(GRACE, || self.write_row(*at, row))
         })?;
         for row in &self.rows.fruitless {
             self.save(&row.failure.name, row, &Set::new())?;
@@ -49,7 +49,11 @@ impl Report<'_> {
         let leads = self.risks.iter().chain(&self.by_design).filter_map(|risk| risk.effects.first());
         let runs = leads.filter(|(own, _)| *own == at).map(|(_, effect)| &effect.run).chain([row.worst()]);
         for seed in distinct(runs.filter(|run| run.measured.run.report.is_none()).map(|run| run.seed())) {
-            record(&runner.parse(&draft, &row.failure)?, seed, runner.options.world, runner.options.out)?;
+            let scenario = runner.parse(&draft, &row.failure)?;
+            if unless_interrupted(record(&scenario, seed, runner.options.world, runner.options.out))?.is_none() {
+                // The folder has a part of the run, or that of an earlier drill.
+                RunFolder::open(&self.folder(row, seed)).into_iter().for_each(RunFolder::discard);
+            }
         }
         Ok(())
     }
@@ -83,9 +87,15 @@ impl Report<'_> {
         let (drill, columns) = (self.runner.drill, table::columns(&self.rows));
         let names = Vec::from_iter(columns.iter().map(|column| column.name));
         let mut page = DrillPage::new(self.runner.options.out, &names);
+        page.topics(&self.overview());
         for (at, row) in self.rows.all.iter().enumerate() {
             if let Some(why) = &row.not_run {
                 page.skipped(&row.failure.title, &format!("not run: {why}"));
+                continue;
+            } else if self.is_interrupted && !self.folder(row, row.worst().seed()).join("report.html").exists() {
+                let figures = columns.iter().map(|column| format!("{} {}", column.name, column.cell(&row.own)));
+                let figures = Vec::from_iter(figures.chain(self.findings(at))).join(" · ");
+                page.skipped(&row.failure.title, &format!("interrupted before its report: {figures}"));
                 continue;
             } else if !drill.is_sound() {
                 page.compare_with(columns.iter().map(|column| column.cell(&row.sound)).collect());

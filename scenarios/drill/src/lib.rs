@@ -12,7 +12,7 @@
 //! | what is clearly worse | `figures.rs`, `harm.rs` |
 //! | causes and remedies, by experiment | `experiment.rs`, `remedies.rs` |
 //! | the fewest faults that harm a topic, for `check` and for zones | `search/mod.rs` |
-//! | the result | `risks.rs`, `causes.rs`, `output.rs`, `table.rs`, `files.rs` |
+//! | the result | `risks.rs`, `causes.rs`, `output.rs`, `overview.rs`, `table.rs`, `files.rs` |
 //! | what `check`, `drill` and `compare` do with each key | `key_use/table.rs`, `key_use/mod.rs` |
 
 mod aims;
@@ -31,6 +31,7 @@ pub mod key_use;
 mod load;
 pub mod measure;
 mod output;
+mod overview;
 mod parallel;
 mod placement;
 mod probes;
@@ -52,7 +53,7 @@ mod zones;
 use std::path::Path;
 
 use tribunal_language::internal::{Diagnostics, Scenario, Seeds, Source};
-use tribunal_world::internal::{RunError, World};
+use tribunal_world::internal::{RunError, World, is_interrupted, unless_interrupted};
 
 use self::base::Base;
 pub use self::base::Origin;
@@ -181,20 +182,31 @@ impl Drill {
         let (by_design, mut risks): (Vec<_>, Vec<_>) =
             risks::ranked(self, &rows).into_iter().partition(|risk| risk.cause.is_by_design());
         let mut shorter_waits = None;
-        if options.tries_remedies {
+        if options.tries_remedies && !is_interrupted() {
             // In other worlds a run may take minutes, or lack a fault.
             let trials = Trials::new(&runner, &rows, if options.world_name == "sim" { &all } else { &self.failures });
             let count = risks.len();
             for (rank, risk) in (1..).zip(&mut risks) {
                 runner.begin(format!("trying a remedy for risk {rank} of {count}"));
-                risk.remedy = trials.of_risk(risk, rank)?;
+                risk.remedy = unless_interrupted(trials.of_risk(risk, rank))?.flatten();
             }
             if risks.is_empty() {
                 runner.begin("trying shorter timeouts".to_owned());
-                shorter_waits = trials.of_waits()?;
+                shorter_waits = unless_interrupted(trials.of_waits())?.flatten();
             }
         }
-        let not_shown = risks::not_shown(self, &all, &rows, &risks);
-        Ok(Report { runner, rows, risks, by_design, not_shown, shorter_waits, advice: None, imported: Vec::new() })
+        let is_interrupted = is_interrupted();
+        let not_shown = if is_interrupted { Vec::new() } else { risks::not_shown(self, &all, &rows, &risks) };
+        Ok(Report {
+            runner,
+            rows,
+            risks,
+            by_design,
+            not_shown,
+            shorter_waits,
+            is_interrupted,
+            advice: None,
+            imported: Vec::new(),
+        })
     }
 }

@@ -6,7 +6,7 @@ use tribunal_reports::words::{count, describe_world, duration, list, shown_note}
 use crate::harm::Harm;
 use crate::remedies::Confirmed;
 use crate::risks::{self, Risk, assumptions, distinct};
-use crate::row::{Effect, Row, Rows};
+use crate::row::{Row, Rows};
 use crate::runner::Runner;
 use crate::runs::Runs;
 use crate::table;
@@ -14,6 +14,8 @@ use crate::table;
 /// The most names and failures of a risk that the terminal lists. The page and the JSON have all.
 const IN_TERMINAL: [usize; 2] = [20, 3];
 pub(crate) const ALL: [usize; 2] = [usize::MAX; 2];
+
+const NO_CAUSE: &str = "interrupted before the cause was found";
 
 /// The stops that fail a drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -45,6 +47,7 @@ pub struct Report<'d> {
     pub(crate) by_design: Vec<Risk>,
     pub(crate) not_shown: Vec<String>,
     pub(crate) shorter_waits: Option<Confirmed>,
+    pub(crate) is_interrupted: bool,
     /// A last line for the summary.
     pub advice: Option<String>,
     /// What an import has understood, assumed and left out. These lines come before the notes.
@@ -54,7 +57,7 @@ pub struct Report<'d> {
 /// A title, and lines with a label each.
 type Paragraph = (String, Vec<(&'static str, String)>);
 
-fn first_of<'t>(items: impl IntoIterator<Item = &'t str>, most: usize, separator: &str) -> String {
+pub(crate) fn first_of<'t>(items: impl IntoIterator<Item = &'t str>, most: usize, separator: &str) -> String {
     let all = Vec::from_iter(items);
     match all.len().saturating_sub(most) {
         0 | 1 => all.join(separator),
@@ -95,19 +98,32 @@ impl Risk {
 }
 
 impl Report<'_> {
-    fn outcome_of(&self, row: &Row) -> Outcome {
-        let of_effect = |Effect { harm, is_by_design, .. }: &Effect| match (harm, self.runner.options.fail_on_stop) {
+    pub(crate) fn outcome_of_harm(&self, harm: Harm, is_by_design: bool) -> Outcome {
+        match (harm, self.runner.options.fail_on_stop) {
             (Harm::Loss | Harm::Violation | Harm::Objective, _) => Outcome::Violated,
             (_, Some(stops)) if harm.is_stop() && (stops == Stops::Any || !is_by_design) => Outcome::Violated,
             (Harm::Unknown, _) => Outcome::Inconclusive,
             _ => Outcome::Held,
-        };
-        row.effects.iter().map(of_effect).fold(Outcome::Held, Ord::max)
+        }
+    }
+
+    fn outcome_of(&self, row: &Row) -> Outcome {
+        let explained = row.effects.iter().map(|effect| self.outcome_of_harm(effect.harm, effect.is_by_design));
+        // A stop without a known cause may be by design.
+        let others =
+            row.unexplained.iter().map(|(harm, _)| self.outcome_of_harm(*harm, true).max(Outcome::Inconclusive));
+        explained.chain(others).fold(Outcome::Held, Ord::max)
     }
 
     /// That of the worst row.
     pub fn outcome(&self) -> Outcome {
-        self.rows.tried().map(|row| self.outcome_of(row)).fold(Outcome::Held, Ord::max)
+        let least = if self.is_interrupted { Outcome::Inconclusive } else { Outcome::Held };
+        self.rows.tried().map(|row| self.outcome_of(row)).fold(least, Ord::max)
+    }
+
+    /// Whether every risk has had its search for a remedy.
+    fn has_tried_remedies(&self) -> bool {
+        self.runner.options.tries_remedies && !self.is_interrupted
     }
 
     pub(crate) fn verdict(&self) -> &'static str {
@@ -130,6 +146,7 @@ impl Report<'_> {
                 .count()
         };
         let all = match self.rows.tried().count() + self.rows.fruitless.len() {
+            0 if self.is_interrupted => "0 failures".to_owned(),
             0 => "the searched faults that a sound cluster tolerates".to_owned(),
             failures => count(failures as u64, "failure"),
         };
@@ -139,6 +156,7 @@ impl Report<'_> {
         };
         let others = Harm::MEASURED.into_iter().filter(|harm| *harm != Harm::Loss && rows(*harm) > 0);
         answer.extend(others.map(|harm| format!("; {} in {}", harm.text(), rows(harm))));
+        answer.extend(self.is_interrupted.then_some("; the drill was interrupted"));
         let (cluster, topics) = (&drill.base.scenario.cluster, &drill.base.scenario.topics);
         let combined = match cluster.controllers {
             0 => String::new(),
@@ -201,7 +219,7 @@ impl Report<'_> {
                     }
                 }));
             }
-            None if self.runner.options.tries_remedies => {
+            None if self.has_tried_remedies() => {
                 lines.push(("remedy", "none found that you can apply and that removes it".to_owned()))
             }
             None => {}
@@ -218,7 +236,10 @@ impl Report<'_> {
     /// The results that are no risks.
     pub(crate) fn other_results(&self, [_, failures]: [usize; 2]) -> Vec<Paragraph> {
         let mut all = Vec::from_iter(self.not_shown.iter().map(|line| (format!("not shown: {line}"), Vec::new())));
-        for Row { failure, unconfirmed, .. } in self.rows.tried() {
+        for Row { failure, unconfirmed, unexplained, .. } in self.rows.tried() {
+            all.extend(
+                unexplained.iter().map(|(_, what)| (format!("{NO_CAUSE}: {what} ({})", failure.title), Vec::new())),
+            );
             all.extend(
                 unconfirmed
                     .iter()
@@ -252,7 +273,7 @@ impl Report<'_> {
             let topics = if has_topics { format!(" ({})", list(&risk.topics)) } else { String::new() };
             (!what.is_empty()).then(|| format!("{}{topics}: {}", what.join("; "), risk.reason()))
         });
-        lines.collect()
+        lines.chain(self.rows.all[at].unexplained.iter().map(|(_, what)| format!("{what}: {NO_CAUSE}"))).collect()
     }
 
     /// The first remedy that helps in a row, and the row's reruns with it.
@@ -299,14 +320,12 @@ impl Report<'_> {
     }
 
     /// The verdict, a line for each risk with its remedy, and what the verdict does not cover.
-    fn conclusion(&self) -> Vec<String> {
+    pub(crate) fn conclusion(&self) -> Vec<String> {
         let summary = self.summary();
         let risks = (1..).zip(&self.risks).map(|(rank, risk)| {
             let remedy = match &risk.remedy {
                 Some(remedy) => format!("; remedy: {}", remedy.steps.join(", ")),
-                None if self.runner.options.tries_remedies && !risk.effects.is_empty() => {
-                    "; no remedy found".to_owned()
-                }
+                None if self.has_tried_remedies() && !risk.effects.is_empty() => "; no remedy found".to_owned(),
                 None => String::new(),
             };
             format!("risk {rank}: {}{remedy}", risk.title())
@@ -317,7 +336,7 @@ impl Report<'_> {
         [verdict].into_iter().chain(rest.map(|line| format!("  {line}"))).collect()
     }
 
-    /// The lines of the terminal and of the step summary.
+    /// The lines of the terminal.
     pub fn lines(&self) -> Vec<String> {
         let about = vec![format!("drill of {}: {}", self.runner.drill.name(), self.summary()[1])];
         let unused = self.unused_keys();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tribunal_contract::StableSort;
 use tribunal_reports::words::count;
-use tribunal_world::internal::RunError;
+use tribunal_world::internal::{RunError, is_interrupted, unless_interrupted};
 
 use crate::aims::Partition;
 use crate::causes::Cause;
@@ -34,6 +34,8 @@ pub(crate) struct Row {
     pub(crate) effects: Vec<Effect>,
     /// What was worse in too few seeds to tell it from chance.
     pub(crate) unconfirmed: Vec<String>,
+    /// The harms whose cause is unknown because of an interruption, each with its figures. The gravest is first.
+    pub(crate) unexplained: Vec<(Harm, String)>,
 }
 
 /// One harm with one of its causes.
@@ -52,28 +54,39 @@ pub(crate) struct Effect {
 }
 
 impl Row {
+    /// After an interruption it has the runs that have ended.
     fn of(runner: &Runner<'_>, failure: &Failure) -> Result<Row, RunError> {
         let (drill, kind) = (runner.drill, failure.kind);
         let (mut own, mut sound) = (Runs::default(), Runs::default());
+        let run = |changes: &Set, seed| unless_interrupted(runner.run(changes, failure, seed)).map(Option::flatten);
         let least = if kind.seeks_loss() && !runner.is_slow { SEARCH_SEEDS } else { 1 };
         for seed in runner.seeds(least.max(runner.options.seeds.count() as usize)) {
             if !own.0.last().is_some_and(|run| ends_search(failure, run)) {
-                own.0.extend(runner.run(&Set::new(), failure, seed)?);
+                own.0.extend(run(&Set::new(), seed)?);
             }
         }
         for seed in own.seeds() {
             let is_open = |harm: &Harm| harm.is_relative(kind) && own.has(*harm, kind, &sound);
             if sound.0.is_empty() || drill.is_sound() || Harm::MEASURED.iter().any(is_open) {
-                sound.0.extend(runner.run(&drill.changes.resets(), failure, seed)?);
+                sound.0.extend(run(&drill.changes.resets(), seed)?);
             }
         }
         // Only the longer failure shows how long such a client waits.
-        if own.0.iter().any(|run| run.has_cut_wait) {
+        if own.0.iter().any(|run| run.has_cut_wait) && !is_interrupted() {
             let stretch = failure.telling_stretch(&drill.base.scenario);
             return Row::of(runner, &Failure { stretch, ..failure.clone() });
         }
-        let not_run = failure.schedule(&drill.base.scenario, drill.pace).err();
-        Ok(Row { failure: failure.clone(), not_run, own, sound, effects: Vec::new(), unconfirmed: Vec::new() })
+        let interrupted = (own.0.is_empty() && is_interrupted()).then(|| "the drill was interrupted".to_owned());
+        let not_run = failure.schedule(&drill.base.scenario, drill.pace).err().or(interrupted);
+        Ok(Row {
+            failure: failure.clone(),
+            not_run,
+            own,
+            sound,
+            effects: Vec::new(),
+            unconfirmed: Vec::new(),
+            unexplained: Vec::new(),
+        })
     }
 
     /// The user's runs that show a harm.
@@ -82,7 +95,7 @@ impl Row {
     }
 
     pub(crate) fn has(&self, harm: Harm) -> bool {
-        self.effects.iter().any(|effect| effect.harm == harm)
+        self.effects.iter().any(|effect| effect.harm == harm) || self.unexplained.iter().any(|(own, _)| *own == harm)
     }
 
     /// The run that gets a report.
@@ -110,6 +123,7 @@ impl Row {
         self.effects.retain(|own| {
             !all.iter().any(|other| other.differences == own.differences && own.harm.follows_from(other.harm))
         });
+        self.unexplained.stable_sort_by_key(|(harm, _)| Reverse(*harm));
         self.effects.stable_sort_by_key(|effect| (effect.is_by_design, Reverse(effect.harm)));
     }
 }
@@ -145,8 +159,10 @@ impl Rows {
         let (mut rows, mut causes) = (Rows { all, fruitless: Vec::new(), unrepeated: Vec::new() }, Vec::new());
         experiment::explain(runner, &mut rows.all, &mut causes)?;
         for search in searches {
-            if search.kind == Kind::ZoneSearch {
-                rows.search_zones(runner, search, &mut causes)?;
+            if is_interrupted() {
+                break;
+            } else if search.kind == Kind::ZoneSearch {
+                unless_interrupted(rows.search_zones(runner, search, &mut causes))?;
             } else if !rows.show_loss(search, &runner.drill.changes) {
                 runner.begin("searching for a loss".to_owned());
                 let mut row = Row::of(runner, search)?;
@@ -183,7 +199,9 @@ impl Rows {
         }));
         for mut row in found {
             row.effects.retain(|effect| !effect.differences.is_empty());
-            self.all.extend((row.not_run.is_some() || !row.effects.is_empty()).then_some(row));
+            self.all.extend(
+                (row.not_run.is_some() || !row.effects.is_empty() || !row.unexplained.is_empty()).then_some(row),
+            );
         }
         Ok(())
     }

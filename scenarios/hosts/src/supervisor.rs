@@ -365,8 +365,8 @@ impl ProcessControl for Supervisor {
         if self.programs.inspector.result.get().is_some() {
             return Some("the run has been inspected".to_owned());
         }
-        if tribunal_world::internal::is_cancelled() {
-            self.ending.borrow_mut().limit.get_or_insert_with(|| "the hunt has ended during this run".to_owned());
+        if let Some(why) = tribunal_world::internal::cancellation() {
+            self.ending.borrow_mut().limit.get_or_insert_with(|| why.to_owned());
         }
         let ending = self.ending.borrow();
         ending.limit.clone().or_else(|| ending.error.clone())

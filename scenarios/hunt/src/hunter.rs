@@ -11,7 +11,8 @@ use tribunal_reports::program_hunt::Outcome;
 use tribunal_reports::{HuntExcuses, RunFolder};
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{
-    EndsAt, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
+    EndsAt, GRACE, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
+    unless_interrupted, with_grace,
 };
 
 use super::budget::Generator;
@@ -67,7 +68,8 @@ pub fn hunt(
     stop: &AtomicBool,
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
-    hunt_with(true, files, options, world, stop, reporter)
+    // This thread only saves what the jobs have found, which an interruption must not lose.
+    with_grace(Duration::MAX, || hunt_with(true, files, options, world, stop, reporter))
 }
 
 /// The same. Without newer keys, the released form of each plan repeats its run.
@@ -154,9 +156,10 @@ impl<'h> Search for Hunter<'h> {
     }
 
     fn run(&self, &(seed, turn): &(u64, u64), is_void: &(dyn Fn() -> bool + Sync)) -> Option<Self::Ran> {
+        let one = || unless_interrupted(with_grace(GRACE, || self.one(seed, turn))).transpose();
         match self.world.starts_programs() && !self.world.runs_in_real_time() {
-            true => cancellable(&|| is_void() || self.is_past(ENDS_WITHIN), || self.one(seed, turn)),
-            false => Some(self.one(seed, turn)),
+            true => cancellable(&|| is_void() || self.is_past(ENDS_WITHIN), one)?,
+            false => one(),
         }
     }
 

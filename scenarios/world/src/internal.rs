@@ -13,11 +13,14 @@ pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
 pub use crate::findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
 pub use crate::findings::remedy::{Change, Place, Remedy, Setup, Shorten};
-pub use crate::run::cancel::{cancellable, is_cancelled};
+pub use crate::run::cancel::{
+    GRACE, cancellable, cancellation, interrupt, is_cancelled, is_interrupted, unless_interrupted, with_grace,
+};
 pub use crate::run::execute::{Refined, World, answer_caught, execute, probe_caught, run_caught};
 pub use crate::run::hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use crate::run::outcome::Trial;
 pub use crate::run::request::{RunRequest, Subject};
+pub use crate::run::severity::Severity;
 pub use crate::run::symptoms::{failed_check, first_words};
 pub use crate::run::tally::{counts, judge};
 pub use crate::run::{

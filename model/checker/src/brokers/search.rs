@@ -156,7 +156,7 @@ impl Searcher {
     }
 
     fn step(&mut self, path: &[Move], state: &State, next: Move, open: &mut Vec<Open>) -> ControlFlow<()> {
-        if self.found.states >= self.search.limit || self.search.time.is_some_and(|time| self.began.elapsed() > time) {
+        if self.found.states >= self.search.limit || crate::search::is_out_of_time(self.began, self.search.time) {
             return ControlFlow::Break(());
         }
         self.visit([path, &[next]].concat(), state.after(next), open)

@@ -165,7 +165,7 @@ impl Search {
         while answers.iter().any(|answer| answer.counterexample.is_none())
             && let Some(((cost, _), (before, path))) = waiting.pop_first()
         {
-            if computed >= self.limits.moves || self.limits.time.is_some_and(|time| began.elapsed() > time) {
+            if computed >= self.limits.moves || crate::search::is_out_of_time(began, self.limits.time) {
                 cut_at = Some(cost.faults);
                 break;
             }

@@ -26,6 +26,18 @@ pub fn hunt_file(path: &Path) -> Option<PathBuf> {
 /// # Errors
 /// If the record cannot be read or a file cannot be written.
 pub fn write_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf, ReportError> {
+    write(record, options, None)
+}
+
+/// The same as [`write_hunt_page`], for a hunt that has not used its seeds or its budget.
+///
+/// # Errors
+/// As for [`write_hunt_page`].
+pub fn write_interrupted_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf, ReportError> {
+    write(record, options, Some(crate::overview::INTERRUPTED))
+}
+
+fn write(record: &Path, options: ReportOptions, problem: Option<&str>) -> Result<PathBuf, ReportError> {
     let hunt = HuntRecord::read(record)?;
     let panels = panels(&hunt);
     // The shards of a hunt may share a folder.
@@ -36,7 +48,7 @@ pub fn write_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf,
     let page = HuntPage {
         subject: "Hunt",
         facts: facts(&hunt),
-        problem: None,
+        problem,
         findings: hunt.failures_in_order().into_iter().map(finding).collect(),
         coverage: &excuses.coverage(),
         warnings: &[],

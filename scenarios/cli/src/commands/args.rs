@@ -501,6 +501,20 @@ pub(crate) enum Profile {
     Ci,
 }
 
+impl Command {
+    /// The name of a command that has `--junit` and `--github`, and those flags.
+    pub(super) fn files_for_ci(&self) -> Option<(&'static str, &MachineArgs)> {
+        match self {
+            Command::Check(args) => Some(("check", &args.machines)),
+            Command::Drill(args) => Some(("drill", &args.machines)),
+            Command::Hunt(args) => Some(("hunt", &args.machines)),
+            Command::Run(args) => Some(("run", &args.machines)),
+            Command::Serve(args) => Some(("serve", &args.machines)),
+            _ => None,
+        }
+    }
+}
+
 impl RunArgs {
     pub(crate) fn options(&self) -> RunOptions {
         let ci = self.profile == Profile::Ci;

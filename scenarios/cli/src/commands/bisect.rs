@@ -11,12 +11,12 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{Client, Library};
 use tribunal_language::{Seeds, parse_seeds};
 use tribunal_reports::words::count;
-use tribunal_world::internal::{How, RunRequest, Subject, answer_caught, judge};
+use tribunal_world::internal::{How, RunRequest, Subject, answer_caught, judge, unless_interrupted};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::clients::ClientArgs;
 use super::output::print_line;
-use super::{Exit, complain, say_error, select, worlds};
+use super::{Exit, complain, interrupt, say_error, select, worlds};
 
 const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 /// The seeds after which the search goes on. Only the last release that passes gets the others, because passing is expensive.
@@ -164,11 +164,15 @@ impl Search<'_> {
             return Ok(Exit::Inconclusive);
         }
         let fails = |at: usize, tries_all| {
-            self.fails(all[at], tries_all)
-                .map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at]))))
-                .ok()
+            let tried = (!interrupt::has_come()).then(|| unless_interrupted(self.fails(all[at], tries_all)))?;
+            tried.map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at])))).ok()?
         };
-        let (Some(good), bad) = search(all.len(), fails) else {
+        let (good, bad) = search(all.len(), fails);
+        if interrupt::has_come() {
+            print_line(format!("the first release that is known to fail is {}", releases.name(all[bad])));
+            return Ok(Exit::Inconclusive);
+        }
+        let Some(good) = good else {
             print_line("no release passes: begin with an earlier one");
             return Ok(Exit::Inconclusive);
         };

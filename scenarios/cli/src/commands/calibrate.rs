@@ -17,7 +17,7 @@ use tribunal_language::internal::{
 use tribunal_reports::RunFolder;
 use tribunal_reports::operations::{Operations, Outcome};
 use tribunal_world::KernelWorld;
-use tribunal_world::internal::{How, World, counts};
+use tribunal_world::internal::{How, World, counts, run_caught};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::output::print_line;
@@ -136,7 +136,7 @@ fn with_probes(mut plan: Plan) -> Plan {
 fn operations(world: &dyn World, plan: &Plan) -> Result<Operations, Failure> {
     let scratch = tempfile::tempdir()?;
     let folder = RunFolder::create(scratch.path())?;
-    let trial = world.run(plan, &How { folder: Some(&folder), ..How::default() })?;
+    let trial = run_caught(world, plan, &How { folder: Some(&folder), ..How::default() })?;
     if let Some(broken) =
         trial.violations.iter().find(|one| world.runs_in_real_time() && counts(&plan.expect, one.property, None))
     {

@@ -1,26 +1,22 @@
 //! `--junit` and `--github`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use tribunal_contract::SortedSet;
 use tribunal_language::files::LoadError;
 use tribunal_language::text::lines;
 use tribunal_reports::cases::{Case, Failure, Suite};
+use tribunal_reports::overview::{Cell, Grade, INTERRUPTED, Overview};
 use tribunal_reports::secrets::mask_document;
-use tribunal_reports::{Answer, SeedFigures};
-use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
 
 use super::args::OutputArgs;
 use super::hunt_args::MachineArgs;
-use super::output::{line_of, one_line, print_raw};
+use super::output::{line_of, note, one_line, print_raw};
 use super::select::Wrong;
-use super::terminal::{lacking, notes, run_text};
-use super::{Exit, complain, say_error};
+use super::{Exit, complain, interrupt, say_error};
 
-/// The number of failing seeds of a scenario whose text is kept.
-const SHOWN: usize = 5;
 /// GitHub drops a larger step summary.
 const MAX_SUMMARY: u64 = 1 << 20;
 
@@ -30,7 +26,14 @@ impl MachineArgs {
         self.write_with(suite, &[], summary)
     }
 
+    /// The same, with the output of each of the first cases. An interruption is one more failed case.
     pub(super) fn write_with(&self, suite: &Suite, outputs: &[String], summary: &str) -> Result<(), String> {
+        let (mut suite, mut summary) = (suite.clone(), summary.to_owned());
+        if interrupt::has_come() {
+            suite.cases.push(Case { name: "interrupted".into(), time: None, failure: Some(interrupted(INTERRUPTED)) });
+            let after_heading = summary.find('\n').map_or(0, |end| end + 1);
+            summary.insert_str(after_heading, &format!("\n**{INTERRUPTED}**\n"));
+        }
         let wrong = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         if let Some(path) = &self.junit {
             let text = mask_document(&suite.junit_with(outputs)?).into_owned();
@@ -46,7 +49,7 @@ impl MachineArgs {
                 // Earlier commands of the step have used some of the room.
                 let append = |mut file: fs::File| {
                     let room = MAX_SUMMARY.saturating_sub(file.metadata()?.len());
-                    file.write_all(fitted(lines(&mask_document(summary)), room as usize).as_bytes())
+                    file.write_all(fitted(lines(&mask_document(&summary)), room as usize).as_bytes())
                 };
                 file.and_then(append).map_err(|error| wrong(&path, error))?;
             }
@@ -57,28 +60,22 @@ impl MachineArgs {
     /// Writes the results of a command that ends with `exit`. A failed command always has a failed case, and a file that
     /// cannot be written fails a command that would pass.
     pub(super) fn finish(&self, name: &'static str, cases: Vec<Case>, exit: Exit, output: OutputArgs) -> Exit {
-        self.finish_with(name, cases, &[], exit, output)
+        self.finish_with(Suite { name, cases }, (&[], None), exit, output)
     }
 
-    /// The same for `run`, whose cases have key figures.
-    pub(super) fn finish_runs(&self, scenarios: Vec<ScenarioCase>, exit: Exit, output: OutputArgs) -> Exit {
-        let outputs = Vec::from_iter(scenarios.iter().map(ScenarioCase::output));
-        self.finish_with("run", scenarios.into_iter().map(|scenario| scenario.case).collect(), &outputs, exit, output)
-    }
-
-    fn finish_with(
+    /// The same, with the output of each of the first cases, and with the Markdown of the command's table for the step summary.
+    pub(super) fn finish_with(
         &self,
-        name: &'static str,
-        mut cases: Vec<Case>,
-        outputs: &[String],
+        mut suite: Suite,
+        (outputs, table): (&[String], Option<String>),
         exit: Exit,
         output: OutputArgs,
     ) -> Exit {
-        if exit != Exit::AllHeld && cases.iter().all(|case| case.failure.is_none()) {
-            cases.push(case(name, exit, "The job's log has the error."));
+        if exit != Exit::AllHeld && !interrupt::has_come() && suite.cases.iter().all(|case| case.failure.is_none()) {
+            suite.cases.push(case(suite.name, exit, "The job's log has the error."));
         }
-        let suite = Suite { name, cases };
-        let Err(error) = self.write_with(&suite, outputs, &suite.step_summary_with(outputs)) else { return exit };
+        let summary = table.unwrap_or_else(|| suite.step_summary_with(outputs));
+        let Err(error) = self.write_with(&suite, outputs, &summary) else { return exit };
         say_error(error, output);
         if exit == Exit::AllHeld { Exit::Failed } else { exit }
     }
@@ -114,6 +111,11 @@ fn fitted(summary: String, room: usize) -> String {
     format!("{}{CUT}", &summary[..end])
 }
 
+/// The failure of what has no verdict because of an interruption.
+pub(super) fn interrupted(message: &str) -> Failure {
+    Failure { kind: "interrupted".into(), message: message.into(), body: message.into(), ..Failure::default() }
+}
+
 /// The case of something that printed `text` and ends with `exit`.
 pub(super) fn case(name: &str, exit: Exit, text: &str) -> Case {
     let meaning = Exit::ALL.iter().find(|(known, _)| *known == exit && exit != Exit::AllHeld);
@@ -126,107 +128,29 @@ pub(super) fn case(name: &str, exit: Exit, text: &str) -> Case {
     Case { name: name.to_owned(), time: None, failure }
 }
 
-/// The runs of a scenario's file.
-#[derive(Default)]
-pub(super) struct ScenarioCase {
-    path: String,
-    case: Case,
-    failed: usize,
-    figures: SeedFigures,
-    cautions: SortedSet<String>,
-    notes: super::seed_notes::SeedNotes,
-    warnings: String,
-}
-
-impl ScenarioCase {
-    fn fail(&mut self, failure: Failure) {
-        self.failed += 1;
-        match &mut self.case.failure {
-            Some(first) if self.failed <= SHOWN => first.body += &failure.body,
-            none @ None => *none = Some(failure),
-            _ => {}
-        }
-    }
-
-    fn output(&self) -> String {
-        self.figures
-            .lines()
-            .iter()
-            .map(|line| format!("  {line}\n"))
-            .chain([notes(self.cautions.iter().chain(&self.notes.lines())), self.warnings.clone()])
-            .collect()
+/// The verdict of a command or a row that ends with `exit`.
+pub(super) fn verdict(exit: Exit) -> Cell {
+    match exit {
+        Exit::AllHeld => Cell::new(Grade::Good, "PASS"),
+        Exit::Inconclusive => Cell::new(Grade::Doubtful, "INCONCLUSIVE"),
+        _ => Cell::new(Grade::Bad, "FAIL"),
     }
 }
 
-/// Makes a case of each scenario's runs, and passes the runs on to another reporter.
-pub(super) struct Collector<'c> {
-    pub(super) inner: Box<dyn Reporter>,
-    pub(super) cases: &'c mut Vec<ScenarioCase>,
+/// Counts the rows of each grade, the worst first: `1 failed, 2 passed`. Each grade comes with the number of things in its row.
+pub(super) fn counts(rows: impl Iterator<Item = (Grade, usize)>) -> String {
+    let mut all = BTreeMap::<Grade, usize>::new();
+    rows.for_each(|(grade, things)| *all.entry(grade).or_default() += things);
+    let words = all.into_iter().rev().map(|(grade, things)| match grade {
+        Grade::Bad => format!("{things} failed"),
+        Grade::Doubtful => format!("{things} inconclusive"),
+        Grade::Good => format!("{things} passed"),
+        _ => format!("{things} not run"),
+    });
+    Vec::from_iter(words).join(", ")
 }
 
-impl Collector<'_> {
-    fn of(&mut self, path: &str, name: &str) -> &mut ScenarioCase {
-        let place = self.cases.iter().rposition(|own| own.path == path).unwrap_or_else(|| {
-            let case = Case { name: name.to_owned(), ..Case::default() };
-            self.cases.push(ScenarioCase { path: path.to_owned(), case, ..ScenarioCase::default() });
-            self.cases.len() - 1
-        });
-        &mut self.cases[place]
-    }
-}
-
-impl Reporter for Collector<'_> {
-    fn started(&mut self, runs: u64) {
-        self.inner.started(runs);
-    }
-
-    fn run(&mut self, run: &RunOutcome) {
-        self.answered(run, &Answer::default());
-    }
-
-    fn wants_answers(&self) -> bool {
-        true
-    }
-
-    fn is_ahead_of_pages(&self) -> bool {
-        self.inner.is_ahead_of_pages()
-    }
-
-    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
-        self.inner.answered(run, answer);
-        let own = self.of(&run.path, &run.scenario);
-        *own.case.time.get_or_insert_default() += run.wall;
-        answer.figures.iter().for_each(|figures| own.figures.add(run.seed, figures));
-        own.notes.add(run);
-        own.cautions.extend(answer.cautions.iter().cloned());
-        if run.verdict != Verdict::Held {
-            let (finding, first, verdict) = (answer.findings.first(), run.violations.first(), run.verdict.name());
-            let harm = finding.map(|finding| &finding.harm).or(first.map(|first| &first.detail)).or(run.limit.as_ref());
-            own.fail(Failure {
-                kind: first.map_or(verdict, |first| first.name()).to_owned(),
-                message: format!("seed {:#x}: {}", run.seed, harm.map_or(verdict, String::as_str)),
-                body: run_text(run, answer, "FAIL"),
-                file: Some(run.scenario_path.clone()),
-                line: finding.map_or(first.and_then(|first| first.line), |finding| finding.line),
-            });
-        }
-    }
-
-    fn scenario(&mut self, scenario: &ScenarioOutcome) {
-        self.inner.scenario(scenario);
-        self.of(&scenario.path, &scenario.scenario).warnings = super::terminal::warnings(scenario).collect();
-        if !scenario.is_whole() {
-            self.of(&scenario.path, &scenario.scenario).fail(Failure {
-                kind: "not-reached".into(),
-                message: "no seed showed what `must` or `sometimes` requires".into(),
-                body: lacking(scenario, "FAIL"),
-                file: Some(scenario.path.clone()),
-                line: None,
-            });
-        }
-    }
-
-    fn finished(&mut self, summary: &Summary) {
-        self.inner.finished(summary);
-    }
+/// Writes the page of a command. Its results do not depend on that, so a failure is only a warning.
+pub(super) fn write_page(overview: &Overview, folder: &Path) -> Option<PathBuf> {
+    overview.write_page(folder).map_err(|error| note(format!("warning: the table has no page: {error}"))).ok()
 }

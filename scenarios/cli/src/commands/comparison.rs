@@ -112,7 +112,11 @@ fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<
     let (bar, mut groups) =
         (progress::bar(sweeps.iter().map(|(_, runs, _)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
     for ((sweep, _, of_keys), path) in sweeps.into_iter().zip(request.paths) {
-        let (outcome, own) = sweep.run_with_notes(request.world, &|| bar.inc(1)).map_err(|error| {
+        let ran = sweep.run_with_notes(request.world, &|| bar.inc(1));
+        if ran.is_err() && super::interrupt::has_come() && !groups.is_empty() {
+            break;
+        }
+        let (outcome, own) = ran.map_err(|error| {
             say_error(error, request.output);
             Exit::Failed
         })?;
@@ -120,7 +124,12 @@ fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<
         groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
     }
     bar.finish_and_clear();
-    Ok(Comparison::of_groups(groups))
+    let mut comparison = Comparison::of_groups(groups);
+    if super::interrupt::has_come() {
+        let done = comparison.groups.iter().map(|group| group.runs.len() as u64).sum();
+        comparison.note_interruption(done, bar.length().unwrap_or(done));
+    }
+    Ok(comparison)
 }
 
 fn settings(comparison: &Comparison) -> String {

@@ -61,7 +61,7 @@ pub(crate) struct DrillArgs {
     #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
-    machines: MachineArgs,
+    pub(super) machines: MachineArgs,
     #[command(flatten)]
     pub(super) world: WorldArgs,
 }
@@ -71,7 +71,7 @@ pub(super) fn drill(args: &DrillArgs, chosen: &Chosen<'_>) -> Exit {
         .seeds
         .or(args.seed.range)
         .unwrap_or(Seeds { start: 0, end: if chosen.brokers().is_some() { 1 } else { 3 } });
-    match prepare(args, seeds, chosen) {
+    match super::interrupt::preparing(|| prepare(args, seeds, chosen)) {
         Ok((drill, remarks)) => run(args, &drill, &remarks, seeds, chosen).unwrap_or_else(|error| {
             say_error(error, args.output);
             args.machines.finish("drill", Vec::new(), Exit::Failed, args.output)
@@ -137,8 +137,7 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
         MessageFormat::Human => print(&format!("{text}\n")),
         MessageFormat::Json => report.json(|outcome| exit(outcome) as u8).iter().for_each(json::print),
     }
-    // Markdown interprets nothing in an indented block.
-    let summary = format!("### tribunal drill\n\n    {}\n", text.replace('\n', "\n    "));
+    let summary = report.step_summary();
     let (cases, outputs): (Vec<_>, Vec<_>) = report.cases().into_iter().map(case).unzip();
     args.machines.write_with(&Suite { name: "drill", cases }, &outputs, &summary).map_err(RunError::new)?;
     Ok(exit(report.outcome()))

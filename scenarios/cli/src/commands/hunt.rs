@@ -2,7 +2,6 @@
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -14,15 +13,17 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::files::LoadError;
 use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
+use tribunal_reports::page::write_interrupted_hunt_page;
 use tribunal_reports::{ReportOptions, machine, write_hunt_page};
-use tribunal_world::internal::{Refined, RunError, World};
+use tribunal_world::internal::{Refined, RunError, World, unless_interrupted};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
 use super::hunt_task::Task;
+use super::interrupt::{self, INTERRUPTED};
 use super::output::print_line;
 use super::select::{self, Selection, Wrong};
-use super::shrink::{INTERRUPTED, catch_interrupts, explain, with_progress};
+use super::shrink::{explain, with_progress};
 use super::worlds::Chosen;
 use super::{Exit, complain, hunt_text, json, print, say_error};
 
@@ -51,7 +52,6 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         say_error(why, output);
         return Exit::Failed;
     }
-    catch_interrupts();
     let (folder, file) = places(args.how.out.as_deref());
     let refined = Refined(world);
     let world: &dyn World = if args.how.check_refinement { &refined } else { world };
@@ -91,12 +91,13 @@ fn done(
         hunted.record.write_with(&hunted.excuses, file)?;
     }
     report(&hunted.record, &hunted.excuses, &args.machines, output)?;
-    let page = (!args.how.no_report).then(|| write_hunt_page(file, ReportOptions::default())).transpose()?;
+    let write_page = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
+    let page = (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose()?;
     if output.message_format == MessageFormat::Human {
         print_line(
             page.map_or(format!("  record: {}", file.display()), |page| format!("  report: {}", page.display())),
         );
-        if let Some(next) = hunted.go_on_at.filter(|_| INTERRUPTED.load(Ordering::Relaxed)) {
+        if let Some(next) = hunted.go_on_at.filter(|_| interrupt::has_come()) {
             let spent: f64 = hunted.record.shards.values().map(|shard| shard.wall_s).sum();
             let (command, next_file) = again(args, file, next, options.seeds.end, Duration::from_secs_f64(spent));
             print_line(format!("interrupted; to continue: {command}"));
@@ -147,12 +148,12 @@ pub(super) fn report(
 fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world: &dyn World) -> Result<(), RunError> {
     let (regressions, output) = (&super::regressions::folder(args.regressions.as_deref()), args.how.output);
     for failure in &hunted.failures {
-        if INTERRUPTED.load(Ordering::Relaxed) {
+        if interrupt::has_come() {
             break;
         }
         let interrupted = OnceLock::new();
         let must_end = || {
-            INTERRUPTED.load(Ordering::Relaxed)
+            interrupt::has_come()
                 && !world.runs_in_real_time()
                 && interrupted.get_or_init(Instant::now).elapsed() > SAVES_WITHIN
         };
@@ -165,7 +166,7 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
                 world,
             )
         };
-        let Some(shrunk) = cancellable(&must_end, shrinking).transpose()? else { break };
+        let Some(shrunk) = unless_interrupted(cancellable(&must_end, shrinking).transpose())?.flatten() else { break };
         let Some((shrunk, replacements)) = shrunk else {
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);
             continue;

@@ -20,10 +20,10 @@ use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
 use super::hunt::{DEFAULT_BUDGET, fresh_seeds, places};
 use super::hunt_args::{HuntArgs, MachineArgs, MergeArgs, Part, parse_budget};
 use super::hunt_task::Task;
+use super::interrupt::{self, INTERRUPTED};
 use super::output::{one_line, print_line};
 use super::select::Wrong;
 use super::serve_args::listen_address;
-use super::shrink::INTERRUPTED;
 use super::worlds::Chosen;
 use super::{Exit, broker_settings, compose_project, json, print, say_error, serve_simulated};
 
@@ -151,7 +151,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
             Some((options_with(args, Some(source), brokers, true).map_err(unusable).ok()?.template, told))
         });
     }
-    if let Some(Err(why)) = brokers.map(Brokers::install) {
+    if let Some(Err(why)) = interrupt::preparing(|| brokers.map(Brokers::install)) {
         say_error(why, output);
         return Exit::Failed;
     }
@@ -161,8 +161,6 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         return Exit::Failed;
     }
     let _reaper = Reaper::install(false);
-    // The hunt ends its trials itself, also at a second signal, so that nothing is left behind.
-    let _ = ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed));
     let (is_human, is_simulated) = (output.message_format == MessageFormat::Human, chosen.deterministic().is_some());
     let bar = super::progress::bar(1, "faults");
     if !is_human {
@@ -215,8 +213,10 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
     };
     let began = std::time::SystemTime::now();
     let (mut record, problem) = tribunal_program_hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
-    // The next start of a task does what this one could not.
-    record.problem.take_if(|_| task.is_some() && INTERRUPTED.load(Ordering::Relaxed));
+    if interrupt::has_come() {
+        // The next start of a task does what this one could not.
+        record.problem = task.is_none().then(|| record.problem.take().unwrap_or("the hunt was interrupted".to_owned()));
+    }
     bar.finish_and_clear();
     record.findings.iter().filter(|found| must_wait(found)).for_each(show);
     // The run of a finding is cancelled at Ctrl-C, and an earlier hunt may have left a folder.

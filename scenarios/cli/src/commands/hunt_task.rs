@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tribunal_host::lock;
@@ -14,7 +13,7 @@ use tribunal_reports::hunt::HuntRecord;
 use tribunal_reports::program_hunt::ProgramHunt;
 
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
-use super::shrink::INTERRUPTED;
+use super::interrupt;
 use super::worlds::Chosen;
 use super::{Exit, hunt, hunt_program, say_error};
 
@@ -140,7 +139,7 @@ pub(super) fn hunt(mut args: HuntArgs, chosen: &Chosen<'_>) -> Exit {
         args.seeds.iter_mut().for_each(|seeds| seeds.start = earlier.next_seed.clamp(seeds.start, seeds.end));
         hunt::hunt(&args, chosen, Some(&task))
     };
-    if INTERRUPTED.load(Ordering::Relaxed) {
+    if interrupt::has_come() {
         return Exit::Failed;
     }
     let done = task.folder.file(part, "done");

@@ -151,6 +151,16 @@ impl<W: Write> Reporter for JsonReporter<W> {
         });
     }
 
+    fn worst(&mut self, scenario: &ScenarioOutcome, seed: u64, report: &std::path::Path) {
+        let ScenarioOutcome { scenario, path, .. } = scenario;
+        let (seed, report) = (format!("{seed:#x}"), report.to_string_lossy());
+        self.line(&serde_json::json!({ "type": "worst-run", "scenario": scenario, "path": path, "seed": seed, "report": report }));
+    }
+
+    fn unfinished(&mut self, scenario: &ScenarioOutcome) {
+        self.scenario(scenario);
+    }
+
     fn finished(&mut self, summary: &Summary) {
         self.line(&SummaryRecord {
             r#type: "summary",
@@ -162,7 +172,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             not_reproduced: summary.not_reproduced,
             not_deterministic: summary.not_deterministic,
             wall_s: summary.wall.as_secs_f64(),
-            exit: super::Exit::of(summary) as u8,
+            exit: super::interrupt::exit(super::Exit::of(summary)) as u8,
         });
     }
 }

@@ -26,6 +26,7 @@ mod hunt_task;
 mod hunt_text;
 mod implied_flags;
 mod init;
+mod interrupt;
 mod json;
 mod list;
 mod lookup_args;
@@ -43,6 +44,8 @@ mod registry;
 mod regressions;
 mod replay;
 mod report;
+mod run;
+mod run_results;
 mod security;
 mod seed_notes;
 mod select;
@@ -67,13 +70,14 @@ use std::fmt::Display;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
+use args::{Cli, Command, MessageFormat, OutputArgs, ValidateArgs};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches};
 pub use compat::{main, main_with_madsim};
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
 use output::{note, one_line, print, print_line};
+use run::{all, collect_as_given};
 use select::Selection;
 use serde::Serialize;
 pub use terminal::TerminalReporter;
@@ -83,9 +87,7 @@ use tribunal_language::plan::is_plan;
 use tribunal_reports::whole_file::write_new;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::internal::{RunError, RunOptions, RunRequest, Subject, World, execute};
-use tribunal_world::run::Reporter;
-use worlds::{Chosen, Worlds};
+use worlds::Worlds;
 
 fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_host::raise_file_limit();
@@ -127,6 +129,11 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
             progress::start();
         }
     }
+    let format = matches.subcommand().and_then(|(_, own)| own.try_get_one("message_format").ok()?.copied());
+    let output = OutputArgs { message_format: format.unwrap_or(MessageFormat::Human) };
+    interrupt::catch(&command, chosen.deterministic().is_some(), output);
+    // A scheduler starts a task again only if it has failed.
+    let is_task = matches!(&command, Command::Hunt(args) if args.shared.is_some());
     let world = chosen.world();
     let exit = match command {
         Command::Bench(args) => bench::bench(&args, worlds),
@@ -153,14 +160,15 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Registry(args) => registry::registry(&args),
         Command::Report(args) => report::report(&args),
         Command::Replay(args) => replay::replay(&args, &chosen),
-        Command::Run(args) => run(&args, &chosen),
+        Command::Run(args) => run::run(&args, &chosen),
         Command::Serve(args) if let Some(world) = chosen.deterministic() => serve_simulated::serve(&args, world),
         Command::Serve(args) => serve::serve(&args, chosen.brokers()),
         Command::Shrink(args) => shrink::shrink(&args, &chosen),
         Command::Sweep(args) => sweep::sweep(&args, world),
         Command::Validate(args) => validate(&args),
     };
-    match exit {
+    interrupt::conclude();
+    match if is_task { exit } else { interrupt::exit(exit) } {
         Exit::Failed if tribunal_clusters::drivers::library_has_refused() => Exit::BadFile.into(),
         exit => exit.into(),
     }
@@ -176,84 +184,6 @@ fn suggested(mut error: clap::Error) -> clap::Error {
         }
     }
     error
-}
-
-fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
-    let (output, world) = (args.how.output, chosen.world());
-    let supported = |runs| {
-        let runs = chosen.with_own_seeds(runs, args.seeds.seeds.is_some()).into_iter();
-        chosen.supported(runs.map(|run| args.client.applied_to(run)).collect(), args.paths.is_empty())
-    };
-    let corrected = |runs| regressions::with_settings(runs, args.settings_from.as_deref(), &args.options().out, output);
-    match select::runs(&args.paths, &args.seeds).and_then(corrected).and_then(supported) {
-        Ok(requests) => {
-            if args.paths.is_empty() && output.message_format == MessageFormat::Human {
-                let runs = requests.len();
-                print(&format!("no file is named, so the built-in regressions and scenarios run: {runs} runs\n"));
-            }
-            let mut cases = Vec::new();
-            let exit = collect(&requests, &args.options(), world, output, &mut cases);
-            let is_unharmed = |run: &&RunRequest| matches!(&run.subject, Subject::Seed(own, _) if own.live.has_service() && own.faults.is_empty());
-            if let Some(run) = requests.iter().find(is_unharmed).filter(|_| exit == Exit::AllHeld) {
-                let hunt =
-                    tribunal_language::command::CommandLine::new("hunt").path(run.subject.path().as_ref()).finish();
-                note(format!("note: the service has run without faults; `{hunt}` adds them"));
-            }
-            args.machines.finish_runs(cases, exit, output)
-        }
-        Err(wrong) => args.machines.refuse("run", &wrong, output),
-    }
-}
-
-fn all(requests: &[RunRequest], options: &RunOptions, world: Option<&dyn World>, output: OutputArgs) -> Exit {
-    collect(requests, options, world, output, &mut Vec::new())
-}
-
-/// The same as [`collect_as_given`], but a saved finding that passes is replaced by a variation that fails.
-fn collect(
-    requests: &[RunRequest],
-    options: &RunOptions,
-    world: Option<&dyn World>,
-    output: OutputArgs,
-    cases: &mut Vec<ci::ScenarioCase>,
-) -> Exit {
-    match world.map_or(Ok(requests.into()), |world| variations::of_saved_findings(requests, options, world)) {
-        Ok(varied) => collect_as_given(&varied, options, world, output, cases),
-        Err(error) => {
-            say_error(RunError::from(error), output);
-            Exit::Failed
-        }
-    }
-}
-
-/// Executes runs, prints them, and adds a case for each scenario.
-fn collect_as_given(
-    requests: &[RunRequest],
-    options: &RunOptions,
-    world: Option<&dyn World>,
-    output: OutputArgs,
-    cases: &mut Vec<ci::ScenarioCase>,
-) -> Exit {
-    let Some(world) = world else {
-        say_error("this build has no world to run plans in", output);
-        return Exit::Failed;
-    };
-    let reporter: Box<dyn Reporter> = match output.message_format {
-        MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
-        MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
-    };
-    if output.message_format == MessageFormat::Human {
-        tribunal_world::run::show_progress(progress::line);
-    }
-    let mut reporter = ci::Collector { inner: reporter, cases };
-    match execute(requests, options, world, &mut reporter) {
-        Ok(summary) => Exit::of(&summary),
-        Err(error) => {
-            drop(reporter);
-            say_error(error, output);
-            Exit::Failed
-        }
-    }
 }
 
 fn validate(args: &ValidateArgs) -> Exit {

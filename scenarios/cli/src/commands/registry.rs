@@ -11,9 +11,10 @@ use tribunal_security::{Connector, variables};
 use tribunal_server::admin::{CreateError, NewTopic, call, create_topics};
 
 use super::Exit;
+use super::interrupt::Signals;
 use super::output::print_line;
 use super::security::Security;
-use super::serve::{Signals, check_reach, fail, start_log};
+use super::serve::{check_reach, fail, start_log};
 use super::serve_args::{Advertised, RegistryArgs};
 
 /// The settings of `_schemas`. Registries that write at the same time repair the record that does not count, and compaction

@@ -96,7 +96,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
                 Exit::Failed
             }
         },
-        _ if args.first_try => collect_as_given(&[request], &options, world, output, &mut Vec::new()),
+        _ if args.first_try => collect_as_given(&[request], &options, world, output, &mut Default::default()),
         _ => all(&[request], &options, world, output),
     };
     compared.map_or(exit, |compared| compared.conclude(exit, output))

@@ -320,5 +320,6 @@ fn recorded(folder: &Path) -> Result<(RunRequest, Vec<Bug>), Wrong> {
     let path = folder.join("plan.toml");
     let plan = Plan::parse(worlds::for_world(files::load(&path)?)).map_err(LoadError::from)?;
     let subject = Subject::Plan(Arc::new(plan), path.display().to_string());
-    Ok((RunRequest { subject, recorded: Some(hash), required: false }, bugs))
+    // A run that a limit or an interruption has ended has the hash of only a part of its trace.
+    Ok((RunRequest { subject, recorded: verdict.limit.is_none().then_some(hash), required: false }, bugs))
 }

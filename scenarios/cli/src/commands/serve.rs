@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
@@ -26,9 +26,6 @@ use super::select::Wrong;
 use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
 use super::serving::{Results, Start, run};
 use super::{Exit, broker_settings, ci, recording, worlds};
-
-/// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
-const ONE_PRESS: Duration = Duration::from_secs(1);
 
 pub(super) const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 
@@ -329,39 +326,6 @@ fn one_of_several(id: i32, peers: &str, data: &Path) -> Result<ClusterConfig, St
     let mut config = ClusterConfig::new(vec![Member::new(id, listen, data.to_owned())], elsewhere);
     config.cluster_id = Some(cluster_id);
     Ok(config)
-}
-
-/// The signals Ctrl-C and SIGTERM.
-pub(super) struct Signals {
-    interrupt: tokio::signal::unix::Signal,
-    terminate: tokio::signal::unix::Signal,
-}
-
-impl Signals {
-    pub(super) fn new() -> std::io::Result<Signals> {
-        use tokio::signal::unix::{SignalKind, signal};
-        Ok(Signals { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
-    }
-
-    /// Waits for a signal. Returns whether it is SIGTERM, which a terminal does not send to the command too.
-    pub(super) async fn next(&mut self) -> bool {
-        tokio::select! {
-            _ = self.interrupt.recv() => false,
-            _ = self.terminate.recv() => true,
-        }
-    }
-
-    /// Waits for a second Ctrl-C. SIGTERM never counts as one, because programs that send it twice do not intend to
-    /// lose data.
-    pub(super) async fn insists(&mut self) {
-        let first = Instant::now();
-        loop {
-            let _ = self.interrupt.recv().await;
-            if first.elapsed() >= ONE_PRESS {
-                return;
-            }
-        }
-    }
 }
 
 pub(super) fn start_log(filter: Option<&str>) -> Result<(), String> {

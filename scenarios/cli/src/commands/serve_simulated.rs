@@ -15,10 +15,12 @@ use tribunal_service::run::observed::NextTrial;
 use tribunal_world::internal::{RunOptions, RunRequest, Subject};
 
 use super::args::{DEFAULT_OUT, distinct};
+use super::run::collect;
+use super::run_results::RunResults;
 use super::select::Wrong;
 use super::serve::{HUMAN, fail};
 use super::serve_args::ServeArgs;
-use super::{Exit, broker_settings, collect};
+use super::{Exit, broker_settings};
 
 pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
     if let Some(path) = &args.observed {
@@ -40,13 +42,13 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
     };
     // No file has the command and the flags, so a replay needs the run's folder.
     let request = RunRequest { subject: Subject::Plan(Arc::new(plan), String::new()), recorded: None, required: true };
-    let mut cases = Vec::new();
+    let mut results = RunResults::default();
     let world = world.with(|options| options.shown.has_output = true);
-    let exit = match collect(&[request], &options, Some(&world), HUMAN, &mut cases) {
+    let exit = match collect(&[request], &options, Some(&world), HUMAN, &mut results) {
         Exit::Violation if world.has_only_program_failed() => Exit::CommandFailed,
         exit => exit,
     };
-    args.machines.finish_runs(cases, exit, HUMAN)
+    results.finish(&args.machines, exit, HUMAN)
 }
 
 /// The hunt waits for the file of each result, which therefore appears whole.

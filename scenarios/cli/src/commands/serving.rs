@@ -2,6 +2,7 @@
 
 use std::future::pending;
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tribunal_clusters::processes::{Access, Brokers};
@@ -23,9 +24,10 @@ use tribunal_service::run::observed::Observed;
 use tribunal_service::scenario::LiveScenario;
 
 use super::args::{DEFAULT_OUT, distinct};
+use super::interrupt::{self, Signals};
 use super::output::{line_of, note};
 use super::security::Security;
-use super::serve::{Signals, fail};
+use super::serve::fail;
 use super::serve_args::ServeArgs;
 use super::{Exit, print};
 
@@ -92,7 +94,7 @@ pub(super) async fn run(
     };
     let set_up = tokio::select! {
         set_up = fixture.set_up() => set_up.map_err(|why| unusable(why, results)),
-        _ = signals.next() => Err(fail(Exit::Failed, "stopped before it was ready")),
+        _ = signals.next() => Err(fail(Exit::Failed, interrupted_start())),
     };
     let exit = match set_up {
         Ok(()) => serve(args, security, (start, started), &fixture, &mut signals, results).await,
@@ -144,7 +146,7 @@ async fn serve(
     let ready = tokio::select! {
         ready = prepare(args, security, &served, script.as_ref()) => ready,
         why = served.failed(), if served.run().is_some() => Err(why),
-        _ = signals.next() => Err("stopped before it was ready".to_owned()),
+        _ = signals.next() => Err(interrupted_start()),
     };
     let (served, ready) = match (served, ready, reports.zip(script.as_ref())) {
         (Served::Run(_), Err(why), _) => return fail(Exit::Failed, why),
@@ -189,13 +191,22 @@ async fn serve(
     invocation.has_plain_brokers = run.is_none() && args.has_plain_brokers() && security.acceptor.is_open();
     // A signal ends a trial at once, and lets any other command end by itself.
     let (of_trial, of_command) = if is_trial { (Some(&mut *signals), None) } else { (None, Some(&mut *signals)) };
+    // A signal is the usual end only of a cluster that waits for nothing.
+    let has_end = has_command || run.is_some_and(|(_, live)| !live.apps.is_empty() && live.has_checks());
+    let signal = async {
+        let pass_on = next_signal(of_command).await;
+        interrupt::INTERRUPTED.store(has_end, Ordering::Relaxed);
+        pass_on
+    };
     let ending = tokio::select! {
         _ = next_signal(of_trial) => Ok(Ending::Aborted),
         why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
         why = served.failed() => Err(why),
-        ending = run_program(invocation, pending(), next_signal(of_command), |_| ()) => ending,
+        ending = run_program(invocation, pending(), signal, |_| ()) => ending,
     };
     let exit = match &ending {
+        // The signal has reached the command too, so its end says nothing about it.
+        _ if interrupt::has_come() => Exit::Inconclusive,
         Ok(ending) => exit_of(ending, results),
         Err(why) => fail(Exit::Failed, why),
     };
@@ -210,6 +221,12 @@ async fn serve(
         return exit;
     }
     stop(served, args, signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
+}
+
+/// Notes a signal that has come before the cluster was ready, and returns the error.
+fn interrupted_start() -> String {
+    interrupt::INTERRUPTED.store(true, Ordering::Relaxed);
+    "stopped before it was ready".to_owned()
 }
 
 async fn next_signal(signals: Option<&mut Signals>) -> bool {
@@ -442,6 +459,7 @@ fn report_verdict(conclusion: &Conclusion, exit: Exit, results: &mut Results) ->
         _ if !verdict.violations.is_empty() => ("FAIL", "a property was violated", Exit::Violation),
         Exit::AllHeld if !verdict.missing.is_empty() => ("FAIL", "the run did not show what it must", Exit::Violation),
         Exit::AllHeld if let Some(why) = &conclusion.inconclusive => ("INCONCLUSIVE", &**why, Exit::Inconclusive),
+        Exit::Inconclusive => ("INCONCLUSIVE", "every broker property held until the interruption", exit),
         Exit::AllHeld => ("PASS", "every broker property held", exit),
         _ => ("FAIL", "every broker property held, but see the error above", exit),
     };

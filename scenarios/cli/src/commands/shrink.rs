@@ -2,7 +2,6 @@
 
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 use tribunal_clusters::deterministic::{DeterministicWorld, ImageFolder};
@@ -14,25 +13,13 @@ use tribunal_language::internal::Plan;
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_service::regression::Variations;
-use tribunal_world::internal::{EndsAt, How, RunError, World, answer_caught, findings_text};
+use tribunal_world::internal::{EndsAt, GRACE, How, RunError, World, answer_caught, findings_text, with_grace};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::ShrinkArgs;
 use super::output::{note, print_line};
 use super::worlds::Chosen;
-use super::{Exit, complain, hunt_text, json, print, regressions, say_error, select};
-
-/// Set by the first Ctrl-C or SIGTERM. The second one ends the process at once.
-pub(super) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-pub(super) fn catch_interrupts() {
-    // Without a handler, Ctrl-C ends the process at once. That is no reason not to begin.
-    let _ = ctrlc::set_handler(|| {
-        if INTERRUPTED.swap(true, Ordering::Relaxed) {
-            std::process::exit(130);
-        }
-    });
-}
+use super::{Exit, complain, hunt_text, interrupt, json, print, regressions, say_error, select};
 
 /// Shrinks a plan until nothing more can go, or until the user interrupts. Returns the result and its replacements.
 pub(super) fn with_progress(
@@ -52,7 +39,7 @@ pub(super) fn with_progress(
         );
         bar.set_message(text + "; Ctrl-C saves this plan");
         bar.tick();
-        if INTERRUPTED.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if interrupt::has_come() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     bar.finish_and_clear();
     if let percent @ 1.. = DeterministicWorld::skipped_percent() {
@@ -86,11 +73,11 @@ pub(super) fn explain(
         #[serde(flatten)]
         answer: Answer,
     }
-    let is_interrupted = || INTERRUPTED.load(Ordering::Relaxed);
-    let folder = shrunk.explain(bugs, max_runs, &out.join("shrunk"), world, &is_interrupted)?;
+    let folder =
+        with_grace(GRACE, || shrunk.explain(bugs, max_runs, &out.join("shrunk"), world, &interrupt::has_come))?;
     let (answer, report) =
         (folder.read_answer()?, write_report(&folder, ReportOptions::default())?.display().to_string());
-    if answer.reruns.is_empty() && !is_interrupted() {
+    if answer.reruns.is_empty() && !interrupt::has_come() {
         note("no reruns show when it became inevitable: the plan is too long, or too few of --max-runs are left");
     }
     match output.message_format {
@@ -122,7 +109,6 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         say_error(why, output);
         return Exit::Failed;
     }
-    catch_interrupts();
     let images = chosen.deterministic().and_then(|_| ImageFolder::new());
     let from_images = chosen
         .deterministic()
@@ -176,7 +162,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
                 let command = CommandLine::new("run").path(&path).word("--settings-from").path(Path::new(&plan.path));
                 print_line(format!("  after a fix: {}", command.finish()));
             }
-            if INTERRUPTED.load(Ordering::Relaxed) {
+            if interrupt::has_come() {
                 print_line(format!("interrupted; to continue: {}", CommandLine::new("shrink").path(&path).finish()));
             }
         }

@@ -5,7 +5,6 @@ use std::io::{self, BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tribunal_language::command::CommandLine;
@@ -14,7 +13,7 @@ use tribunal_reports::words::{count, list};
 use super::hunt::{DEFAULT_BUDGET, fresh_seeds, places};
 use super::hunt_args::{HuntArgs, MergeArgs, Part};
 use super::hunt_task::SharedFolder;
-use super::shrink::{INTERRUPTED, catch_interrupts};
+use super::interrupt;
 use super::worlds::Chosen;
 use super::{Exit, note, say_error};
 
@@ -85,7 +84,7 @@ impl Job<'_> {
         let (bar, mut is_cancelled) = (super::progress::bar(self.tasks, "tasks"), false);
         while sbatch.try_wait()?.is_none() {
             std::thread::sleep(POLL);
-            if !is_cancelled && INTERRUPTED.load(Ordering::Relaxed) {
+            if !is_cancelled && interrupt::has_come() {
                 let cluster = cluster.map(|name| format!("--clusters={name}"));
                 is_cancelled = Command::new("scancel").args(cluster).arg(id).status()?.success();
             }
@@ -108,7 +107,7 @@ impl Job<'_> {
         for _ in 0..=RESUBMISSIONS {
             self.submit()?;
             // If none has finished, somebody has cancelled the job, or no node can run it.
-            if INTERRUPTED.load(Ordering::Relaxed) || [0, self.tasks].contains(&(self.unfinished().len() as u64)) {
+            if interrupt::has_come() || [0, self.tasks].contains(&(self.unfinished().len() as u64)) {
                 break;
             }
             note(format!(
@@ -120,7 +119,7 @@ impl Job<'_> {
         let failed = exits.into_iter().find(|(_, exit)| {
             matches!(exit, None | Some(Exit::BadFile | Exit::Failed | Exit::NotDeterministic | Exit::Usage))
         });
-        if let Some((part, _)) = failed.filter(|_| !INTERRUPTED.load(Ordering::Relaxed)) {
+        if let Some((part, _)) = failed.filter(|_| !interrupt::has_come()) {
             let log = std::fs::read_to_string(self.folder.file(part, "log"));
             let log = log.unwrap_or(
                 "it has no log: check that the nodes see this folder and this program under the same paths".to_owned(),
@@ -130,7 +129,12 @@ impl Job<'_> {
         }
         let of_task = failed.and_then(|(_, exit)| exit);
         if self.folder.records().is_empty() {
-            return Ok(of_task.unwrap_or(Exit::Failed));
+            return Ok(self.args.machines.finish(
+                "hunt",
+                Vec::new(),
+                of_task.unwrap_or(Exit::Failed),
+                self.args.how.output,
+            ));
         }
         let HuntArgs { machines, how, .. } = self.args;
         let merged = super::merge::merge(&MergeArgs {
@@ -167,7 +171,6 @@ pub(super) fn hunt(args: &HuntArgs, tasks: u64, chosen: &Chosen<'_>) -> Exit {
             "if this command ends before its job, get the result with: {}",
             CommandLine::new("merge").path(&folder).finish()
         ));
-        catch_interrupts();
         Job { args, folder: SharedFolder(folder), tasks, flags, told: BTreeSet::new() }.run(&record)
     });
     ran.map_err(|error| say_error(format!("--slurm in {}: {error}", runs.display()), args.how.output))

@@ -61,7 +61,7 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
             Ok(other) => exit = other,
             Err(error) => {
                 say_error(error, args.output);
-                return Exit::Failed;
+                return if super::interrupt::has_come() { exit } else { Exit::Failed };
             }
         }
     }

@@ -95,7 +95,9 @@ impl Reporter for TerminalReporter {
         own.is_inconclusive |= run.verdict == Verdict::Inconclusive;
         if self.many && run.verdict == Verdict::Held {
             self.bar.set_message(one_line(&run.scenario));
-            own.properties += &properties(run);
+            if own.properties.is_empty() {
+                own.properties = properties(run);
+            }
             own.first.get_or_insert_with(|| run_text(run, &answer, word(run.verdict)));
             if own.outage.is_empty() {
                 own.outage = long_wait(run, &answer).replacen("  ", &format!("  seed {:#x}: ", run.seed), 1);
@@ -156,6 +158,16 @@ impl Reporter for TerminalReporter {
             self.say(&lacking(scenario, "FAIL"));
         }
         warnings(scenario).for_each(|warning| self.say(&warning));
+    }
+
+    fn worst(&mut self, scenario: &ScenarioOutcome, seed: u64, report: &std::path::Path) {
+        self.say(&line_of(format!("  worst run of {}: seed {seed:#x}, {}", scenario.scenario, report.display())));
+    }
+
+    fn unfinished(&mut self, scenario: &ScenarioOutcome) {
+        let own = self.scenarios.entry(scenario.path.clone()).or_default();
+        (own.is_inconclusive, own.first) = (true, None);
+        self.scenario(scenario);
     }
 
     fn finished(&mut self, summary: &Summary) {

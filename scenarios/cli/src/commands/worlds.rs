@@ -368,9 +368,12 @@ impl Chosen<'_> {
         describe_world(self.name(), !matches!(self, Chosen::Real(_)))
     }
 
-    /// Installs the brokers, and the drivers of `--client` and of these scenarios. A command does this before it catches signals,
-    /// so that a signal ends a long download at once.
+    /// Installs the brokers, and the drivers of `--client` and of these scenarios. A signal ends a long download at once.
     pub(super) fn install(&self, scenarios: &[Arc<Scenario>]) -> Result<(), String> {
+        super::interrupt::preparing(|| self.download(scenarios))
+    }
+
+    fn download(&self, scenarios: &[Arc<Scenario>]) -> Result<(), String> {
         let Some(world) = self.world().filter(|world| world.starts_programs()) else { return Ok(()) };
         self.deterministic()
             .map_or_else(|| self.brokers().map_or(Ok(()), Brokers::install), DeterministicWorld::install)?;

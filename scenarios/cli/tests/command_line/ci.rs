@@ -137,3 +137,78 @@ fn the_step_summary_stays_within_its_limit() {
         assert_eq!((summary.len() <= 1 << 20, summary.ends_with("see the job's log.\n")), (true, is_cut));
     }
 }
+
+const ORDERS: &str = "name = 'orders'\nseeds = '0..3'\ncluster = { fault_atlas = false }\n\
+    topic = [{ name = 'orders', replication = 3, min_insync = 2 }]\n\
+    workload = [{ kind = 'producer', topic = 'orders', acks = 1, rate = '20/s', for = '4s' }]\n\
+    fault = [{ at = '1s', partition = { isolate = 'leader:orders/0' }, heal_after = '5s' }]\n";
+
+/// The standard output and the step summary of a command.
+fn with_summary(folder: &Path, words: &str) -> (String, String) {
+    let mut command = std::process::Command::new(TRIBUNAL);
+    command.args(words.split(' ')).arg("--github").env("GITHUB_STEP_SUMMARY", "summary.md");
+    (out(&command.current_dir(folder).output().unwrap()), fs::read_to_string(folder.join("summary.md")).unwrap())
+}
+
+/// The targets of a page's links to other pages, which must all exist.
+fn links(page: &Path) -> Vec<String> {
+    let text = fs::read_to_string(page).unwrap();
+    let all = Vec::from_iter(text.split("href=\"./").skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()));
+    assert!(all.iter().all(|link| page.with_file_name(link).is_file()), "{all:?}");
+    all
+}
+
+#[test]
+fn a_run_has_one_table_with_the_worst_first() {
+    let folder = scratch("ci-table");
+    fs::write(folder.join("a.toml"), ORDERS.replacen("orders", "safe", 1).replace("acks = 1", "acks = 'all'")).unwrap();
+    fs::write(folder.join("b.toml"), ORDERS).unwrap();
+    let (text, summary) = with_summary(&folder, "run a.toml b.toml --no-fail-fast -j 1 --out o");
+    let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
+    assert!(rows[2].starts_with("| orders | **FAIL in 3 of 3 seeds** | **lost "), "{summary}");
+    assert!(rows[3].starts_with("| safe | PASS in 3 seeds | pass, ") && summary.lines().count() < 15, "{summary}");
+    let lost = rows[2].split("**lost ").skip(1).map(|cell| cell.split('*').next().unwrap().parse::<u32>().unwrap());
+    assert!(lost.is_sorted_by(|worse, better| worse >= better), "{summary}");
+
+    let outage = text.lines().find(|line| line.contains("longest outage  median")).unwrap();
+    let worst = outage.rsplit_once("(seed ").unwrap().1.trim_end_matches(')');
+    let links = links(&folder.join("o/run.html"));
+    assert_ne!(worst, "0x0", "the first seed has a report anyway");
+    assert!(
+        [&format!("safe/{worst}/report.html"), "orders/0x2/report.html"]
+            .iter()
+            .all(|own| links.iter().any(|link| link == own)),
+        "{links:?}"
+    );
+    assert!(out(&tribunal(&folder, &["replay", &format!("o/safe/{worst}"), "--no-report"])).contains("identical"));
+}
+
+#[test]
+fn a_drill_has_a_table_of_topics_by_harms() {
+    let folder = scratch("ci-drill-table");
+    let topics = "name = 'shop'\ntopic = [{ name = 'bills', replication = 3, min_insync = 2 }, { name = 'logs', replication = 1 }]";
+    fs::write(folder.join("s.toml"), topics).unwrap();
+    let (_, summary) =
+        with_summary(&folder, "drill s.toml --only broker-crash --seeds 0..1 --no-remedies -j 1 --out o");
+    let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
+    assert!(rows[2].starts_with("| logs | ") && rows[2].contains(" failure"), "{summary}");
+    assert!(rows[3].starts_with("| bills | PASS | none |"), "{summary}");
+    assert!(!links(&folder.join("o/drill.html")).is_empty());
+}
+
+#[test]
+fn each_case_has_a_name_of_its_own() {
+    let folder = scratch("ci-names");
+    let names = |xml: &str| {
+        Vec::from_iter(xml.split("<testcase name=\"").skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()))
+    };
+    ["a.toml", "b.toml"].iter().for_each(|file| fs::write(folder.join(file), ORDERS).unwrap());
+    tribunal(&folder, &["run", "a.toml", "--seed=0", "--no-report", "--out=o"]);
+    fs::copy(folder.join("o/latest/plan.toml"), folder.join("saved.toml")).unwrap();
+    let (.., xml) =
+        in_ci(&folder, "run", &["a.toml", "b.toml", "saved.toml", "--seed=0", "--no-fail-fast", "--no-report"]);
+    assert_eq!(names(&xml), ["orders (a.toml)", "orders (b.toml)", "saved.toml"]);
+
+    fs::write(folder.join("bad.toml"), "name = 'bad'\ncluster = { x = 1, y = 2 }").unwrap();
+    assert_eq!(names(&in_ci(&folder, "run", &["bad.toml"]).2), ["bad.toml:2", "bad.toml:2 (2)"]);
+}

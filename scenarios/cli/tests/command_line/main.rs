@@ -27,6 +27,7 @@ mod idle_faults;
 mod implied_flags;
 mod inputs;
 mod installs;
+mod interruptions;
 mod key_use;
 mod limits;
 mod live_faults;

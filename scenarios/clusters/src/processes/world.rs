@@ -15,7 +15,9 @@ use tribunal_protocol::ApiKey;
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{EndsAt, How, HuntScope, Signature, Trial, World, counts, failed_check, first_words};
+use tribunal_world::internal::{
+    EndsAt, How, HuntScope, Signature, Trial, World, counts, failed_check, first_words, is_interrupted,
+};
 
 use super::cluster::Cluster;
 use super::{Brokers, KeptRuns};
@@ -91,9 +93,13 @@ impl RealWorld {
             && how.ends_at == EndsAt::None
             && (!how.coverage || lock(&self.repeated).insert(first.signature.clone()))
         {
-            let mut again = 0;
-            for _ in 0..self.repeats {
+            let (mut again, mut repeats) = (0, 0);
+            while repeats < self.repeats && !is_interrupted() {
                 let repeat = self.once(plan, &How { bugs: how.bugs, ..How::default() })?;
+                if repeat.limit.is_some() && is_interrupted() {
+                    break;
+                }
+                repeats += 1;
                 again += u32::from(
                     repeat
                         .violations
@@ -101,7 +107,7 @@ impl RealWorld {
                         .any(|one| failed.contains(&one.property) && fails(one.property, &one.topic)),
                 );
             }
-            let how_often = format!("; failed in {} of {} runs", again + 1, self.repeats + 1);
+            let how_often = format!("; failed in {} of {} runs", again + 1, repeats + 1);
             first.detail += &how_often;
             let mut answer = own.read_answer().map_err(|error| error.to_string())?;
             answer.findings.iter_mut().take(1).for_each(|finding| finding.harm += &how_often);

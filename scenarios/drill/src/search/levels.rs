@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Instant;
 
-use tribunal_world::internal::RunError;
+use tribunal_world::internal::{RunError, is_interrupted, unless_interrupted};
 
 use super::faults::{self, Action, Unit};
 use super::harm::Harm;
@@ -139,7 +139,9 @@ impl Search {
         let mut work = self.limits.further_work;
         'levels: for depth in 1..=self.limits.faults {
             for question in questions.all.iter_mut().filter(|own| own.depth + 1 == depth && own.is_open()) {
-                self.deepen(layout, question, &mut work)?;
+                if is_interrupted() || unless_interrupted(self.deepen(layout, question, &mut work))?.is_none() {
+                    break 'levels;
+                }
                 let counts = question.asked.probe != Probe::Transactions || enough.contains(&Harm::TransactionsStop);
                 if counts && enough.iter().any(|harm| question.found.contains_key(harm)) {
                     break 'levels;

@@ -41,6 +41,7 @@ use tribunal_model::{Property, PropertyKind};
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{
     EndsAt, How, RunError, Signature, Trial, Violation, World, cancellable, failed_check, judge, run_caught,
+    unless_interrupted,
 };
 
 pub use crate::compat::{Shrunk, shrink};
@@ -160,9 +161,10 @@ impl Search<'_> {
     fn run(&mut self, plan: &Plan, how: &How<'_>) -> Result<Trial, RunError> {
         let (began, run) = (Instant::now(), || run_caught(self.world, plan, how));
         let trial = match self.world.starts_programs() && !self.world.starts_brokers() {
-            true => cancellable(&|| began.elapsed() > ENDLESS, run).transpose()?.unwrap_or_default(),
-            false => run()?,
+            true => cancellable(&|| began.elapsed() > ENDLESS, run).transpose(),
+            false => run().map(Some),
         };
+        let trial = unless_interrupted(trial)?.flatten().unwrap_or_default();
         self.runs += 1;
         self.events += trial.events;
         Ok(trial)
@@ -183,7 +185,7 @@ impl Search<'_> {
         if self.refused.contains(&hash) || Plan::parse(Source::new("candidate.toml", text)).is_err() {
             return Ok(false);
         }
-        let Some(violation) = self.fails(&candidate)? else {
+        let Some(violation) = unless_interrupted(self.fails(&candidate))?.flatten() else {
             self.refused.insert(hash);
             return Ok(false);
         };

@@ -9,7 +9,9 @@ use tribunal_contract::SortedSet;
 use tribunal_language::internal::Plan;
 use tribunal_language::plan::Found;
 use tribunal_reports::hunt::ShrinkRecord;
-use tribunal_world::internal::{EndsAt, How, RunError, Violation, World, answer_caught, judge, run_caught};
+use tribunal_world::internal::{
+    EndsAt, How, RunError, Violation, World, answer_caught, judge, run_caught, unless_interrupted, with_grace,
+};
 
 use super::{MOST_EVENTS, SEEDS, Search, Size, passes, real};
 use crate::explained;
@@ -103,18 +105,19 @@ pub fn shrink_failure(
         max_runs,
     };
     let mut search = begin(bugs.is_empty() || world.starts_programs());
-    if world.starts_programs() { real::all(&mut search) } else { passes::all(&mut search) }?;
-    if !search.is_strict && !holds(&search.best, world)? {
+    unless_interrupted(if world.starts_programs() { real::all(&mut search) } else { passes::all(&mut search) })?;
+    // The best plan so far is worth nothing without these runs, so an interruption does not end them.
+    if !search.is_strict && !with_grace(Duration::MAX, || holds(&search.best, world))? {
         search = Search { runs: search.runs, ..begin(true) };
-        passes::all(&mut search)?;
+        unless_interrupted(passes::all(&mut search))?;
     }
-    search.explain()?;
+    with_grace(Duration::MAX, || search.explain())?;
     let Search { mut best, violation, runs, .. } = search;
     // The faults refer to the lines of the plan now, not to those of the scenario.
     for fault in &mut best.faults {
         fault.line = 0;
     }
-    let (again, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
+    let (again, trace_hash) = with_grace(Duration::MAX, || explained(&best, bugs, EndsAt::None, world))?;
     // On real brokers that run says how often the plan fails.
     let violation = again.filter(|_| world.runs_in_real_time()).unwrap_or(violation);
     best.tribunal = tribunal_language::build::id().to_owned();

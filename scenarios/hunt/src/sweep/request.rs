@@ -11,7 +11,8 @@ use tribunal_reports::RunFolder;
 use tribunal_reports::compare::{Comparison, Group};
 use tribunal_reports::words::{kind_of_note, merged_notes};
 use tribunal_world::internal::{
-    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute,
+    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute, is_interrupted,
+    unless_interrupted,
 };
 
 use super::SweepOutcome;
@@ -61,7 +62,9 @@ impl SweepRequest {
         std::thread::scope(|scope| {
             for _ in 0..self.jobs.get().min(runs.len().max(1)) {
                 scope.spawn(|| {
-                    while let Some(&(point, seed)) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    while let Some(&(point, seed)) =
+                        runs.get(next.fetch_add(1, Ordering::Relaxed)).filter(|_| !is_interrupted())
+                    {
                         let result = self.one(&sweep.points[point].value, point, &points[point], seed, world);
                         done();
                         results.lock().unwrap_or_else(PoisonError::into_inner).insert((point, seed), result);
@@ -81,7 +84,7 @@ impl SweepRequest {
         };
         let mut notes = Vec::from_iter(sweep.points.iter().map(|point| (point.value.clone(), Vec::<String>::new())));
         for ((point, seed), result) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
-            let (run, group) = result?;
+            let Some((run, group)) = unless_interrupted(result)? else { continue };
             let known = Vec::from_iter(notes[point].1.iter().map(|note| kind_of_note(note)));
             notes[point].1.extend(run.notes.iter().filter(|note| !known.contains(&kind_of_note(note))).cloned());
             outcome.summary.count(run.verdict);
@@ -91,7 +94,7 @@ impl SweepRequest {
             }
             outcome.comparison.groups[point].merge(group);
         }
-        Ok((outcome, merged_notes(&notes)))
+        Ok((without_missing_runs(outcome)?, merged_notes(&notes)))
     }
 
     /// The number of runs.
@@ -130,7 +133,7 @@ impl SweepRequest {
         // Each run has a parent folder of its own, so that parallel runs do not share a `latest`.
         let options = RunOptions::quiet(out.join(format!("{seed:#x}")));
         let mut kept = Kept::default();
-        execute(&[request], &options, world, &mut kept)?;
+        execute(&[request], &options, world, &mut kept).inspect_err(|_| _ = remove(&options.out))?;
         let mut run = kept.runs.pop().ok_or_else(|| RunError::new("a run was not reported".to_owned()))?;
         let mut group = Group::new(value.to_owned());
         if let Some(folder) = &run.folder {
@@ -141,6 +144,18 @@ impl SweepRequest {
         remove(&options.out)?;
         Ok((run, group))
     }
+}
+
+/// Leaves out the points that an interruption has left without runs, and says how many runs there are.
+fn without_missing_runs(mut outcome: SweepOutcome) -> Result<SweepOutcome, RunError> {
+    let (done, requested) = (outcome.summary.done(), outcome.summary.requested);
+    if done == 0 && requested > 0 {
+        return Err(RunError::new(format!("no run of {} has ended before the interruption", outcome.comparison.title)));
+    } else if done < requested {
+        outcome.comparison.groups.retain(|group| !group.runs.is_empty());
+        outcome.comparison.note_interruption(done, requested);
+    }
+    Ok(outcome)
 }
 
 fn remove(path: &Path) -> Result<(), RunError> {

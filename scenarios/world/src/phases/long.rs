@@ -5,6 +5,7 @@ use tribunal_sim::Ran;
 
 use super::Run;
 use crate::recording::spool::{Contents, LONG_RUN, MAX_EXPLAINED, Spool, forget};
+use crate::run::cancel::cancellation;
 
 impl Run<'_> {
     /// Moves what was recorded into the folder, or drops it if only an explanation needs it and the run is too long for one.
@@ -44,8 +45,21 @@ impl Run<'_> {
         self.kernel.stats().events.max(self.kernel.observer().tallies.observed)
     }
 
+    /// Ends the run early if it is cancelled, and returns whether it is.
+    pub(super) fn ends_if_cancelled(&mut self) -> bool {
+        let Some(why) = cancellation() else { return false };
+        if self.limit.is_none() {
+            (self.limit, self.until) = (Some(why.to_owned()), Some(self.kernel.now().since(self.zero)));
+            self.end_serving();
+        }
+        true
+    }
+
     /// Reports progress, and ends the run before memory or disk space runs out.
     pub(super) fn watch_resources(&mut self) {
+        if self.ends_if_cancelled() {
+            return;
+        }
         let at = self.kernel.now().since(self.zero);
         let Some(monitor) = &mut self.monitor else { return };
         let trace = self.output.spool.iter().flatten().map(|spool| spool.events.length()).sum();

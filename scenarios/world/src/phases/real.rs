@@ -35,7 +35,7 @@ impl Run<'_> {
     /// Waits until every broker that should run serves requests, and Kafka has confirmed each change. Before the workload the cluster has the time limit.
     pub(super) async fn await_brokers(&mut self) {
         let (Some(real), limit) = (self.real(), self.kernel.now() + STARTS_WITHIN) else { return };
-        while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
+        while !self.ends_if_cancelled() && self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
             self.consult_program();
             self.follow_shutdowns();
             if real.facts().borrow().cannot_start.is_some() {

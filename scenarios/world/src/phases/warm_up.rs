@@ -30,14 +30,14 @@ impl Run<'_> {
         let allowed = self.time_to_start();
         let limit = self.kernel.now() + allowed;
         while self.is_too_early_to_place() && self.kernel.now() < limit {
-            if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
+            if self.ends_if_cancelled() || self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
                 return false;
             }
         }
         self.kernel.start(ADMIN);
         loop {
             let now = self.kernel.now();
-            if self.run_until(now + step).await == Ran::Stopped {
+            if self.ends_if_cancelled() || self.run_until(now + step).await == Ran::Stopped {
                 return false;
             }
             self.consult_program();
@@ -60,6 +60,9 @@ impl Run<'_> {
         self.draw_zero().await;
         self.await_program().await;
         self.await_polls().await;
+        if self.ends_if_cancelled() {
+            return false;
+        }
         self.zero = self.kernel.now();
         let mut names = Names::new(self.zero);
         for (name, &id) in &self.faults.ids {

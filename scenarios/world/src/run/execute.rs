@@ -2,7 +2,7 @@
 //! one.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError, mpsc};
 use std::time::Instant;
@@ -12,12 +12,14 @@ use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
 
+use super::cancel::{GRACE, is_interrupted, is_past_grace, own_grace, unless_interrupted, with_grace};
 use super::folders::Folders;
 use super::hints::hints;
 use super::hunt_scope::HuntScope;
-use super::outcome::{RunOutcome, Summary, Trial, Verdict, Violation};
+use super::outcome::{RunOutcome, ScenarioOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
 use super::request::{RunRequest, Subject};
+use super::severity::Severity;
 use super::tally::{Tally, judge};
 use super::{How, Reporter, RunOptions};
 use crate::findings::remedy;
@@ -125,7 +127,7 @@ const FOLDERS_OF_A_SCENARIO: u64 = 10;
 /// Executes the runs and reports each in the order of the requests, whatever the number of jobs.
 ///
 /// # Errors
-/// If a run's folder cannot be written. The run is reported first.
+/// If a run's folder cannot be written, or an interruption has ended the runs. Those that there are get reported first.
 pub fn execute(
     requests: &[RunRequest],
     options: &RunOptions,
@@ -136,10 +138,14 @@ pub fn execute(
     reporter.started(requests.len() as u64);
     let mut gathered = Gathered::new(requests, &options.out);
     let mut seen = SortedSet::new();
-    let first = requests.iter().map(|request| seen.insert(request.subject.scenario())).collect();
+    let wants_worst = reporter.wants_worst() && options.report;
+    // A run in real time cannot be repeated once it has turned out to be the worst.
+    let records_all = wants_worst && world.runs_in_real_time();
+    let is_recorded = requests.iter().map(|request| seen.insert(request.subject.scenario()) || records_all).collect();
     let runner = Runner {
         requests,
-        first,
+        is_recorded,
+        wants_worst,
         options,
         world,
         wants_answers: reporter.wants_answers(),
@@ -148,13 +154,13 @@ pub fn execute(
         folders: Mutex::default(),
         places: Folders::new(requests),
     };
-    let (next, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let (next, stop, grace) = (AtomicUsize::new(0), AtomicBool::new(false), own_grace());
     let (sender, receiver) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..options.jobs.get().min(requests.len().max(1)) {
             let (sender, runner, next, stop) = (sender.clone(), &runner, &next, &stop);
-            scope.spawn(move || {
-                while !stop.load(Ordering::Relaxed) {
+            let work = move || {
+                while !stop.load(Ordering::Relaxed) && !is_past_grace() {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(outcome) = (index < requests.len()).then(|| runner.one(index)) else { break };
                     // Every earlier request has begun already, and no later one would be reported.
@@ -168,7 +174,8 @@ pub fn execute(
                     }
                     stop.fetch_or(runner.unwritten.get().is_some(), Ordering::Relaxed);
                 }
-            });
+            };
+            scope.spawn(move || with_grace(grace, work));
         }
         drop(sender);
         let mut early = SortedMap::new();
@@ -176,7 +183,7 @@ pub fn execute(
         for (index, outcome) in receiver {
             early.insert(index, outcome);
             while let Some(outcome) = early.remove(&due) {
-                let go_on = gathered.take(due, outcome, reporter);
+                let go_on = gathered.take(due, outcome, &runner, reporter);
                 due += 1;
                 if !go_on && (options.fail_fast || gathered.error.is_some()) {
                     stop.store(true, Ordering::Relaxed);
@@ -185,30 +192,61 @@ pub fn execute(
             }
         }
     });
+    let is_incomplete = is_past_grace() && gathered.scenarios.iter().any(|scenario| scenario.open > 0);
+    for scenario in gathered.scenarios.iter().filter(|scenario| is_incomplete && scenario.open > 0) {
+        if scenario.worst.is_some() {
+            let outcome = scenario.tally.so_far();
+            reporter.unfinished(&outcome);
+            runner.report_worst(scenario, &outcome, reporter);
+        }
+    }
     if let Some(error) = gathered.error.or(runner.unwritten.into_inner()) {
         return Err(error);
     }
     gathered.summary.wall = started.elapsed();
     reporter.finished(&gathered.summary);
-    Ok(gathered.summary)
+    if is_incomplete { Err(RunError::new("the runs were interrupted".to_owned())) } else { Ok(gathered.summary) }
 }
 
 /// Runs a plan. A panic becomes a violation and never ends the tool.
 ///
 /// # Errors
-/// If writing into the folder fails.
+/// If writing into the folder fails, or an interruption ends the run: no caller may take a part of a run for the whole.
 pub fn run_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-    caught(|| world.run(plan, how)).unwrap_or_else(|said| Ok(panicked(said)))
+    whole(plan, || Ok((world.run(plan, how)?, Answer::default()))).map(|(trial, _)| trial)
 }
 
 /// The same, with the run's answer.
 pub fn answer_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-    caught(|| world.answer(plan, how)).unwrap_or_else(|said| Ok((panicked(said), Answer::default())))
+    whole(plan, || world.answer(plan, how))
 }
 
 /// Like [`run_caught`], with [`World::probe`].
 pub fn probe_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-    caught(|| world.probe(plan, how)).unwrap_or_else(|said| Ok(panicked(said)))
+    whole(plan, || Ok((world.probe(plan, how)?, Answer::default()))).map(|(trial, _)| trial)
+}
+
+type Answered = Result<(Trial, Answer), ReportError>;
+
+fn whole(plan: &Plan, run: impl FnOnce() -> Answered) -> Answered {
+    let ran = (!is_past_grace()).then(|| even_in_part(run)).transpose()?;
+    ran.filter(|(trial, _)| !is_cut_short(trial)).ok_or_else(|| ReportError::Io {
+        path: format!("{} seed {:#x}", plan.scenario, plan.seed).into(),
+        source: std::io::Error::new(std::io::ErrorKind::Interrupted, "the run was interrupted"),
+    })
+}
+
+fn even_in_part(run: impl FnOnce() -> Answered) -> Answered {
+    caught(run).unwrap_or_else(|said| Ok((panicked(said), Answer::default())))
+}
+
+/// Whether an interruption has ended a run early.
+fn is_cut_short(trial: &Trial) -> bool {
+    trial.limit.is_some() && is_past_grace()
+}
+
+fn write_verdict(folder: &RunFolder, plan: &Plan, outcome: &RunOutcome) -> Result<(), ReportError> {
+    folder.write_text("plan.toml", &plan.to_toml()).and(folder.write_verdict(&outcome.record()))
 }
 
 fn is_out_of_space(error: &ReportError) -> bool {
@@ -239,6 +277,15 @@ struct Gathering {
     tally: Tally,
     /// The number of its requests that are not done.
     open: usize,
+    /// The first of its worst runs so far.
+    worst: Option<Worst>,
+}
+
+struct Worst {
+    severity: Severity,
+    request: usize,
+    seed: u64,
+    report: Option<PathBuf>,
 }
 
 impl<'r> Gathered<'r> {
@@ -249,7 +296,7 @@ impl<'r> Gathered<'r> {
         for RunRequest { subject, required, .. } in requests {
             let place = *places.entry((subject.path(), subject.scenario())).or_insert_with(|| {
                 let tally = Tally::of(subject.scenario(), subject.path(), subject.expect(), *required);
-                scenarios.push(Gathering { tally, open: 0 });
+                scenarios.push(Gathering { tally, open: 0, worst: None });
                 scenarios.len() - 1
             });
             scenarios[place].open += 1;
@@ -274,9 +321,17 @@ impl<'r> Gathered<'r> {
     }
 
     /// Takes the outcome of a request and reports it. Returns false after a violation or an error.
-    fn take(&mut self, index: usize, outcome: Result<Finished, RunError>, reporter: &mut dyn Reporter) -> bool {
-        let Finished { run, answer, folder: _claimed } = match outcome {
+    fn take(
+        &mut self,
+        index: usize,
+        outcome: Result<Finished, RunError>,
+        runner: &Runner<'_>,
+        reporter: &mut dyn Reporter,
+    ) -> bool {
+        let Finished { run, answer, is_cut_short, folder: _claimed } = match outcome {
             Ok(run) => run,
+            // Ctrl-C also reaches a program that prepares the run.
+            Err(_) if is_past_grace() => return true,
             Err(error) => {
                 self.error = Some(error);
                 return false;
@@ -285,7 +340,13 @@ impl<'r> Gathered<'r> {
         self.error = self.link_latest(&run).err().map(RunError::from);
         let gathering = &mut self.scenarios[self.of_request[index]];
         gathering.tally.add(&run);
-        gathering.open -= 1;
+        gathering.open -= usize::from(!is_cut_short);
+        let severity = Severity::of(&run, &answer);
+        // A run that was interrupted is no worse for that.
+        let has_result = !is_cut_short || run.verdict != Verdict::Inconclusive;
+        if gathering.worst.as_ref().is_none_or(|worst| has_result && severity > worst.severity) {
+            gathering.worst = Some(Worst { severity, request: index, seed: run.seed, report: run.report.clone() });
+        }
         self.summary.count(run.verdict);
         reporter.answered(&run, &answer);
         if gathering.open == 0 {
@@ -294,6 +355,7 @@ impl<'r> Gathered<'r> {
                 outcome.hints = hints(&self.requests[index].subject.plan(), &outcome.never_shown);
             }
             reporter.scenario(&outcome);
+            runner.report_worst(gathering, &outcome, reporter);
             self.summary.scenarios.push(outcome);
         }
         self.error.is_none() && matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
@@ -304,14 +366,17 @@ impl<'r> Gathered<'r> {
 struct Finished {
     run: RunOutcome,
     answer: Answer,
+    /// Whether an interruption has ended it early.
+    is_cut_short: bool,
     folder: Option<RunFolder>,
 }
 
 /// Executes single runs.
 struct Runner<'r> {
     requests: &'r [RunRequest],
-    /// For each request, whether it is the first of its scenario.
-    first: Vec<bool>,
+    /// For each request, whether it gets a folder whatever its result.
+    is_recorded: Vec<bool>,
+    wants_worst: bool,
     options: &'r RunOptions,
     world: &'r dyn World,
     wants_answers: bool,
@@ -332,7 +397,7 @@ impl<'r> Runner<'r> {
         let plan = &*request.subject.plan();
         // The first run of a scenario always has a folder. Other runs are executed without one, and again with one if
         // they are worth it, because most are not and writing is slow.
-        let mut folder = match self.first[index].then(|| self.folder(request, plan)) {
+        let mut folder = match self.is_recorded[index].then(|| self.folder(request, plan)) {
             Some(Err(error)) if is_out_of_space(&error) => self.written(Err(error)),
             other => other.transpose()?,
         };
@@ -344,9 +409,10 @@ impl<'r> Runner<'r> {
             }
             other => other?,
         };
-        let mut hashes = Vec::new();
-        if self.options.check_determinism {
+        let (mut hashes, mut was_cut_short) = (Vec::new(), is_cut_short(&trial));
+        if self.options.check_determinism && !was_cut_short {
             let (again, _) = self.trial(plan, None, false)?;
+            was_cut_short = is_cut_short(&again);
             hashes.push(again.trace_hash);
             trial.limit = trial.limit.or(again.limit);
             // The second run knows where it has left the first.
@@ -356,6 +422,7 @@ impl<'r> Runner<'r> {
         let [violations, ..] = judge(&plan.expect, trial.violations.clone());
         if folder.is_none()
             && !violations.is_empty()
+            && !was_cut_short
             && self.unwritten.get().is_none()
             && self.may_have_a_folder(request.subject.scenario())
             // A recorded run knows more about what led to a violation.
@@ -370,7 +437,7 @@ impl<'r> Runner<'r> {
             trial.notes.extend(more.into_iter().filter(|_| recorded.trace_hash != trial.trace_hash));
         }
         if let Some(folder) = folder.as_ref().filter(|_| answer.figures.is_some() && !answer.findings.is_empty()) {
-            remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world)?;
+            unless_interrupted(remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world))?;
             self.written(folder.write_answer(&answer));
         }
         // A run that reaches a limit ends at no fixed event.
@@ -396,9 +463,7 @@ impl<'r> Runner<'r> {
             folder: folder.as_ref().map(|folder| folder.path().to_owned()),
             ..outcome
         };
-        let verdict =
-            |own: &RunFolder| own.write_text("plan.toml", &plan.to_toml()).and(own.write_verdict(&outcome.record()));
-        if let Some(Err(error)) = folder.as_ref().map(verdict) {
+        if let Some(Err(error)) = folder.as_ref().map(|own| write_verdict(own, plan, &outcome)) {
             self.give_up(&mut folder, error);
             outcome.folder = None;
         }
@@ -406,13 +471,49 @@ impl<'r> Runner<'r> {
             true => Some(folder.path().join("report.html")),
             false => self.written(write_report(folder, ReportOptions::default())),
         });
-        Ok(Finished { run: outcome, answer, folder })
+        Ok(Finished { run: outcome, answer, is_cut_short: was_cut_short, folder })
     }
 
-    /// Runs a plan again, into a new `folder`.
+    /// Tells the reporter of a scenario's worst run, which is repeated if it has no report.
+    fn report_worst(&self, scenario: &Gathering, outcome: &ScenarioOutcome, reporter: &mut dyn Reporter) {
+        let Some(worst) = scenario.worst.as_ref().filter(|_| self.wants_worst && outcome.runs > 1) else { return };
+        if let Some(report) = worst.report.clone().or_else(|| self.repeat(&self.requests[worst.request])) {
+            reporter.worst(outcome, worst.seed, &report);
+        }
+    }
+
+    /// Runs a request again for its report, and returns the path of that.
+    fn repeat(&self, request: &RunRequest) -> Option<PathBuf> {
+        let (started, plan, mut folder) = (Instant::now(), &*request.subject.plan(), None);
+        let (trial, mut answer) = self.record(request, plan, &mut folder)?;
+        let folder = folder?;
+        if !answer.findings.is_empty() {
+            let added = unless_interrupted(remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world));
+            self.written(added.and_then(|_| folder.write_answer(&answer)))?;
+        }
+        let outcome = RunOutcome {
+            path: request.subject.path().to_owned(),
+            wall: started.elapsed(),
+            of_seed: matches!(request.subject, Subject::Seed(..)),
+            folder: Some(folder.path().to_owned()),
+            ..RunOutcome::of(plan, trial, &self.options.bugs)
+        };
+        self.written(
+            write_verdict(&folder, plan, &outcome).and_then(|()| write_report(&folder, ReportOptions::default())),
+        )
+    }
+
+    /// Runs a plan again, into a new `folder`. An interruption leaves it some time, and else no folder.
     fn record(&self, request: &RunRequest, plan: &Plan, folder: &mut Option<RunFolder>) -> Option<(Trial, Answer)> {
-        let made = folder.insert(self.written(self.folder(request, plan))?);
-        self.trial(plan, Some(made), self.wants_answers).map_err(|error| self.give_up(folder, error)).ok()
+        with_grace(own_grace().max(GRACE), || {
+            let made = folder.insert(self.written((!is_past_grace()).then(|| self.folder(request, plan))?)?);
+            match self.trial(plan, Some(made), self.wants_answers) {
+                Ok(recorded) if !is_cut_short(&recorded.0) => return Some(recorded),
+                Err(error) if !is_interrupted() => self.give_up(folder, error),
+                _ => folder.take().into_iter().for_each(RunFolder::discard),
+            }
+            None
+        })
     }
 
     /// Keeps an error for the end of the command.
@@ -435,10 +536,9 @@ impl<'r> Runner<'r> {
         let refinement = self.options.check_refinement;
         let until = self.options.until;
         let how = How { bugs: &self.options.bugs, folder, refinement, until, ..How::default() };
-        Ok(if wants_answer {
-            answer_caught(self.world, plan, &how)?
-        } else {
-            (run_caught(self.world, plan, &how)?, Answer::default())
+        even_in_part(|| match wants_answer {
+            true => self.world.answer(plan, &how),
+            false => Ok((self.world.run(plan, &how)?, Answer::default())),
         })
     }
 

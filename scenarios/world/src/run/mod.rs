@@ -14,11 +14,12 @@ pub(crate) mod outcome;
 mod panics;
 pub(crate) mod request;
 mod seeds;
+pub(crate) mod severity;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
 
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub use execute::RunError;
 pub use marks::{Mark, MarkClass, Marks};
@@ -126,6 +127,17 @@ pub trait Reporter {
     fn answered(&mut self, run: &RunOutcome, _answer: &Answer) {
         self.run(run);
     }
+    /// Whether the worst run of each scenario must have a report, which may take one more run.
+    #[doc(hidden)]
+    fn wants_worst(&self) -> bool {
+        false
+    }
+    /// Called after a scenario of several runs, with the seed and the report that [`Reporter::wants_worst`] has asked for.
+    #[doc(hidden)]
+    fn worst(&mut self, _scenario: &ScenarioOutcome, _seed: u64, _report: &Path) {}
+    /// Called in place of [`Reporter::scenario`] if an interruption has left only some of the scenario's runs.
+    #[doc(hidden)]
+    fn unfinished(&mut self, _scenario: &ScenarioOutcome) {}
     /// Called after the last run of a scenario.
     fn scenario(&mut self, scenario: &ScenarioOutcome);
     /// Called after the last run.

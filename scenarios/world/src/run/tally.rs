@@ -105,6 +105,11 @@ impl Tally {
         self.hashes.insert(run.seed, run.trace_hash);
     }
 
+    /// Judges the runs so far, which need not show what the scenario asks for.
+    pub(super) fn so_far(&self) -> ScenarioOutcome {
+        ScenarioOutcome { hints: Vec::new(), idle: Vec::new(), ..Tally { required: false, ..self.clone() }.finish() }
+    }
+
     /// Judges all runs together.
     pub fn finish(self) -> ScenarioOutcome {
         let required = self.required;

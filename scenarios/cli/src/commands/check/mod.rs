@@ -9,13 +9,16 @@ use std::sync::Arc;
 
 use tribunal_checker::configuration::Subject;
 use tribunal_checker::{World, explore};
+use tribunal_reports::cases::{Case, Suite};
+use tribunal_reports::overview::{Cell, Grade, Overview, Row};
+use tribunal_reports::words::count;
 
 pub(super) use self::replay::replay;
-use super::args::CheckArgs;
+use super::args::{CheckArgs, MessageFormat};
 use super::configurations::selected;
 use super::output::print_line;
 use super::worlds::Chosen;
-use super::{Exit, say_error};
+use super::{Exit, ci, interrupt, say_error};
 
 /// The default folder of counterexamples.
 const OUT: &str = "target/tribunal/check";
@@ -48,21 +51,48 @@ pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
             }
         };
     }
-    let (mut worst, mut cases) = (Exit::AllHeld, Vec::new());
     if let Err(why) = chosen.install(&[]) {
         say_error(why, output);
-        return args.machines.finish("check", cases, Exit::Failed, output);
+        return args.machines.finish("check", Vec::new(), Exit::Failed, output);
     }
     let out = args.out.as_deref().unwrap_or(Path::new(OUT));
     let of_configs = searches::check_all(&configs, args, out);
-    for (exit, case) in of_configs.into_iter().chain(super::tolerance::check(&subjects, args, chosen, out)) {
-        cases.push(case);
-        worst = match (worst, exit) {
-            (Exit::Violation, _) | (_, Exit::Violation) => Exit::Violation,
-            (Exit::Failed, _) | (_, Exit::Failed) => Exit::Failed,
-            (Exit::Inconclusive, _) | (_, Exit::Inconclusive) => Exit::Inconclusive,
-            _ => exit,
-        };
+    let mut rows = Vec::from_iter(of_configs.iter().map(|(.., row)| (row.clone(), 1)));
+    let (of_topics, summary) = super::tolerance::check(&subjects, args, chosen, out);
+    let (exits, cases): (Vec<_>, _) =
+        of_configs.into_iter().map(|(exit, case, _)| (exit, case)).chain(of_topics).unzip();
+    let worst = [Exit::Violation, Exit::Failed, Exit::Inconclusive].into_iter().find(|exit| exits.contains(exit));
+    let exit = interrupt::exit(worst.unwrap_or(Exit::AllHeld));
+    rows.extend(summary.rows(subjects.len() > 1));
+    let mut overview = overview(rows, summary.columns(), if subjects.is_empty() { "configuration" } else { "topic" });
+    (overview.verdict, overview.is_interrupted) = (ci::verdict(exit), interrupt::has_come());
+    overview.notes = summary.notes(subjects.len() > 1);
+    let page = ci::write_page(&overview, out);
+    if output.message_format == MessageFormat::Human {
+        page.iter().for_each(|page| print_line(format!("report: {}", page.display())));
     }
-    args.machines.finish("check", cases, worst, output)
+    let table = overview.step_summary(page.as_deref());
+    args.machines.finish_with(Suite { name: "check", cases }, (&[], Some(table)), exit, output)
+}
+
+/// The row of a configuration, or of a scenario that could not be checked.
+pub(super) fn row(exit: Exit, case: &Case) -> Row {
+    let mut row = Row::new(&case.name, ci::verdict(exit));
+    let lines = case.failure.iter().flat_map(|failure| failure.body.lines()).map(str::trim);
+    row.finding = lines.take(2).map(str::to_owned).collect();
+    row
+}
+
+/// The table of rows that each stand for a number of topics or configurations.
+fn overview(mut rows: Vec<(Row, usize)>, columns: Vec<String>, kind: &'static str) -> Overview {
+    let counts = ci::counts(rows.iter().map(|(row, things)| (row.result.grade, *things)));
+    let all = count(rows.iter().map(|(_, things)| *things as u64).sum(), kind);
+    rows.iter_mut().for_each(|(row, _)| row.cells.resize(columns.len(), Cell::new(Grade::Missing, "")));
+    let mut overview = Overview::new("check", kind, rows.into_iter().map(|(row, _)| row).collect());
+    overview.headline = format!("{all}: {counts}").trim_end_matches(": ").to_owned();
+    if !columns.is_empty() {
+        overview.legend = "A cell has the fewest faults that do this harm. An empty one does not apply.".to_owned();
+    }
+    overview.columns = columns;
+    overview
 }

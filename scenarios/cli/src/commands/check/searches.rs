@@ -8,35 +8,44 @@ use std::time::Duration;
 use tribunal_checker::brokers::{self, Story};
 use tribunal_checker::configuration::{Configuration, Subject};
 use tribunal_checker::{CheckConfig, Order, Search, State, Stopped, World};
+use tribunal_language::command::CommandLine;
 use tribunal_reports::cases::Case;
+use tribunal_reports::overview::Row;
 use tribunal_reports::thousands;
 use tribunal_world::Script;
 
 use super::report::{Counterexample, Searched, known_states, report};
 use crate::commands::args::{CheckArgs, CheckOrder, MessageFormat};
 use crate::commands::output::{note, print_line};
-use crate::commands::{Exit, ci, progress, say_error};
+use crate::commands::{Exit, ci, interrupt, progress, say_error};
 
 /// The states of a short search: generated ones of parts, and sequences of events of whole brokers. A count gives the same result
 /// on every machine. Both take about a tenth of a second.
 const SHORT: (u64, u64) = (50_000, 200);
 
 /// Checks the configurations. If none was named, each first gets a short search, so that a shallow mistake shows at once.
-pub(super) fn check_all(configs: &[Configuration], args: &CheckArgs, out: &Path) -> Vec<(Exit, Case)> {
+pub(super) fn check_all(configs: &[Configuration], args: &CheckArgs, out: &Path) -> Vec<(Exit, Case, Row)> {
     let (mut results, mut sound) = (Vec::new(), Vec::new());
     let mut conclude = |found: &Searched, variants: &[Searched]| {
+        let mut replay = None;
         let (exit, text) = match found.counterexample.as_ref().map(|one| write_plan(&one.script, out)).transpose() {
-            Ok(plan) => report(found, variants, plan.as_deref(), args.output),
+            Ok(plan) => {
+                replay = plan.as_ref().map(|plan| CommandLine::new("replay").path(plan).finish());
+                report(found, variants, plan.as_deref(), args.output)
+            }
             Err(error) => {
                 say_error(&error, args.output);
                 (Exit::Failed, error)
             }
         };
-        results.push((exit, ci::case(found.config.name(), exit, &text)));
+        let case = ci::case(found.config.name(), exit, &text);
+        let mut row = super::row(exit, &case);
+        row.command = replay;
+        results.push((exit, case, row));
         args.fail_fast && exit == Exit::Violation
     };
     let is_all = args.configurations.is_empty();
-    for config in configs {
+    for config in configs.iter().take_while(|_| !interrupt::has_come()) {
         let all = std::iter::once(config.clone()).chain(config.variants()).filter(|_| is_all);
         match search_each(all, |one| short(one, args)) {
             Ok(held) => sound.push((config, held)),
@@ -44,14 +53,14 @@ pub(super) fn check_all(configs: &[Configuration], args: &CheckArgs, out: &Path)
             Err(_) => {}
         }
     }
-    if is_all && !sound.is_empty() && args.output.message_format == MessageFormat::Human {
+    if is_all && !sound.is_empty() && !interrupt::has_come() && args.output.message_format == MessageFormat::Human {
         let variants: usize = sound.iter().map(|(_, held)| held.len() - 1).sum();
         print_line(format!(
             "a short breadth-first search found nothing in {} configurations and their {variants} variants",
             sound.len()
         ));
     }
-    for (config, short_searches) in sound {
+    for (config, short_searches) in sound.into_iter().take_while(|_| !interrupt::has_come()) {
         let found = search_fully(config, args);
         let variants = match args.time {
             _ if found.counterexample.is_some() => Ok(Vec::new()),
@@ -90,7 +99,8 @@ fn search_each(
     configs: impl IntoIterator<Item = Configuration>,
     how: impl Fn(&Configuration) -> Search,
 ) -> Result<Vec<Searched>, Box<Searched>> {
-    let each = configs.into_iter().map(|config| search(&config, how(&config), false));
+    let each =
+        configs.into_iter().take_while(|_| !interrupt::has_come()).map(|config| search(&config, how(&config), false));
     each.map(|found| if found.counterexample.is_some() { Err(Box::new(found)) } else { Ok(found) }).collect()
 }
 

@@ -126,7 +126,7 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
     }
     let mut outcomes = Vec::new();
     let scenarios = Vec::from_iter(requests.chunk_by(|a, b| a.subject.path() == b.subject.path()));
-    for (number, &runs) in (1..).zip(&scenarios) {
+    for (number, &runs) in (1..).zip(&scenarios).take_while(|_| !super::interrupt::has_come()) {
         super::progress::stage(format!("comparing scenario {number} of {}", scenarios.len()));
         let mut comparison = Comparison {
             scenario: runs[0].subject.scenario(),

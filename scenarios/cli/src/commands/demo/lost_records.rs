@@ -12,7 +12,7 @@ use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration};
 use tribunal_world::internal::{RunError, Verdict, World};
 
-use crate::commands::{Exit, print, say_error};
+use crate::commands::{Exit, interrupt, print, say_error};
 
 const SCENARIO: &str = include_str!("orders.toml");
 /// The smallest built-in configuration of the model checker.
@@ -50,7 +50,7 @@ pub(super) fn show(seed: u64, world: &dyn World, out: &Path) -> Result<Exit, Run
     print(&format!("   {}; sends stall for {}\n", loss(&safe), duration(stall)));
 
     print("4. The model checker tries every order of events for 2 replicas, a slow follower and a lost connection\n");
-    let is_verified = model_check()?;
+    let Some(is_verified) = model_check()? else { return Ok(Exit::Inconclusive) };
 
     safe.run.report.iter().for_each(|page| print(&format!("\nlatency and availability plots: {}\n", page.display())));
     print(&format!("next: {}\n", CommandLine::new("drill").path(&file).finish()));
@@ -69,15 +69,19 @@ fn loss(Measured { figures, .. }: &Measured) -> String {
     format!("{lost} of {} acknowledged records are lost", thousands(figures.acknowledged))
 }
 
-fn model_check() -> Result<bool, RunError> {
+/// Whether the invariants hold. `None` if the search was interrupted.
+fn model_check() -> Result<Option<bool>, RunError> {
     let (file, text) = SHIPPED.iter().find(|(file, _)| file.starts_with(CONFIGURATION)).expect("it is built in");
     let config = CheckConfig::parse(file, text).map_err(|wrong| RunError::new(wrong.message))?;
     let search = Search { order: Order::Depth, limit: config.limit, time: None };
     let found = Arc::new(tribunal_checker::World::new(config)).search(search);
+    if interrupt::has_come() {
+        return Ok(None);
+    }
     let holds = matches!(found.stopped, Stopped::Exhausted) && found.never.is_empty();
     print(&match holds {
         true => format!("   the replication invariants hold in all {} states\n", thousands(found.unique)),
         false => format!("   it fails: {}\n", CommandLine::new("check").word(CONFIGURATION).finish()),
     });
-    Ok(holds)
+    Ok(Some(holds))
 }

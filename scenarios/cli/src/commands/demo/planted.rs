@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use tribunal_common::Bug;
@@ -15,7 +14,7 @@ use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_world::internal::{How, RunError, World, run_caught};
 
 use super::{DemoArgs, HUMAN};
-use crate::commands::{Exit, hunt_text, print, say_error};
+use crate::commands::{Exit, hunt_text, interrupt, print, say_error};
 
 /// The planted bug of the demonstration: a follower truncates to its own high watermark, as in Kafka before 0.11.
 const BUG: Bug = Bug::Kip101;
@@ -36,8 +35,11 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
         fail_fast: true,
         check_determinism: false,
     };
-    let hunted = hunt(&[], &options, world, &AtomicBool::new(false), &mut Tell)?;
+    let hunted = hunt(&[], &options, world, &interrupt::INTERRUPTED, &mut Tell)?;
     print(&indented(&hunt_text::summary(&hunted.record, None)));
+    if interrupt::has_come() {
+        return Ok(Exit::Inconclusive);
+    }
     let Some(failure) = hunted.failures.first() else {
         say_error("the hunt found nothing in 10,000 seeds", HUMAN);
         return Ok(Exit::NotReproduced);

@@ -9,7 +9,7 @@ use tribunal_drill::search::{Action, Harm, Layout, Subject, Trial};
 use tribunal_language::internal::{Scenario, Source};
 use tribunal_reports::steps::{StepRecord, Steps};
 use tribunal_reports::words::describe_world;
-use tribunal_world::internal::World;
+use tribunal_world::internal::{World, unless_interrupted};
 
 use super::answers::{Cell, Checked, Example};
 use super::{output, scenario};
@@ -39,7 +39,9 @@ pub(super) fn run(
         for (cell, suffix) in cells.into_iter().flatten() {
             let Some(example) = cell.example.clone() else { continue };
             let file = folder.join(format!("{}{suffix}.toml", harm.name()));
-            cell.run(&example, (&subject.layout, topic, harm), chosen, &file)?;
+            if unless_interrupted(cell.run(&example, (&subject.layout, topic, harm), chosen, &file))?.is_none() {
+                continue;
+            }
             let mut paragraphs = vec![format!("Settings: {settings}.")];
             paragraphs.extend(cell.runs.iter().map(|run| format!("As a scenario {}.", output::run_line(run))));
             let steps = match &example {

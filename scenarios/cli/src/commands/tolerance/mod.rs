@@ -10,7 +10,7 @@
 //! | running and saving a counterexample | `examples.rs` |
 //! | the listed defects that lower an answer | `defects.rs` |
 //! | changes with which a topic tolerates more | `remedies.rs` |
-//! | text and JSON | `output.rs`, `summary.rs` |
+//! | text, JSON and the table of topics by harms | `output.rs`, `summary.rs` |
 
 mod answers;
 mod defects;
@@ -32,6 +32,7 @@ use tribunal_drill::search::{self, Limits, Search};
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::internal::{Deployment, Scenario, Source};
 use tribunal_reports::cases::Case;
+use tribunal_world::internal::{GRACE, with_grace};
 
 use self::answers::Checked;
 use self::partitions::Partitions;
@@ -75,14 +76,21 @@ struct Context<'c> {
 }
 
 /// Checks and prints each subject, and then one summary.
-pub(super) fn check(subjects: &[Subject], args: &CheckArgs, chosen: &Chosen<'_>, out: &Path) -> Vec<(Exit, Case)> {
+pub(super) fn check(
+    subjects: &[Subject],
+    args: &CheckArgs,
+    chosen: &Chosen<'_>,
+    out: &Path,
+) -> (Vec<(Exit, Case)>, Summary) {
     let (mut cases, mut summary) = (Vec::new(), Summary::default());
-    for subject in subjects {
+    for subject in subjects.iter().take_while(|_| !super::interrupt::has_come()) {
         match subject.check(args, chosen, out, &mut summary) {
             Ok(own) => cases.extend(own),
             Err(error) => {
                 say_error(&error, args.output);
-                cases.push((Exit::Failed, ci::case(&subject.name, Exit::Failed, &error)));
+                let case = ci::case(&subject.name, Exit::Failed, &error);
+                summary.unchecked.push(super::check::row(Exit::Failed, &case));
+                cases.push((Exit::Failed, case));
             }
         }
     }
@@ -91,7 +99,7 @@ pub(super) fn check(subjects: &[Subject], args: &CheckArgs, chosen: &Chosen<'_>,
         MessageFormat::Human => print(&summary.text(subjects.len() > 1)),
         MessageFormat::Json => json::print(&summary.record()),
     }
-    cases
+    (cases, summary)
 }
 
 impl Subject {
@@ -157,7 +165,7 @@ impl Subject {
         for checked in &mut all {
             let name = checked.topic.name.clone();
             let folder = if is_alone { out.join(&self.name) } else { out.join(&self.name).join(&name) };
-            examples::run(checked, &subject, chosen, &folder)?;
+            with_grace(GRACE, || examples::run(checked, &subject, chosen, &folder))?;
             let (exit, text) =
                 (checked.verdict(context.tolerated).0, checked.text(&context, chosen.brokers().is_some()));
             match args.output.message_format {

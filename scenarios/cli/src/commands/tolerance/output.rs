@@ -196,9 +196,11 @@ impl Checked<'_> {
         }
         lines.extend(self.remedy_lines(context.tolerated).iter().map(|line| format!("  {line}")));
         if self.lines.iter().flat_map(Line::cells).any(|(_, cell)| cell.is_cut_short) {
-            lines.push(
-                "  note: a limit has ended the search; raise --tolerate, --limit or --budget to go further".to_owned(),
-            );
+            lines.push(match crate::commands::interrupt::has_come() {
+                true => "  note: the search was interrupted".to_owned(),
+                false => "  note: a limit has ended the search; raise --tolerate, --limit or --budget to go further"
+                    .to_owned(),
+            });
         }
         if let Some(file) = self.worst().and_then(|line| line.worst()?.1.file.as_ref()) {
             lines.push(format!(

@@ -1,19 +1,22 @@
 //! The end of the output: every verdict with its reason and its remedy, the worst first.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use tribunal_contract::StableSort;
-use tribunal_drill::search::Unit;
+use tribunal_drill::search::{Harm, Unit};
+use tribunal_reports::overview::{Cell, Grade, Row};
 use tribunal_reports::words::count;
 
 use super::Context;
 use super::answers::{Checked, faults};
-use crate::commands::Exit;
 use crate::commands::output::line_of;
+use crate::commands::{Exit, ci};
 
 #[derive(Default)]
-pub(super) struct Summary {
+pub(in crate::commands) struct Summary {
+    /// The scenarios that could not be checked.
+    pub(super) unchecked: Vec<Row>,
     entries: Vec<Entry>,
     /// The listed defects that do harm with no more faults than are tolerated.
     defects: BTreeSet<&'static str>,
@@ -31,6 +34,8 @@ struct Entry {
     answer: String,
     /// The worst counterexample, and the remedies.
     details: Vec<String>,
+    /// The cell of each harm that can concern the topics.
+    cells: BTreeMap<Harm, Cell>,
 }
 
 impl Summary {
@@ -70,6 +75,7 @@ impl Summary {
             names: checked.names_in_words(),
             answer,
             details,
+            cells: Harm::ALL.into_iter().filter_map(|harm| Some((harm, cell(checked, harm, context)?))).collect(),
         });
         self.entries.stable_sort_by_key(|entry| entry.rank);
     }
@@ -80,33 +86,57 @@ impl Summary {
 
     /// The number of topics with each verdict.
     fn counts(&self) -> String {
-        let verdicts = [(Exit::Violation, "failed"), (Exit::Inconclusive, "inconclusive"), (Exit::AllHeld, "passed")];
-        let topics = |exit: Exit| {
-            self.entries.iter().filter(|entry| entry.exit == exit).map(|entry| entry.topics.len()).sum::<usize>()
-        };
-        let counts = verdicts
-            .iter()
-            .filter(|(exit, _)| topics(*exit) > 0)
-            .map(|(exit, word)| format!("{} {word}", topics(*exit)));
-        let all = count(self.entries.iter().map(|entry| entry.topics.len() as u64).sum(), "topic");
-        format!("{all}: {}", Vec::from_iter(counts).join(", "))
+        let counts = ci::counts(self.entries.iter().map(|entry| (ci::verdict(entry.exit).grade, entry.topics.len())));
+        format!("{}: {counts}", count(self.entries.iter().map(|entry| entry.topics.len() as u64).sum(), "topic"))
     }
 
     pub(super) fn text(&self, names_scenarios: bool) -> String {
-        let place = |scenario: &str| if names_scenarios { format!(" in {scenario}") } else { String::new() };
         let mut lines = vec![format!("summary of {}", self.counts())];
         for Entry { scenario, word, names, answer, details, .. } in &self.entries {
-            lines.push(format!("  {word} {names}{}: {answer}", place(scenario)));
+            lines.push(format!("  {word} {names}{}: {answer}", place(scenario, names_scenarios)));
             lines.extend(details.iter().map(|line| format!("      {line}")));
         }
-        lines.extend(self.risks.iter().map(|(scenario, risk)| format!("  not simulated{}: {risk}", place(scenario))));
-        if !self.defects.is_empty() {
-            let names = Vec::from_iter(self.defects.iter().copied()).join("; ");
-            lines.push(format!(
-                "  no verdict counts these listed defects, which need no more faults than are tolerated: {names}"
-            ));
-        }
+        lines.extend(self.notes(names_scenarios).iter().map(|note| format!("  {note}")));
         lines.iter().map(line_of).collect()
+    }
+
+    /// What no verdict covers.
+    pub(in crate::commands) fn notes(&self, names_scenarios: bool) -> Vec<String> {
+        let risks =
+            self.risks.iter().map(|(own, risk)| format!("not simulated{}: {risk}", place(own, names_scenarios)));
+        let defects = (!self.defects.is_empty()).then(|| {
+            let names = Vec::from_iter(self.defects.iter().copied()).join("; ");
+            format!("no verdict counts these listed defects, which need no more faults than are tolerated: {names}")
+        });
+        risks.chain(defects).collect()
+    }
+
+    /// The harms that concern some topic, the worst first.
+    fn harms(&self) -> Vec<Harm> {
+        let mut all = Vec::from(Harm::ALL);
+        all.retain(|harm| self.entries.iter().any(|entry| entry.cells.contains_key(harm)));
+        all.stable_sort_by_key(|harm| harm.rank());
+        all
+    }
+
+    pub(in crate::commands) fn columns(&self) -> Vec<String> {
+        self.harms().iter().map(|harm| harm.text().to_owned()).collect()
+    }
+
+    /// The rows of the table, each with the number of its topics.
+    pub(in crate::commands) fn rows(&self, names_scenarios: bool) -> Vec<(Row, usize)> {
+        let harms = self.harms();
+        let rows = self.entries.iter().map(|entry| {
+            let mut row =
+                Row::new(entry.names.clone() + &place(&entry.scenario, names_scenarios), ci::verdict(entry.exit));
+            row.result.title.clone_from(&entry.answer);
+            row.cells = harms.iter().map(|harm| entry.cells.get(harm).cloned().unwrap_or_default()).collect();
+            if entry.exit != Exit::AllHeld {
+                row.finding = [&entry.answer].into_iter().chain(&entry.details).cloned().collect();
+            }
+            (row, entry.topics.len())
+        });
+        rows.chain(self.unchecked.iter().map(|row| (row.clone(), 1))).collect()
     }
 
     pub(super) fn record(&self) -> Value {
@@ -121,4 +151,35 @@ impl Summary {
             "defects": self.defects,
         })
     }
+}
+
+fn place(scenario: &str, names_scenarios: bool) -> String {
+    if names_scenarios { format!(" in {scenario}") } else { String::new() }
+}
+
+/// `None` if the harm does not count for these topics.
+fn cell(checked: &Checked<'_>, harm: Harm, context: &Context<'_>) -> Option<Cell> {
+    if let Some((_, why)) = checked.always.filter(|(own, _)| *own == harm) {
+        let mut cell = Cell::new(Grade::Bad, "without a fault");
+        why.clone_into(&mut cell.title);
+        return Some(cell);
+    }
+    let line = checked.counted().find(|line| line.harm == harm)?;
+    let grade = match line.faults() {
+        Some(fewest) if fewest <= context.tolerated => Grade::Bad,
+        _ if line.needs_faults() <= context.tolerated => Grade::Doubtful,
+        _ => Grade::Good,
+    };
+    let Some((unit, worst)) = line.worst() else {
+        return Some(match line.needs_faults() {
+            ..=1 => Cell::new(grade, "unknown"),
+            needed => Cell::new(grade, format!("more than {}", needed - 1)),
+        });
+    };
+    let (fewest, of_zones) = (worst.faults()?, if unit == Unit::Zones { " of zones" } else { "" });
+    let bound = if fewest > line.needs_faults() { "at most " } else { "" };
+    let mut cell = Cell::new(grade, format!("{bound}{}{of_zones}", faults(fewest)));
+    cell.title = checked.example_in_words(context.subject, worst.example.as_ref()?);
+    cell.link = worst.file.as_ref().map(|file| file.with_extension("html"));
+    Some(cell)
 }

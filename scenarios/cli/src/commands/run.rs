@@ -1,0 +1,95 @@
+//! `tribunal run`, and the runs of `replay` and `serve --deterministic`.
+
+use std::io::IsTerminal;
+
+use tribunal_language::command::CommandLine;
+use tribunal_world::internal::{RunError, RunOptions, RunRequest, Subject, World, execute};
+use tribunal_world::run::Reporter;
+
+use super::args::{MessageFormat, OutputArgs, RunArgs};
+use super::output::{note, print};
+use super::run_results::{Collector, RunResults};
+use super::worlds::Chosen;
+use super::{Exit, JsonReporter, TerminalReporter, interrupt, progress, regressions, say_error, select, variations};
+
+pub(super) fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
+    let (output, world, options) = (args.how.output, chosen.world(), args.options());
+    let supported = |runs| {
+        let runs = chosen.with_own_seeds(runs, args.seeds.seeds.is_some()).into_iter();
+        chosen.supported(runs.map(|run| args.client.applied_to(run)).collect(), args.paths.is_empty())
+    };
+    let corrected = |runs| regressions::with_settings(runs, args.settings_from.as_deref(), &options.out, output);
+    let select = || select::runs(&args.paths, &args.seeds).and_then(corrected).and_then(supported);
+    let requests = match interrupt::preparing(select) {
+        Ok(requests) => requests,
+        Err(wrong) => return args.machines.refuse("run", &wrong, output),
+    };
+    if args.paths.is_empty() && output.message_format == MessageFormat::Human {
+        let runs = requests.len();
+        print(&format!("no file is named, so the built-in regressions and scenarios run: {runs} runs\n"));
+    }
+    let mut results = RunResults::new(options.report.then(|| options.out.clone()));
+    let exit = interrupt::exit(collect(&requests, &options, world, output, &mut results));
+    let is_unharmed = |run: &&RunRequest| matches!(&run.subject, Subject::Seed(own, _) if own.live.has_service() && own.faults.is_empty());
+    if let Some(run) = requests.iter().find(is_unharmed).filter(|_| exit == Exit::AllHeld) {
+        let hunt = CommandLine::new("hunt").path(run.subject.path().as_ref()).finish();
+        note(format!("note: the service has run without faults; `{hunt}` adds them"));
+    }
+    results.finish(&args.machines, exit, output)
+}
+
+pub(super) fn all(
+    requests: &[RunRequest],
+    options: &RunOptions,
+    world: Option<&dyn World>,
+    output: OutputArgs,
+) -> Exit {
+    collect(requests, options, world, output, &mut RunResults::default())
+}
+
+/// The same as [`collect_as_given`], but a saved finding that passes is replaced by a variation that fails.
+pub(super) fn collect(
+    requests: &[RunRequest],
+    options: &RunOptions,
+    world: Option<&dyn World>,
+    output: OutputArgs,
+    results: &mut RunResults,
+) -> Exit {
+    match world.map_or(Ok(requests.into()), |world| variations::of_saved_findings(requests, options, world)) {
+        Ok(varied) => {
+            results.expect(requests, &varied);
+            collect_as_given(&varied, options, world, output, results)
+        }
+        Err(error) => {
+            say_error(RunError::from(error), output);
+            Exit::Failed
+        }
+    }
+}
+
+/// Executes runs, prints them, and adds them to `results`.
+pub(super) fn collect_as_given(
+    requests: &[RunRequest],
+    options: &RunOptions,
+    world: Option<&dyn World>,
+    output: OutputArgs,
+    results: &mut RunResults,
+) -> Exit {
+    let Some(world) = world else {
+        say_error("this build has no world to run plans in", output);
+        return Exit::Failed;
+    };
+    let inner: Box<dyn Reporter> = match output.message_format {
+        MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
+        MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
+    };
+    if output.message_format == MessageFormat::Human {
+        tribunal_world::run::show_progress(progress::line);
+    }
+    let executed = execute(requests, options, world, &mut Collector { inner, results, output });
+    // Runs that were interrupted have a summary all the same.
+    results.exit().unwrap_or_else(|| {
+        executed.err().into_iter().for_each(|error| say_error(error, output));
+        Exit::Failed
+    })
+}
