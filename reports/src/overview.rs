@@ -123,7 +123,7 @@ impl Overview {
     pub fn step_summary(&self, page: Option<&Path>) -> String {
         let line = |cells: Vec<String>| format!("| {} |\n", cells.join(" | "));
         let mut text =
-            format!("### tribunal {}: {}, {}\n\n", self.command, self.verdict.text, markdown(&self.headline));
+            format!("### tribunal {}: {} · {}\n\n", self.command, self.verdict.text, markdown(&self.headline));
         let headings = [self.row_kind, "result"].into_iter().chain(self.columns.iter().map(String::as_str));
         text += &line(headings.map(markdown).collect());
         text += &line(vec!["---".to_owned(); self.columns.len() + 2]);
@@ -142,7 +142,7 @@ impl Overview {
         });
         let notes = self.notes.iter().map(|note| markdown(note));
         let items = items(findings.collect(), SUMMARY_FINDINGS) + &items(notes.collect(), SUMMARY_NOTES);
-        format!("{text}\n{}\n\n{items}\n", after.join(" "))
+        format!("{text}\n{}\n\n{items}", after.join(" ")).trim_end().to_owned() + "\n\n"
     }
 }
 

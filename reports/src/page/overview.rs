@@ -40,8 +40,8 @@ impl Overview {
         let headings = [self.row_kind, "result"].into_iter().chain(self.columns.iter().map(String::as_str));
         let headings = String::from_iter(headings.map(|name| format!("<th scope=\"col\">{}</th>", escaped(name))));
         let rows = self.rows().iter().map(|row| {
-            let cells = self.columns.iter().zip(&row.cells).map(|(column, own)| cell(own, column, folder));
-            let (name, result) = (escaped(&row.name), cell(&row.result, "", folder));
+            let cells = row.cells.iter().map(|own| cell(own, folder));
+            let (name, result) = (escaped(&row.name), cell(&row.result, folder));
             format!("<tr><th scope=\"row\">{name}</th>{result}{}</tr>", String::from_iter(cells))
         });
         format!(
@@ -66,10 +66,10 @@ fn link(text: &str, file: &Path, folder: &Path) -> Option<String> {
     Some(format!("<a href=\"{}\">{}</a>", href(file, folder)?, escaped(text)))
 }
 
-fn cell(Cell { grade, text, title, link: file }: &Cell, column: &str, folder: &Path) -> String {
+fn cell(Cell { grade, text, title, link: file }: &Cell, folder: &Path) -> String {
     let text = file.as_ref().and_then(|file| link(text, file, folder)).unwrap_or_else(|| escaped(text));
     let title = if title.is_empty() { String::new() } else { format!(" title=\"{}\"", escaped(title)) };
-    format!("<td class=\"{}\" data-column=\"{}\"{title}>{text}</td>", class(*grade), escaped(column))
+    format!("<td class=\"{}\"{title}>{text}</td>", class(*grade))
 }
 
 fn finding(nth: usize, row: &Row, folder: &Path) -> String {

@@ -151,6 +151,12 @@ impl LiveRun {
         }
     }
 
+    /// Makes the run inconclusive, because a signal has ended its program.
+    #[doc(hidden)]
+    pub fn note_interruption(&self) {
+        self.handle.send(|_, run| run.reach_limit("the command was interrupted during this run"));
+    }
+
     /// Starts the scenario's apps. `None` if it declares no app and no delivery. With `one_stream` their standard error
     /// goes to standard output.
     ///

@@ -141,7 +141,9 @@ pub(super) fn report(
         }
         MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: &excuses.with(record) }),
     }
-    machines.write(&machine::suite(record), &machine::step_summary(record)).map_err(RunError::new)
+    let mut suite = machine::suite(record);
+    suite.cases.retain(|case| case.failure.is_some() || !interrupt::has_come());
+    machines.write(&suite, &machine::step_summary(record)).map_err(RunError::new)
 }
 
 /// Shrinks and saves the first failure of each signature.

@@ -45,6 +45,11 @@ pub(super) fn stop() {
     state().is_stopped = true;
 }
 
+/// Removes the bars, whose work has ended.
+pub(super) fn clear() {
+    state().bars.iter().filter_map(WeakProgressBar::upgrade).for_each(|bar| bar.finish_and_clear());
+}
+
 /// Says what a command without a bar is doing.
 pub(super) fn stage(text: String) {
     state().stage = text;

@@ -17,7 +17,7 @@ use super::hunt_args::MachineArgs;
 use super::output::print_line;
 use super::seed_notes::SeedNotes;
 use super::terminal::{lacking, notes, run_text, warnings};
-use super::{Exit, ci, interrupt};
+use super::{Exit, ci, interrupt, progress};
 
 /// The number of failing seeds of a scenario whose text is kept.
 const SHOWN: usize = 5;
@@ -133,14 +133,14 @@ impl RunResults {
         let rows = files.iter().map(|(file, seeds)| file.row(seeds, &columns));
         let mut overview = Overview::new("run", "scenario", rows.collect());
         let counts = ci::counts(self.files.iter().map(|file| (file.grade(), 1)));
-        overview.headline = format!("{}: {counts}", count(self.files.len() as u64, "scenario"));
+        overview.headline = format!("{} ({counts})", count(self.files.len() as u64, "scenario"));
         (overview.verdict, overview.is_interrupted) = (ci::verdict(interrupt::exit(exit)), interrupt::has_come());
         overview.columns = columns.iter().map(|seed| format!("seed {seed:#x}")).collect();
         let is_part = self.files.iter().flat_map(|file| file.runs.keys()).any(|seed| !columns.contains(seed));
-        overview.legend = format!(
-            "{}, worst first. A time is the run's longest write outage.",
-            if is_part { format!("The {COLUMNS} worst seeds") } else { "All seeds".to_owned() }
-        );
+        if !columns.is_empty() {
+            let seeds = if is_part { format!("the {COLUMNS} worst seeds") } else { "the seeds".to_owned() };
+            overview.legend = format!("The columns are {seeds}, worst first. A time is a run's longest write outage.");
+        }
         for (file, _) in &files {
             let warnings = file.warnings.split("warning: ").filter(|text| !text.is_empty());
             let all = file.cautions.iter().cloned().chain(warnings.map(|text| text.trim_end().replace("\n  ", ". ")));
@@ -351,8 +351,9 @@ impl Reporter for Collector<'_> {
         let (results, exit) = (&mut *self.results, Exit::of(summary));
         results.exit = Some(exit);
         results.page = results.folder.as_ref().and_then(|folder| ci::write_page(&results.overview(exit), folder));
-        self.inner.finished(summary);
+        progress::clear();
         let is_shown = summary.requested > 1 && self.output.message_format == MessageFormat::Human;
         results.page.iter().filter(|_| is_shown).for_each(|page| print_line(format!("all runs: {}", page.display())));
+        self.inner.finished(summary);
     }
 }

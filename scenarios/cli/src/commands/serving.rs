@@ -206,7 +206,10 @@ async fn serve(
     };
     let exit = match &ending {
         // The signal has reached the command too, so its end says nothing about it.
-        _ if interrupt::has_come() => Exit::Inconclusive,
+        _ if interrupt::has_come() => {
+            results.text = "interrupted before the program had ended\n".to_owned();
+            Exit::Inconclusive
+        }
         Ok(ending) => exit_of(ending, results),
         Err(why) => fail(Exit::Failed, why),
     };
@@ -220,6 +223,8 @@ async fn serve(
     if ending == Ok(Ending::Aborted) {
         return exit;
     }
+    let ending = if interrupt::has_come() { Ok(Ending::Aborted) } else { ending };
+    served.run().filter(|_| interrupt::has_come()).into_iter().for_each(LiveRun::note_interruption);
     stop(served, args, signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
 }
 

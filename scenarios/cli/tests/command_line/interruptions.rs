@@ -18,7 +18,7 @@ const FOR_CI: &str = "--junit junit.xml --github";
 /// A folder with `lossy.toml`, which fails, and `endless.toml`, whose only run takes hours.
 fn with_scenarios(test: &str) -> PathBuf {
     let folder = scratch(test);
-    let endless = LOSSY.replace("lossy", "endless").replace("acks = 1", "acks = 'all'").replace("'8s'", "'2000h'");
+    let endless = LOSSY.replace("lossy", "endless").replace("acks = 1", "acks = 'all'").replace("'8s'", "'200h'");
     fs::write(folder.join("lossy.toml"), LOSSY).unwrap();
     fs::write(folder.join("endless.toml"), endless).unwrap();
     folder
@@ -72,7 +72,7 @@ fn an_interrupted_run_neither_passes_nor_misses_its_expectations() {
 #[test]
 fn an_interrupted_sweep_keeps_its_finished_values() {
     let folder = with_scenarios("interrupted-sweep");
-    let sweep = "sweep = { knob = 'workload.for', values = ['8s', '2000h'] }";
+    let sweep = "sweep = { knob = 'workload.for', values = ['8s', '200h'] }";
     fs::write(folder.join("s.toml"), read(&folder, "endless.toml") + sweep).unwrap();
     let output = interrupted(&folder, "sweep s.toml -j 1 --out o", "o/endless/runs/1", Signal::TERM);
     assert_eq!(output.status.code(), Some(120));

@@ -229,11 +229,14 @@ pub fn probe_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Tri
 type Answered = Result<(Trial, Answer), ReportError>;
 
 fn whole(plan: &Plan, run: impl FnOnce() -> Answered) -> Answered {
-    let ran = (!is_past_grace()).then(|| even_in_part(run)).transpose()?;
-    ran.filter(|(trial, _)| !is_cut_short(trial)).ok_or_else(|| ReportError::Io {
-        path: format!("{} seed {:#x}", plan.scenario, plan.seed).into(),
-        source: std::io::Error::new(std::io::ErrorKind::Interrupted, "the run was interrupted"),
-    })
+    match (!is_past_grace()).then(|| even_in_part(run)) {
+        Some(Ok(ran)) if !is_cut_short(&ran.0) => Ok(ran),
+        Some(Err(error)) if !is_past_grace() => Err(error),
+        _ => Err(ReportError::Io {
+            path: format!("{} seed {:#x}", plan.scenario, plan.seed).into(),
+            source: std::io::Error::new(std::io::ErrorKind::Interrupted, "the run was interrupted"),
+        }),
+    }
 }
 
 fn even_in_part(run: impl FnOnce() -> Answered) -> Answered {
@@ -330,7 +333,7 @@ impl<'r> Gathered<'r> {
     ) -> bool {
         let Finished { run, answer, is_cut_short, folder: _claimed } = match outcome {
             Ok(run) => run,
-            // Ctrl-C also reaches a program that prepares the run.
+            // The interruption has come before the cluster was up.
             Err(_) if is_past_grace() => return true,
             Err(error) => {
                 self.error = Some(error);

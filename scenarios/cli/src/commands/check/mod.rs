@@ -63,12 +63,17 @@ pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
         of_configs.into_iter().map(|(exit, case, _)| (exit, case)).chain(of_topics).unzip();
     let worst = [Exit::Violation, Exit::Failed, Exit::Inconclusive].into_iter().find(|exit| exits.contains(exit));
     let exit = interrupt::exit(worst.unwrap_or(Exit::AllHeld));
+    let is_left = |name: &&str| rows.iter().all(|(row, _)| row.name != *name);
+    let left = Vec::from_iter(configs.iter().map(|config| config.name()).filter(is_left));
+    let left = left.into_iter().chain(subjects.iter().skip(summary.scenarios).map(|subject| subject.name.as_str()));
+    rows.extend(left.map(|name| (Row::new(name, Cell::new(Grade::Missing, "not run")), 1)));
     rows.extend(summary.rows(subjects.len() > 1));
     let mut overview = overview(rows, summary.columns(), if subjects.is_empty() { "configuration" } else { "topic" });
     (overview.verdict, overview.is_interrupted) = (ci::verdict(exit), interrupt::has_come());
     overview.notes = summary.notes(subjects.len() > 1);
     let page = ci::write_page(&overview, out);
-    if output.message_format == MessageFormat::Human {
+    // The output of a single configuration says all that its page does.
+    if output.message_format == MessageFormat::Human && (configs.len() > 1 || !subjects.is_empty()) {
         page.iter().for_each(|page| print_line(format!("report: {}", page.display())));
     }
     let table = overview.step_summary(page.as_deref());
@@ -89,7 +94,7 @@ fn overview(mut rows: Vec<(Row, usize)>, columns: Vec<String>, kind: &'static st
     let all = count(rows.iter().map(|(_, things)| *things as u64).sum(), kind);
     rows.iter_mut().for_each(|(row, _)| row.cells.resize(columns.len(), Cell::new(Grade::Missing, "")));
     let mut overview = Overview::new("check", kind, rows.into_iter().map(|(row, _)| row).collect());
-    overview.headline = format!("{all}: {counts}").trim_end_matches(": ").to_owned();
+    overview.headline = format!("{all} ({counts})");
     if !columns.is_empty() {
         overview.legend = "A cell has the fewest faults that do this harm. An empty one does not apply.".to_owned();
     }

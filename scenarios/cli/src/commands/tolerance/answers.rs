@@ -97,6 +97,7 @@ impl Cell {
             (Some(found), _) if self.needs_faults <= 1 => format!("after {}; fewer may suffice", faults(found)),
             (Some(found), _) => format!("after {}; fewer may suffice, but not {holds}", faults(found)),
             (None, false) => format!("never, with up to {holds}"),
+            (None, true) if self.needs_faults <= 1 => "unknown: the search was cut short".to_owned(),
             (None, true) => format!("not with up to {holds}; the search with more was cut short"),
         }
     }

@@ -52,7 +52,7 @@ const RUNS: u64 = 40_000;
 
 /// A scenario, ready to be checked.
 pub(super) struct Subject {
-    name: String,
+    pub(super) name: String,
     scenario: Scenario,
     /// The file's key `world`.
     world: Option<String>,
@@ -84,6 +84,7 @@ pub(super) fn check(
 ) -> (Vec<(Exit, Case)>, Summary) {
     let (mut cases, mut summary) = (Vec::new(), Summary::default());
     for subject in subjects.iter().take_while(|_| !super::interrupt::has_come()) {
+        summary.scenarios += 1;
         match subject.check(args, chosen, out, &mut summary) {
             Ok(own) => cases.extend(own),
             Err(error) => {

@@ -15,6 +15,8 @@ use crate::commands::{Exit, ci};
 
 #[derive(Default)]
 pub(in crate::commands) struct Summary {
+    /// The number of scenarios whose check has begun.
+    pub(in crate::commands) scenarios: usize,
     /// The scenarios that could not be checked.
     pub(super) unchecked: Vec<Row>,
     entries: Vec<Entry>,
@@ -173,11 +175,11 @@ fn cell(checked: &Checked<'_>, harm: Harm, context: &Context<'_>) -> Option<Cell
     let Some((unit, worst)) = line.worst() else {
         return Some(match line.needs_faults() {
             ..=1 => Cell::new(grade, "unknown"),
-            needed => Cell::new(grade, format!("more than {}", needed - 1)),
+            needed => Cell::new(grade, format!("more than {}", faults(needed - 1))),
         });
     };
     let (fewest, of_zones) = (worst.faults()?, if unit == Unit::Zones { " of zones" } else { "" });
-    let bound = if fewest > line.needs_faults() { "at most " } else { "" };
+    let bound = if fewest > line.needs_faults().max(1) { "at most " } else { "" };
     let mut cell = Cell::new(grade, format!("{bound}{}{of_zones}", faults(fewest)));
     cell.title = checked.example_in_words(context.subject, worst.example.as_ref()?);
     cell.link = worst.file.as_ref().map(|file| file.with_extension("html"));

@@ -63,6 +63,12 @@ impl Control<'_, '_> {
         self.0.served.stage = Stage::Ended;
     }
 
+    /// Makes the run inconclusive for this reason, unless it has a violation.
+    #[doc(hidden)]
+    pub fn reach_limit(&mut self, why: &str) {
+        self.0.limit.get_or_insert_with(|| why.to_owned());
+    }
+
     /// What the checks of the program have shown so far.
     pub fn results(&mut self) -> &mut ProgramResults {
         &mut self.0.served.results
