@@ -18,6 +18,7 @@ const USUAL: [Harm; 4] = [Harm::Loss, Harm::WritesStop, Harm::ConsumersStop, Har
 const MOST_NAMES: usize = 5;
 
 /// One harm in one failure.
+#[derive(Clone, Copy)]
 struct Seen<'r> {
     harm: Harm,
     is_by_design: bool,
@@ -81,7 +82,13 @@ impl Report<'_> {
                 Seen { harm: *harm, is_by_design: false, at, what, run, topics: &[] }
             })
         });
-        explained.chain(unexplained).collect()
+        let all = Vec::from_iter(explained.chain(unexplained));
+        // A risk leaves out the stop of consumers that follows from a stop of writes, but the headline counts it.
+        let stalls = all.iter().filter(|one| {
+            let row = &self.rows.all[one.at];
+            one.harm == Harm::WritesStop && row.own.stops(Harm::ConsumersStop) > 0 && !row.has(Harm::ConsumersStop)
+        });
+        all.iter().copied().chain(stalls.map(|one| Seen { harm: Harm::ConsumersStop, ..*one })).collect()
     }
 
     /// A cause that names some of the topics decides. For one that they all share, the figures of the run do, where they can.

@@ -184,14 +184,17 @@ fn a_run_has_one_table_with_the_worst_first() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_drill_has_a_table_of_topics_by_harms() {
     let folder = scratch("ci-drill-table");
-    let topics = "name = 'shop'\ntopic = [{ name = 'bills', replication = 3, min_insync = 2 }, { name = 'logs', replication = 1 }]";
+    let topics = "name = 'shop'\ncluster = { session_timeout = '2s', heartbeat_interval = '500ms' }\n\
+        topic = [{ name = 'bills', replication = 3, min_insync = 2 }, { name = 'logs', replication = 1 }]\n\
+        workload = [{ kind = 'producer', topic = 'bills', rate = '2/s' }, { kind = 'producer', topic = 'logs', rate = '2/s' }]";
     fs::write(folder.join("s.toml"), topics).unwrap();
     let (_, summary) =
         with_summary(&folder, "drill s.toml --only broker-crash --seeds 0..1 --no-remedies -j 1 --out o");
     let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
-    assert!(rows[2].starts_with("| logs | ") && rows[2].contains(" failure"), "{summary}");
+    assert!(rows[2].starts_with("| logs | AT RISK | none | 1 failure | 1 failure |"), "{summary}");
     assert!(rows[3].starts_with("| bills | PASS | none |"), "{summary}");
     assert!(!links(&folder.join("o/drill.html")).is_empty());
 }

@@ -92,7 +92,12 @@ fn an_interrupted_hunt_without_a_finding_is_inconclusive() {
 #[test]
 fn an_interrupted_check_keeps_its_counterexample() {
     let folder = scratch("interrupted-check");
-    let output = interrupted(&folder, &format!("check --bug KIP-101 --out o {FOR_CI}"), "o", Signal::TERM);
+    let output = interrupted(
+        &folder,
+        &format!("check leader-changes quorum-3 --bug KAFKA-13141 --out o {FOR_CI}"),
+        "o",
+        Signal::TERM,
+    );
     assert_eq!(output.status.code(), Some(100));
     assert!(read(&folder, "o/check.html").contains("tribunal replay"));
 }
