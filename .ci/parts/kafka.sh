@@ -26,6 +26,7 @@ part_accuracy() {
 part_figures() {
     check figures "$((DAY * 10))..$((DAY * 10 + 10))"
     check phases "$((DAY * 140))..$((DAY * 140 + 140))"
+    check same_figures "$((DAY * 104))..$((DAY * 104 + 104))"
     check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java
 }
 

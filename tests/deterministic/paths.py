@@ -116,6 +116,11 @@ while True:
     if (topic, offset, is_first) == ("in", 1, True) and mode in ("skips", "resets", "rewinds"):
         is_first = time.sleep(1.2)
         consumer.seek(TopicPartition("in", 0, {"skips": 3, "resets": OFFSET_END, "rewinds": OFFSET_BEGINNING}[mode]))
+    if (topic, offset, mode) == ("in", 1, "purges"):
+        consumer.unsubscribe()
+        time.sleep(1.2)
+        delete("in", OFFSET_END)
+        consumer.subscribe(["in", "stage"])
 """
 AT_OUT = 'at = "0s", request = { api = "Produce", topic = "out", nth = 3, '
 # For each mode: its fault, steps of the path, and the remedy.
@@ -124,8 +129,9 @@ POSITIONS = {
     "diverts": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to dead/0: acknowledged"], None),
     "ignores": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to out/0: INVALID_RECORD"], "wait for each send"),
     "late": (None, ["resets its position past it, to the end of in/0"], "auto.offset.reset=earliest"),
+    "purges": (None, ["deletes it from in/0"], "delete only below"),
     "resets": (None, ["looks up the end of in/0"], None),
-    "rewinds": (None, ["resets its position before it, to the log start of in/0"], None),
+    "rewinds": (None, ["resets its position before it, to the log start of in/0"], "do not go back"),
     "skips": (None, ["moves its position past it, to offset 3 of in/0"], None),
 }
 

@@ -54,7 +54,7 @@ def program(server: str, draws: random.Random) -> list[Group]:
     for table in draws.sample(TABLES, draws.randint(1, len(TABLES))):
         steps.insert(draws.randint(0, len(steps)), Write(table, draws.choice(["row"] * 5 + ["empty", "bad"])))
     if draws.random() < 0.5:
-        steps[:0] = ["MULTI"] if server == "redis" else ["BEGIN", "SAVEPOINT s"]
+        steps[:0] = ["MULTI"] if server == "redis" else ["BEGIN", "SAVEPOINT s"][draws.random() < 0.3 :]
     groups: list[Group] = []
     for step in steps:
         if not groups or draws.random() < 0.6:

@@ -51,10 +51,10 @@ MISTAKES = {
 # The affected version, the fixed one, the seeds, and what a hunt says. All 400 seeds of a version take over ten minutes, so these are
 # some around one that finds the bug. After a change to the generated scenarios, look for such a seed in 0..400 again.
 KNOWN_BUGS = [
-    ("aiokafka:0.12.0", "aiokafka:0.13.0", range(48), "FAIL served-in-time"),
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", range(104, 120), "FAIL served-in-time"),
     ("franz-go:1.20.6", "franz-go:1.20.7", range(32), "FAIL lost-write: idempotent producer → REQUEST_TIMED_OUT"),
     ("java:3.2.1", "java:3.2.3", range(112, 136), "a clean rebalance repeats"),
-    ("sarama:1.45.0", "sarama:1.45.1", range(48), "keeps rebalancing"),
+    ("sarama:1.45.0", "sarama:1.45.1", range(240, 256), "keeps rebalancing"),
     ("sarama:1.60.0", "sarama:1.60.1", range(32), "FAIL served-in-time: idempotent producer"),
 ]
 REBALANCE = """name = "rebalance"

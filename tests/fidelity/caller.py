@@ -232,7 +232,10 @@ def options(seed: int, _: Begin) -> Iterator[str]:
         listener = socket.create_server(("127.0.0.1", 0))
         own, fills = socket.create_connection(listener.getsockname()), draws.random() < 0.3
         own.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 1))
+        own.setsockopt(socket.SOL_TCP, socket.TCP_USER_TIMEOUT, limit := draws.choice([0, 0, 200]))
         own.send(bytes(1 << 24 if fills else 99), socket.MSG_DONTWAIT)
+        time.sleep(limit * fills / 200)
+        yield f"with a TCP_USER_TIMEOUT of {limit}, the error is {own.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)}"
         began = time.monotonic()
         own.close()
         yield f"a close with SO_LINGER on the same host, {'with' if fills else 'without'} unsent bytes, waits: {time.monotonic() - began > 0.5}"

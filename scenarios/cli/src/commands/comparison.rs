@@ -84,7 +84,12 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
             MessageFormat::Human if request.prints_only_path => answer.into_iter().chain(aside).for_each(note),
             MessageFormat::Human => {
                 let answer = String::from_iter(answer.iter().map(line_of));
-                print(&(answer + &settings(&comparison) + &figures(&comparison) + &terminal::PrintedNotes::default().fold(&notes)));
+                print(
+                    &(answer
+                        + &settings(&comparison)
+                        + &figures(&comparison)
+                        + &terminal::PrintedNotes::default().fold(&notes)),
+                );
             }
         }
         let page = comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))?;

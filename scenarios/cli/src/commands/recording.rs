@@ -185,7 +185,8 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     // A recording has the contents of messages, so a traced broker's lines come from the replay itself.
     let in_words = Vec::from_iter(args.logs.iter().copied().filter(|log| !is_traced(&args.logs, log.id as i32)));
     // The folder of a long recording is large, so it is written only where it is needed.
-    let out = how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty() || args.until.is_some()).then(usual_out));
+    let out =
+        how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty() || args.until.is_some()).then(usual_out));
     let ran = run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report, output });
     let ran = ran.and_then(|(replayed, took)| {
         if let Some(folder) = &replayed.folder {

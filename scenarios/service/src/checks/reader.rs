@@ -112,6 +112,13 @@ impl Reader {
         let (topic, partition) = (&replica.topic, replica.partition);
         let position = self.positions.entry((topic.clone(), partition)).or_default();
         let fetch_offset = replica.start.max(*position);
+        if *position < fetch_offset {
+            let (name, deleted) = (topic.clone(), *position..fetch_offset);
+            let records = cluster.with(move |context, _| context.stored_records(&name, partition, deleted)).await;
+            self.records += records.len();
+            self.topics.entry(topic.clone()).or_default().entry(partition).or_default().extend(records);
+            *position = fetch_offset;
+        }
         if fetch_offset >= replica.high_watermark {
             return Some(fetch_offset);
         }

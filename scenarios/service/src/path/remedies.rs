@@ -17,6 +17,7 @@ pub enum PathRemedy {
     /// One of the list that runs and drills use too.
     Listed(Remedy),
     RetryBeforeCommit,
+    StayAfterCommit,
 }
 
 impl fmt::Display for PathRemedy {
@@ -30,6 +31,10 @@ impl fmt::Display for PathRemedy {
             PathRemedy::RetryBeforeCommit => f.write_str(
                 "the offset was committed after the record's last attempt had failed: \
                  retry until it succeeds, or stop without a commit",
+            ),
+            PathRemedy::StayAfterCommit => f.write_str(
+                "the consumer moved its position back before a record that it had committed: \
+                 do not go back, or make the write idempotent",
             ),
         }
     }
@@ -100,6 +105,16 @@ fn passing_reset<'c>(harmed: &[Step<'c>]) -> Option<&'c Call> {
     passing.find(|call| matches!(call.kind, Kind::Seek { reset: Some(Reset::ToStart), .. }))
 }
 
+/// Whether a consumer has gone back before the record, although it had committed an offset past it.
+fn is_read_after_commit(harmed: &[Step<'_>]) -> bool {
+    let mut rewinds = harmed.iter().filter(|step| step.role == Role::Rewinds).map(|step| step.call);
+    rewinds.any(|seek| {
+        let Kind::Seek { partition: (topic, _), .. } = &seek.kind else { return false };
+        let mut commits = harmed.iter().map(|step| step.call).filter(|call| is_commit(call) && call.is_done());
+        commits.any(|call| call.tree == seek.tree && call.ended <= seek.at && committed_topic(call) == Some(topic))
+    })
+}
+
 /// The remedies of other evidence whose cause has not happened to this record.
 pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Remedy> {
     let calls = || harmed.iter().map(|step| step.call);
@@ -125,6 +140,7 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
         (is_diverted, Remedy::CheckSends),
         (is_output_deleted, Remedy::AcksAllForLeader),
         (is_input_gone, Remedy::EarliestReset),
+        (is_read_after_commit(harmed), Remedy::OneTransaction),
     ];
     all.into_iter().filter(|(holds, _)| *holds).map(|(_, remedy)| remedy).collect()
 }
@@ -133,6 +149,7 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
 pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<PathRemedy> {
     match harm {
         Harm::Lost => of_loss(harmed, compared),
+        Harm::Repeated if is_read_after_commit(harmed) => Some(PathRemedy::StayAfterCommit),
         Harm::Repeated => of_repeat(harmed).map(PathRemedy::Listed),
         Harm::Missing => {
             let waiting = harmed.iter().map(|step| step.call).rfind(|call| call.request().is_some())?;

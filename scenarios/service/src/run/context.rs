@@ -161,6 +161,19 @@ impl Context {
         self.history.as_ref().ok_or("the run keeps no history")?.borrow_mut().take_records()
     }
 
+    /// The records that brokers have acknowledged at these offsets of a delivery's topic, even if they are deleted by now.
+    pub(crate) fn stored_records(
+        &self,
+        topic: &str,
+        partition: i32,
+        offsets: std::ops::Range<i64>,
+    ) -> Vec<tribunal_records::Record> {
+        self.history
+            .as_ref()
+            .map(|history| history.borrow().stored.records(topic, partition, offsets))
+            .unwrap_or_default()
+    }
+
     /// Whether the verdict is printed with its findings, which have the explanation of a violation.
     pub(crate) fn shows_findings(&self) -> bool {
         self.output.folder.is_some() || tribunal_hosts::clock::is_simulated()

@@ -20,6 +20,7 @@ use super::Transcript;
 use super::attempts::RecordLog;
 use super::batches::Copies;
 use super::calls::Calls;
+use super::stored::Stored;
 
 /// The nodes of the program's clients follow this one, beyond those of the run and of its applications.
 const BEFORE_CLIENTS: i32 = 1 << 25;
@@ -49,6 +50,7 @@ pub(crate) struct LiveHistory {
     searched: usize,
     /// The partitions whose records each Produce has sent and each Fetch has returned, by the request's place in the log.
     pub(crate) partitions: SortedMap<usize, Vec<Partition>>,
+    pub(crate) stored: Stored,
 }
 
 /// The partitions of which a message has records. Its version names a topic either by name or by id.
@@ -80,6 +82,8 @@ impl LiveHistory {
         let (mut transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
         transcript.sends.log =
             (plan.live.has_checks() || plan.live.serve.healthy_records.is_some()).then(RecordLog::default);
+        let compared =
+            plan.live.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
         let (unread, open, ids, nodes, size) = Default::default();
         LiveHistory {
             log,
@@ -95,6 +99,7 @@ impl LiveHistory {
             copies: Copies::default(),
             searched: 0,
             partitions: SortedMap::new(),
+            stored: Stored::of(compared.cloned().collect()),
         }
     }
 
@@ -150,6 +155,7 @@ impl LiveHistory {
         let topics = SortedMap::from_iter(facts.topics.iter().map(|(name, id)| (name.to_string(), *id)));
         // A test may delete its topics before its records are counted.
         self.transcript.sends.log.iter_mut().for_each(|log| log.topics.extend(topics.clone()));
+        self.stored.learn_ids(&topics);
         let workloads = workloads(cluster);
         let is_readable = |payload: &mut Payload| match &payload.message {
             Message::Request { body: RequestBody::Produce(request), .. } if clock::since(payload.at) < patience => {
@@ -161,6 +167,7 @@ impl LiveHistory {
             if let Message::Request { body: RequestBody::Produce(request), .. } = &message {
                 run.produce(request);
             }
+            self.stored.see(request, &message);
             if let Some(broker) = broker {
                 let (client, port) = self.log.read(|all| (all[request].client.clone(), all[request].port.clone()));
                 if workloads.contains(&*client) {

@@ -25,6 +25,7 @@ mod polls;
 mod readers;
 mod replayed;
 mod sends;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod wires;

@@ -205,7 +205,7 @@ impl Processes {
         match timer {
             Timer::Hold(id) | Timer::Wait(id) => self.threads.get(id).is_some_and(|one| one.tree == start.tree),
             Timer::Signal(id, _) => self.processes.get(&id).is_some_and(|one| one.tree == start.tree),
-            Timer::Deferral(id) | Timer::Object(id) => start.objects().contains(&id),
+            Timer::Connection(id) | Timer::Object(id) => start.objects().contains(&id),
             Timer::Host | Timer::Outside | Timer::WriteBack => false,
         }
     }

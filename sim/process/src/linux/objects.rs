@@ -116,6 +116,8 @@ pub(super) struct Endpoint {
     pub(super) lingers: bool,
     /// The listener whose `TCP_DEFER_ACCEPT` keeps it from being accepted, and the time at which that ends without any bytes.
     pub(super) deferred: Option<(u64, u64)>,
+    /// When `TCP_USER_TIMEOUT` ends its connection to a peer on the same host that does not read.
+    pub(super) gives_up_at: Option<u64>,
     /// The values of `setsockopt`, by level and name.
     pub(super) options: SortedMap<(i32, i32), Vec<u8>>,
 }
@@ -187,6 +189,7 @@ impl Endpoint {
             corked: None,
             lingers: false,
             deferred: None,
+            gives_up_at: None,
             send_buffer: if matches!(family, Family::Pipe { .. }) { PIPE_BUFFER } else { SOCKET_BUFFER },
             options: SortedMap::new(),
         }

@@ -63,8 +63,8 @@ pub(super) enum Timer {
     Outside,
     /// A look for old dirty pages.
     WriteBack,
-    /// The end of a connection's wait for its first bytes, with `TCP_DEFER_ACCEPT`.
-    Deferral(u64),
+    /// The end of a connection's wait for its first bytes or for a reader, which a socket option has set.
+    Connection(u64),
 }
 
 /// A thread that is yet to be delayed.
@@ -202,7 +202,7 @@ impl Processes {
                 Timer::Signal(process, number) => self.fire_signal_timer(process, number, at),
                 Timer::Object(socket) if self.objects.endpoint(socket).is_some() => self.uncork(socket),
                 Timer::Object(object) => self.fire_timer_object(object, at),
-                Timer::Deferral(socket) => self.changed(socket),
+                Timer::Connection(socket) => self.fire_connection_timer(socket),
                 Timer::Outside => self.look_outside(),
                 Timer::WriteBack => self.write_back(),
             }

@@ -362,7 +362,9 @@ impl MySql {
         }
         (session.statements.is_open, session.statements.lacks_autocommit) = (is_open, summary.status & AUTOCOMMIT == 0);
         if !is_open {
-            session.settle(Fate::Stored, None);
+            // Without autocommit, a savepoint belongs to the transaction that the next change begins.
+            let keeps_savepoints = session.statements.lacks_autocommit && !was_open;
+            session.settle_alone(keeps_savepoints);
         }
         Some(())
     }

@@ -149,6 +149,15 @@ impl Session<'_> {
         self.statements.settle(self.calls, fate, by);
     }
 
+    /// Statements have ended outside a transaction.
+    pub(super) fn settle_alone(&mut self, keeps_savepoints: bool) {
+        let savepoints = std::mem::take(&mut self.statements.savepoints);
+        self.settle(Fate::Stored, None);
+        self.statements
+            .savepoints
+            .extend(savepoints.into_iter().filter(|_| keeps_savepoints).map(|(name, _)| (name, 0)));
+    }
+
     /// Gives this fate to the unsettled statements before the last one, which is no part of their transaction.
     pub(super) fn settle_before(&mut self, fate: Fate, by: usize) {
         let last = self.statements.unsettled.pop();

@@ -107,7 +107,10 @@ impl Processes {
 
     fn send_to_peer(&mut self, id: u64, bytes: &[u8]) {
         match self.objects.endpoint(id).filter(|_| !bytes.is_empty()).map(|endpoint| &mut endpoint.peer) {
-            Some(&mut Peer::Local(peer)) => self.receive(Socket(peer), bytes),
+            Some(&mut Peer::Local(peer)) => {
+                self.receive(Socket(peer), bytes);
+                self.watch_window(id, false);
+            }
             Some(Peer::Remote(sent)) => {
                 sent.extend(bytes);
                 self.note_sent(bytes);
@@ -269,6 +272,7 @@ impl Processes {
             if matches!(&self.objects[peer].kind, Kind::Endpoint(writer) if is_told(writer)) {
                 self.changed(peer);
             }
+            self.watch_window(peer, !peeks);
         } else if endpoint.is_watched && (endpoint.received.len() + 1..=waiting).contains(&endpoint.receive_buffer()) {
             self.events.push(Event::Sent(Socket(id)));
         }

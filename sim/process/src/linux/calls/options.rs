@@ -10,7 +10,8 @@ use super::Halt::{self, Fails};
 use super::{Buffer, Reply, Timeout, int, word};
 use crate::linux::Processes;
 use crate::linux::objects::{Endpoint, Family, Kind, Peer, SOCKET_BUFFER};
-use crate::{Event, Socket};
+use crate::linux::schedule::Timer;
+use crate::{Disconnect, Event, Socket};
 
 pub(super) const CREDENTIALS: (i32, i32) = (SOL_SOCKET, SO_PEERCRED);
 /// The bytes of a full segment on Ethernet.
@@ -337,6 +338,29 @@ impl Processes {
         };
         value.truncate(int(&self.load(to.1, 4)?, 0).max(0) as usize);
         self.store_with_length(to, &value)
+    }
+
+    /// Starts or ends the `TCP_USER_TIMEOUT` of a socket with a peer on the same host, which `has_read` or has got more bytes.
+    pub(super) fn watch_window(&mut self, id: u64, has_read: bool) {
+        /// The time until the first probe of a closed window, from which Linux counts.
+        const FIRST_PROBE: Span = Span::from_millis(200);
+        let Kind::Endpoint(own) = &self.objects[id].kind else { return };
+        let (Some(millis), &Peer::Local(peer)) = (own.number(SOL_TCP, TCP_USER_TIMEOUT), &own.peer) else { return };
+        let is_closed = matches!(&self.objects[peer].kind, Kind::Endpoint(peer) if own.has_unsent_for(peer));
+        let new = self.now + (FIRST_PROBE + Span::from_millis(millis.into())).0;
+        let at = is_closed.then(|| own.gives_up_at.filter(|_| !has_read).unwrap_or(new));
+        self.scheduler.timers.extend(at.map(|at| (at, Timer::Connection(id))));
+        self.objects.endpoint(id).into_iter().for_each(|own| own.gives_up_at = at);
+    }
+
+    pub(in crate::linux) fn fire_connection_timer(&mut self, id: u64) {
+        let now = self.now;
+        let own = self.objects.endpoint(id).filter(|own| matches!(own.peer, Peer::Local(_)));
+        if own.is_some_and(|own| own.gives_up_at.take_if(|at| *at <= now).is_some()) {
+            self.end_sending(id, true);
+            self.disconnected(Socket(id), Disconnect::TimedOut);
+        }
+        self.changed(id);
     }
 
     /// With `SO_LINGER`, the last `close` of a connection waits until the peer has acknowledged its bytes.

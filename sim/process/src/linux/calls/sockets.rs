@@ -317,7 +317,7 @@ impl Processes {
         let until = deferral.map(|seconds| self.now + Span::from_secs(seconds.into()).0);
         accepted.deferred = until.map(|until| (listener, until));
         let accepted = self.objects.add_endpoint(accepted);
-        self.scheduler.timers.extend(until.map(|until| (until, Timer::Deferral(accepted))));
+        self.scheduler.timers.extend(until.map(|until| (until, Timer::Connection(accepted))));
         self.objects.endpoint(listener)?.backlog.as_mut()?.push_back(accepted);
         self.changed(listener);
         Some(accepted)
