@@ -157,6 +157,10 @@ impl Processes for Simulation {
 }
 
 impl Attachment for Simulation {
+    fn take_writes(&self) -> Vec<(RequestBody, ResponseBody)> {
+        self.requests.take_writes()
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities::DETERMINISTIC
     }

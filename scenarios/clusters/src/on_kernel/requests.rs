@@ -23,6 +23,19 @@ pub(super) struct Requests {
     arrived: RefCell<Vec<Arrival>>,
     /// The requests that faults have affected, by their tickets.
     affected: RefCell<SortedMap<u64, Logged>>,
+    /// `None` until somebody asks for them.
+    writes: RefCell<Option<Writes>>,
+}
+
+/// The Produce and EndTxn requests of workloads, which the log does not have.
+#[derive(Default)]
+struct Writes {
+    waiting: SortedMap<ConnId, VecDeque<RequestBody>>,
+    answered: Vec<(RequestBody, ResponseBody)>,
+}
+
+fn is_write(api: ApiKey) -> bool {
+    matches!(api, ApiKey::EndTxn | ApiKey::Produce)
 }
 
 struct Arrival {
@@ -48,8 +61,12 @@ struct Caller {
 
 impl Requests {
     pub(super) fn new(drivers: Drivers) -> Requests {
-        let (callers, arrived, affected) = Default::default();
-        Requests { log: Arc::new(RequestLog::with_clock(clock::now)), drivers, callers, arrived, affected }
+        let (callers, arrived, affected, writes) = Default::default();
+        Requests { log: Arc::new(RequestLog::with_clock(clock::now)), drivers, callers, arrived, affected, writes }
+    }
+
+    pub(super) fn take_writes(&self) -> Vec<(RequestBody, ResponseBody)> {
+        std::mem::take(&mut self.writes.borrow_mut().get_or_insert_default().answered)
     }
 
     pub(super) fn client_id(&self, conn: ConnId) -> Option<Str> {
@@ -102,6 +119,13 @@ impl Requests {
     pub(super) fn served(&self, conn: ConnId, request: &RequestBody) {
         let (mut callers, driver) = (self.callers.borrow_mut(), self.drivers.get(conn.initiator));
         let caller = callers.get_mut(&conn);
+        if let Some(writes) = &mut *self.writes.borrow_mut()
+            && (caller.is_none() || driver.is_some())
+            && is_write(request.api_key())
+            && request.has_response()
+        {
+            writes.waiting.entry(conn).or_default().push_back(request.clone());
+        }
         if caller.as_ref().is_none_or(|caller| caller.is_closed) {
             driver.iter().for_each(|driver| driver.see_abandoned(request));
         }
@@ -112,6 +136,10 @@ impl Requests {
     }
 
     pub(super) fn responded(&self, conn: ConnId, response: &ResponseBody, facts: &RefCell<Facts>) {
+        if let Some(writes) = self.writes.borrow_mut().as_mut().filter(|_| is_write(response.api_key())) {
+            let request = writes.waiting.get_mut(&conn).and_then(VecDeque::pop_front);
+            writes.answered.extend(request.map(|request| (request, response.clone())));
+        }
         let request = self.callers.borrow_mut().get_mut(&conn).and_then(|caller| caller.served.pop_front());
         let (Some(request), driver) = (request.flatten(), self.drivers.get(conn.initiator)) else { return };
         driver.iter().for_each(|driver| driver.see_exchange(&request, response));

@@ -147,7 +147,8 @@ impl LiveHistory {
             self.open.iter().filter(|(_, (_, port))| port.strong_count() == 0).map(|(request, _)| *request),
         );
         self.unread.extend(self.log.take_payloads(!self.has_ended));
-        if self.has_ended || self.unread.is_empty() && closed.is_empty() {
+        let writes = if self.stored.is_wanted() { cluster.take_writes() } else { Vec::new() };
+        if self.has_ended || self.unread.is_empty() && closed.is_empty() && writes.is_empty() {
             return;
         }
         cluster.collect();
@@ -156,6 +157,7 @@ impl LiveHistory {
         // A test may delete its topics before its records are counted.
         self.transcript.sends.log.iter_mut().for_each(|log| log.topics.extend(topics.clone()));
         self.stored.learn_ids(&topics);
+        writes.iter().for_each(|(request, response)| self.stored.see_exchange(request, response));
         let workloads = workloads(cluster);
         let is_readable = |payload: &mut Payload| match &payload.message {
             Message::Request { body: RequestBody::Produce(request), .. } if clock::since(payload.at) < patience => {

@@ -40,10 +40,27 @@ impl Stored {
         self.ids.iter().find(|(own, known)| **known == id || own.as_str() == name.as_str()).map(|(_, id)| *id)
     }
 
-    /// Takes a request of any client, or its response.
+    pub(super) fn is_wanted(&self) -> bool {
+        !self.names.is_empty()
+    }
+
+    /// Takes a request of the log, or its response.
     pub(super) fn see(&mut self, place: usize, message: &Message) {
         match message {
-            Message::Request { body: RequestBody::Produce(request), .. } if request.acks != 0 => {
+            Message::Request { body, .. } => self.pending.extend(self.pending_of(body).map(|own| (place, own))),
+            Message::Response { body, .. } => {
+                self.pending.remove(&place).into_iter().for_each(|own| self.answer(own, body))
+            }
+        }
+    }
+
+    pub(super) fn see_exchange(&mut self, request: &RequestBody, response: &ResponseBody) {
+        self.pending_of(request).into_iter().for_each(|own| self.answer(own, response));
+    }
+
+    fn pending_of(&self, request: &RequestBody) -> Option<Pending> {
+        match request {
+            RequestBody::Produce(request) if request.acks != 0 => {
                 let mut all = Vec::new();
                 for topic in &request.topic_data {
                     let Some(id) = self.id(&topic.name, topic.topic_id) else { continue };
@@ -52,20 +69,18 @@ impl Stored {
                         batches.filter_map(|one| Some(((id, one.index), Batch::validated(one.records.clone()?).ok()?))),
                     );
                 }
-                self.pending.extend((!all.is_empty()).then_some((place, Pending::Produce(all))));
+                (!all.is_empty()).then_some(Pending::Produce(all))
             }
-            Message::Request { body: RequestBody::EndTxn(end), .. } => {
-                let producer = (end.producer_id, end.producer_epoch);
-                self.pending.insert(place, Pending::End { producer, commits: end.committed });
+            RequestBody::EndTxn(end) => {
+                Some(Pending::End { producer: (end.producer_id, end.producer_epoch), commits: end.committed })
             }
-            Message::Request { .. } => {}
-            Message::Response { body, .. } => self.answer(place, body),
+            _ => None,
         }
     }
 
-    fn answer(&mut self, place: usize, response: &ResponseBody) {
-        match (self.pending.remove(&place), response) {
-            (Some(Pending::Produce(sent)), ResponseBody::Produce(response)) => {
+    fn answer(&mut self, request: Pending, response: &ResponseBody) {
+        match (request, response) {
+            (Pending::Produce(sent), ResponseBody::Produce(response)) => {
                 for topic in &response.responses {
                     let id = self.id(&topic.name, topic.topic_id);
                     for one in
@@ -85,7 +100,7 @@ impl Stored {
                     }
                 }
             }
-            (Some(Pending::End { producer, commits }), ResponseBody::EndTxn(response)) if response.error_code == 0 => {
+            (Pending::End { producer, commits }, ResponseBody::EndTxn(response)) if response.error_code == 0 => {
                 self.batches.extend(self.uncommitted.remove(&producer).into_iter().flatten().filter(|_| commits));
             }
             _ => {}

@@ -242,6 +242,11 @@ pub trait Attachment {
     fn process_control(&self) -> Option<Rc<dyn ProcessControl>> {
         None
     }
+    /// The Produce and EndTxn requests that its request log does not have, each with its response. They are kept from the first call on.
+    #[doc(hidden)]
+    fn take_writes(&self) -> Vec<(tribunal_protocol::RequestBody, tribunal_protocol::ResponseBody)> {
+        Vec::new()
+    }
     /// What the requests of client libraries say about their reports.
     fn library_evidence(&self) -> LibraryEvidence {
         LibraryEvidence::default()
