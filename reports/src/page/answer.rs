@@ -8,10 +8,11 @@ use crate::{Answer, Finding, KeyFigures, Outage, ViolationRecord};
 
 /// For a run whose folder has none: the figures that its operations give.
 pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
-    let sends = &series.latency.send;
+    let (sends, longest_s) = (&series.latency.send, series.availability.longest_s);
     (sends.count > 0).then(|| KeyFigures {
         acknowledged: series.availability.overall.ok.iter().sum(),
-        write_outage: Some(Outage { length_s: series.availability.longest_s, ..Outage::default() }),
+        // A run that was cut short has measured no outages.
+        write_outage: (longest_s > 0.0).then(|| Outage { length_s: longest_s, ..Outage::default() }),
         send_p50_s: Some(sends.quantiles_ms[0] / 1e3),
         send_p99_s: Some(sends.quantiles_ms[2] / 1e3),
         ..KeyFigures::default()

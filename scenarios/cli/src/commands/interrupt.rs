@@ -101,6 +101,10 @@ fn respond(response: Response, files: Option<(&'static str, MachineArgs)>, outpu
     if response == Response::Exit || IS_PREPARING.load(Ordering::Relaxed) {
         files.iter().for_each(|(name, machines)| _ = machines.finish(name, Vec::new(), Exit::Inconclusive, output));
         conclude();
+        if response != Response::Exit {
+            // An installation has a process that outlives ours, to stop the installer and remove its files.
+            std::process::exit(Exit::Inconclusive as i32)
+        }
         end_process(Exit::Inconclusive as i32)
     } else if response == Response::EndRuns {
         tribunal_world::internal::interrupt();

@@ -85,7 +85,8 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
             if let Some(Until::After(span)) = args.until {
                 (request.recorded, options.until) = (None, Some(span.max(Span(1))));
             }
-            inspect(args, &request, &options, own).unwrap_or_else(|| super::until::replay(args, request, &options, own))
+            inspect(args, &request, &options, own)
+                .unwrap_or_else(|| super::until::replay(args, request, &options, world.unwrap_or(own)))
         }
         (Some(world), true) => match in_part(args, request, options, (world, chosen.deterministic())) {
             Ok(exit) => exit,

@@ -88,7 +88,8 @@ impl PartReporter {
         let report = self.wants_page.then(|| write_report(&folder, ReportOptions::default())).transpose()?;
         let is_reported = self.is_json() || run.verdict != Verdict::Held;
         if is_reported {
-            self.inner.answered(&RunOutcome { report: report.clone(), ..run.clone() }, answer);
+            let verdict = if run.verdict == Verdict::Held { Verdict::Inconclusive } else { run.verdict };
+            self.inner.answered(&RunOutcome { verdict, report: report.clone(), ..run.clone() }, answer);
         }
         let time_s = print_state(&folder, Some(self.until), self.output)?;
         if !is_reported {
@@ -126,7 +127,11 @@ impl Reporter for PartReporter {
 
     fn finished(&mut self, summary: &Summary) {
         if self.is_json() {
-            self.inner.finished(summary);
+            self.inner.finished(&Summary {
+                held: 0,
+                inconclusive: summary.inconclusive + summary.held,
+                ..summary.clone()
+            });
         }
     }
 }

@@ -92,7 +92,7 @@ fn a_run_that_a_violation_or_until_has_ended_makes_a_comparison_inconclusive() {
         words(&folder, &format!("run {side}.toml --seed 0 --no-report --out {side}"));
     }
     words(&folder, "replay whole/latest --until 1s --out stopped");
-    for (side, why) in [("violated", "a violation of "), ("stopped", "the run was stopped at 1.0 s")] {
+    for (side, why) in [("violated", "a violation of "), ("stopped", "--until has stopped the replay")] {
         let done = words(&folder, &format!("report --compare whole/latest {side}/latest --message-format json"));
         let written = &lines(&done, "written")[0];
         assert_eq!(done.status.code(), Some(120), "{written}");

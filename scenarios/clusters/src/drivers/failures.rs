@@ -120,8 +120,15 @@ impl Driver {
                 let earlier = before(reported, LOOK_BACK);
                 // A request that the library has timed out has no response.
                 let may_have_timed_out = call == AppCall::Commit && since(began).times(2) >= self.request_timeout();
+                // A commit that has succeeded since shows that the member had its place in the group.
+                let placed = self
+                    .wire
+                    .borrow()
+                    .committed
+                    .filter(|_| call == AppCall::Commit)
+                    .map_or(earlier, |at| at.max(earlier));
                 let has_cause = may_have_timed_out
-                    || is_displaced(earlier)
+                    || is_displaced(placed)
                     || self.wire.borrow().errors.since(earlier).any(|one| !one.was_overcome_by(reported));
                 let (text, since_cause) = (error.text.clone(), since(earlier));
                 self.suffered(Incident::GaveUp(GivenUp::WithoutError { call, text, since_cause, has_cause }));

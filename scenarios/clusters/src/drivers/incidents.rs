@@ -43,6 +43,9 @@ impl Driver {
         if is_ok && matches!(call, AppCall::CommitTransaction | AppCall::Open) {
             wire.replacements = Replacements { success: Some(began), is_replacing: false };
         }
+        if is_ok && call == AppCall::Commit {
+            wire.committed = Some(began);
+        }
         let quiet = since(
             wire.errors.last_time().into_iter().chain(wire.errors.last_produce_response).fold(began, Instant::max),
         );

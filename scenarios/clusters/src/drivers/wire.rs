@@ -42,6 +42,8 @@ pub(super) struct Wire {
     pub(super) membership: super::membership::Membership,
     /// The start of the last poll without records or an error, when the library had nothing left to report.
     pub(super) drained: Option<Instant>,
+    /// The start of the last commit that has succeeded.
+    pub(super) committed: Option<Instant>,
     /// The greatest high watermark that a fetch has shown for each partition.
     exposed: BTreeMap<TopicIdPartition, i64>,
     pub(super) uses_coordinator: bool,

@@ -55,7 +55,16 @@ impl Facts<'_> {
                 settings.push(Setting::Linger);
             }
             (Phase::Retries, Some(producer)) if producer.retry_backoff > Producer::default().retry_backoff => {
-                reasons.push(format!("a retry waits for {}", Setting::RetryBackoff.millis(producer.retry_backoff)));
+                let usual = tribunal_client::ProducerConfig::new(Vec::new()).net.retry_backoff_max;
+                let (most, own) =
+                    (producer.settings.span("retry.backoff.max.ms").unwrap_or(usual), producer.retry_backoff);
+                let given = Setting::RetryBackoff.millis(own);
+                reasons.push(match own > most {
+                    true => {
+                        format!("a retry waits for retry.backoff.max.ms={}, which limits {given}", most.as_millis())
+                    }
+                    false => format!("a retry waits for {given}"),
+                });
                 settings.push(Setting::RetryBackoff);
             }
             _ => {}

@@ -69,7 +69,7 @@ impl Replica {
             }
             Obs::LeaderStarted { epoch, .. } | Obs::FollowerStarted { epoch, .. } => {
                 let leads = matches!(obs, Obs::LeaderStarted { .. });
-                point.high_watermark.take_if(|_| !self.reports_as_follower && !(leads && point.leader));
+                point.high_watermark.take_if(|_| !(self.reports_as_follower || leads && point.leader));
                 (point.leader, point.epoch) = (leads, Some(epoch));
             }
             Obs::HighWatermark { value, leader, .. } => {

@@ -46,7 +46,8 @@ pub(crate) fn told(obs: &Obs, names: &Names) -> Option<Description> {
             log,
             None,
             Some(from),
-            format!("has lost {} from offset {from} on ({why})", count(records as u64, "record")),
+            // A broker knows only of the records below its last checkpoint, and of those that it finds damaged.
+            format!("has lost at least {} from offset {from} on ({why})", count(records as u64, "record")),
         ),
         Obs::LogDeleted { log } => of(log, None, None, "deletes its log".into()),
         Obs::BatchCleaned { .. } => None,
