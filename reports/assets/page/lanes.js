@@ -1,7 +1,10 @@
 // The lanes: a row for each node on the charts' time axis, with its process, its leadership and its faults.
 "use strict";
 
-/** @import { Lane, RunHistory, Span, WrongStep } from "./cluster.js" */
+/** @typedef {import("./cluster.js").Lane} Lane */
+/** @typedef {import("./cluster.js").RunHistory} RunHistory */
+/** @typedef {import("./cluster.js").Span} Span */
+/** @typedef {import("./cluster.js").WrongStep} WrongStep */
 
 /**
  * Returns the class of the lanes' canvas.

@@ -8,6 +8,8 @@ use tribunal_records::{Batch, Record};
 
 /// A topic's id and one of its partitions.
 type Partition = (Uuid, i32);
+/// A partition and a base offset.
+type Place = (Partition, i64);
 
 /// A request without a response.
 enum Pending {
@@ -21,10 +23,10 @@ pub(crate) struct Stored {
     ids: SortedMap<String, Uuid>,
     /// By the request's place in the log.
     pending: SortedMap<usize, Pending>,
-    /// By base offset. A transaction's batches enter when it commits.
-    batches: SortedMap<(Partition, i64), Batch>,
+    /// A transaction's batches enter when it commits.
+    batches: SortedMap<Place, Batch>,
     /// By producer id and epoch.
-    uncommitted: SortedMap<(i64, i16), Vec<((Partition, i64), Batch)>>,
+    uncommitted: SortedMap<(i64, i16), Vec<(Place, Batch)>>,
 }
 
 impl Stored {
