@@ -129,7 +129,7 @@ POSITIONS = {
     "diverts": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to dead/0: acknowledged"], None),
     "ignores": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to out/0: INVALID_RECORD"], "wait for each send"),
     "late": (None, ["resets its position past it, to the end of in/0"], "auto.offset.reset=earliest"),
-    "purges": (None, ["deletes it from in/0"], "delete only below"),
+    "purges": (None, ["deletes it from in/0", "OFFSET_OUT_OF_RANGE"], None),
     "resets": (None, ["looks up the end of in/0"], None),
     "rewinds": (None, ["resets its position before it, to the log start of in/0"], "do not go back"),
     "skips": (None, ["moves its position past it, to offset 3 of in/0"], None),
