@@ -162,7 +162,19 @@ impl<W: Write> Reporter for JsonReporter<W> {
     }
 
     fn finished(&mut self, summary: &Summary) {
-        self.line(&SummaryRecord {
+        self.line(&SummaryRecord::new(summary, super::Exit::of(summary)));
+    }
+}
+
+/// Prints the summary of a replay that `--until` has stopped. Without a violation it has no verdict, and exits with 0.
+pub(super) fn print_summary_of_part(summary: &Summary, exit: super::Exit) {
+    let whole = SummaryRecord::new(summary, exit);
+    print(&SummaryRecord { held: 0, inconclusive: whole.inconclusive + whole.held, ..whole });
+}
+
+impl SummaryRecord {
+    fn new(summary: &Summary, exit: super::Exit) -> SummaryRecord {
+        SummaryRecord {
             r#type: "summary",
             requested: summary.requested,
             done: summary.done(),
@@ -172,8 +184,8 @@ impl<W: Write> Reporter for JsonReporter<W> {
             not_reproduced: summary.not_reproduced,
             not_deterministic: summary.not_deterministic,
             wall_s: summary.wall.as_secs_f64(),
-            exit: super::interrupt::exit(super::Exit::of(summary)) as u8,
-        });
+            exit: super::interrupt::exit(exit) as u8,
+        }
     }
 }
 

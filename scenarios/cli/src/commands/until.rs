@@ -34,13 +34,17 @@ pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOption
     let options = RunOptions { until: Some(until), report: false, ..options.clone() };
     let summary = execute(&[request], &options, world, &mut reporter);
     match summary.and_then(|summary| reporter.shown.map(|()| summary).map_err(RunError::from)) {
-        // A part of a run need not reach what its scenario expects.
-        Ok(summary) => Exit::of(&Summary { scenarios: Vec::new(), ..summary }),
+        Ok(summary) => exit_of(&summary),
         Err(error) => {
             say_error(error, output);
             Exit::Failed
         }
     }
+}
+
+/// A part of a run need not reach what its scenario expects.
+fn exit_of(summary: &Summary) -> Exit {
+    Exit::of(&Summary { scenarios: Vec::new(), ..summary.clone() })
 }
 
 /// Prints the state of the cluster at `until`, or at the end of the run. Returns the time of the state, in seconds.
@@ -127,11 +131,7 @@ impl Reporter for PartReporter {
 
     fn finished(&mut self, summary: &Summary) {
         if self.is_json() {
-            self.inner.finished(&Summary {
-                held: 0,
-                inconclusive: summary.inconclusive + summary.held,
-                ..summary.clone()
-            });
+            json::print_summary_of_part(summary, exit_of(summary));
         }
     }
 }

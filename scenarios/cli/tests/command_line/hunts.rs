@@ -295,6 +295,9 @@ fn a_replay_that_ends_early_prints_the_cluster_and_no_pass() {
     let plan = format!("{}/../../tests/planted/KIP-903.toml", env!("CARGO_MANIFEST_DIR"));
     let until = |time: &str| tribunal(&folder, &["replay", &plan, "--bug", "KIP-903", "--until", time]);
     let words = |text: String| Vec::from_iter(text.split_whitespace()).join(" ");
+    let json = tribunal(&folder, &["replay", &plan, "--bug", "KIP-903", "--until", "3.4s", "--message-format", "json"]);
+    let summary = &lines(&json, "summary")[0];
+    assert_eq!((json.status.code(), &summary["exit"], &summary["held"]), (Some(0), &0.into(), &0.into()));
     let early = until("3.4s");
     let said = words(out(&early));
     assert_eq!(early.status.code(), Some(0), "{early:?}");
