@@ -50,8 +50,15 @@ pub struct Figures {
 
 impl Figures {
     /// A figure of sends, which means nothing without any.
-    pub(super) fn if_sent(&self, value: f64) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn if_sent(&self, value: f64) -> Option<f64> {
         (!self.moments.is_empty()).then_some(value)
+    }
+
+    /// A figure of acknowledged sends, which means nothing without any.
+    #[doc(hidden)]
+    pub fn if_acknowledged(&self, value: f64) -> Option<f64> {
+        self.if_timed(value).filter(|_| self.acknowledged > 0.0)
     }
 
     /// A figure of latency, which means nothing if every send was refused at once.
