@@ -54,7 +54,7 @@ impl Comparison {
         Some(format!("{} by {}: {}", metric.name, self.knob, Vec::from_iter(named.map(point)).join(" · ")))
     }
 
-    /// The same medians as a bar for each value, from zero. A dot stands for none.
+    /// A bar for the median at each swept value, from zero. A dot stands for a value without one.
     #[doc(hidden)]
     pub fn bars(&self) -> String {
         let Some(metric) = self.leading() else { return String::new() };

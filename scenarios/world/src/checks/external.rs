@@ -110,7 +110,7 @@ pub struct ExternalChecks {
     traffic: traffic::Traffic,
     /// What the proxy has seen of Produce since the run last asked, each with its time by the cluster's clock.
     pub(crate) produces: Vec<(Duration, Proxied)>,
-    /// The same for the requests that come before a Produce, each with its client and whether this is its response.
+    /// The requests that must succeed before a Produce, as the proxies have seen them: each with its client and whether this is its response.
     pub(crate) prerequisites: Vec<(Duration, (NodeId, tribunal_protocol::ApiKey), bool)>,
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
