@@ -48,7 +48,9 @@ fn a_recording_is_replayed_without_the_cluster() {
     let again = &lines(&again, "replayed")[0];
     assert!(out(&whole).contains(again["hash"].as_str().unwrap()));
     let part = tribunal(&folder, &["replay", "recording", "--until", "30", "--log", "broker1=trace"]);
-    let words = out(&tribunal(&folder, &["replay", "recording", "--no-report", "--log", "broker1"]));
+    // In real time either broker can become the leader.
+    let words =
+        out(&tribunal(&folder, &["replay", "recording", "--no-report", "--log", "broker1", "--log", "broker2"]));
     assert!(words.contains(" s  broker 1  starts\n") && words.contains(": becomes leader with"), "{words}");
     assert!(out(&part).contains(" broker 1: Start\n"), "{}", out(&part));
     assert!(out(&part).contains("replayed 29 events"), "{}", out(&part));
