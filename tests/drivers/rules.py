@@ -162,8 +162,10 @@ def scenario(trial: Trial, client: str) -> str:
         "pipeline": [producer, member | {"commit": "transaction", "to": "bills"}],
     }[trial.role]
     workloads = [*others, own | trial.keys | {"client": client}]
+    # Sarama's commits take up to a second, so its member polls about twice in each.
+    seconds = 14 if trial.disturbances else max(8, trial.mistake[2] // 2 if trial.mistake else 0)
     text = f"""name = "rule"
-duration = "{14 if trial.disturbances else 8}s"
+duration = "{seconds}s"
 cluster = {{ brokers = {3 if trial.disturbances else 1} }}
 topic = [{{ name = "orders", partitions = {6 if "members" in trial.keys else 1} }}, {{ name = "bills", partitions = 1 }}]
 workload = [{", ".join(map(table, workloads))}]

@@ -56,6 +56,8 @@ impl Gate {
         packet: Packet,
     ) -> Option<Packet> {
         let line = self.lines.entry(conn).or_default();
+        // An affected request may wait for this response, and only `pump` lets it go on.
+        let holds_requests = !line.requests.is_empty();
         let (queue, hit) = match &*packet.0 {
             Message::Response { .. } if line.is_closed => return None,
             Message::Response { .. } => (&mut line.responses, line.owed.pop_front().flatten()),
@@ -77,7 +79,7 @@ impl Gate {
                 (&mut line.requests, hit)
             }
         };
-        if hit.is_none() && queue.is_empty() {
+        if hit.is_none() && queue.is_empty() && !holds_requests {
             return Some(packet);
         }
         queue.push_back((packet, hit));

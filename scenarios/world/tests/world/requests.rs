@@ -54,6 +54,15 @@ fn each_effect_has_its_consequence_and_no_other() {
 }
 
 #[test]
+fn an_error_behind_other_requests_comes_as_soon_as_they_are_answered() {
+    // The fault meets the last request, so no later message moves it on.
+    let trial = run("name='s'\nduration='2s'\ntopic=[{name='t',replication=3}]\nexpect={latency={max='150ms'}}\n\
+        workload=[{kind='producer',topic='t',rate='1000/s',for='1004ms',linger='0ms',idempotent=false}]\n\
+        fault=[{at='1s',request={api='Produce',nth=4,error='NOT_ENOUGH_REPLICAS'}}]");
+    assert_eq!((&trial.violations[..], trial.faults), (&[][..], 1));
+}
+
+#[test]
 fn the_bugs_of_kafka_show_only_without_their_fixes() {
     let (end, hanging) = (
         include_str!("../../../kafka-bugs/late-end-txn.toml"),
