@@ -169,6 +169,8 @@ def untruths(path: dict[str, Any], program: list[list[Any]], held: list[str], cl
     texts = [row["harmed"]["text"] for row in path["rows"] if row["harmed"]]
     for table, intent in ((one["table"], one["intent"]) for group in program for one in group if isinstance(one, dict)):
         own = [text for text in texts if re.match(f"sends (INSERT INTO|COPY|SADD|RPUSHX) {table} to db(?! without naming)", text)]
+        # A client sends no rows for a COPY that the server refuses at once.
+        own = own or [text for text in texts if text.startswith(f"sends COPY {table} to db without naming it: current transaction is aborted")]
         if len(own) != 1:
             yield f"{len(own)} steps write to {table}"
             continue
