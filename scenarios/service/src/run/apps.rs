@@ -34,10 +34,11 @@ pub(crate) struct Apps {
     /// The number of times that an instance was added, signalled, started or resumed, or was seen to have ended.
     changes: u64,
     /// The stops and starts that the run has not been told yet.
-    pub(crate) untold: Vec<(Instant, String, AppChange)>,
-    /// That number when the run last got their states.
-    noted_changes: u64,
+    pub(crate) untold: Vec<Untold>,
 }
+
+/// The time, the name and the new state of an instance, and the cause of that state if findings tell it.
+type Untold = (Instant, String, ProcessState, Option<AppChange>);
 
 pub(crate) struct Instance {
     /// Such as `billing/0`.
@@ -87,6 +88,16 @@ impl Instance {
         }
     }
 
+    fn untold(&self, at: Instant, change: Option<AppChange>) -> Untold {
+        let state = match self.state {
+            State::Running => ProcessState::Running,
+            State::Paused { .. } => ProcessState::Paused,
+            State::Stopping { .. } if !self.is_killed => ProcessState::Stopping,
+            State::Stopping { .. } | State::Down { .. } => ProcessState::Down,
+        };
+        (at, self.name.clone(), state, change)
+    }
+
     /// The time that its process has to become ready.
     pub(crate) fn allowance(&self) -> Duration {
         self.app.starts_within.map_or(STARTS_WITHIN, tribunal_hosts::clock::duration)
@@ -122,7 +133,10 @@ pub(crate) struct Ended {
 impl Apps {
     /// Adds the processes of an app, which [`Apps::supervise`] starts. With `one_stream` their standard error goes to standard output.
     pub(crate) fn add(&mut self, app: &App, environment: &Environment, one_stream: bool) {
-        self.instances.extend((0..app.instances).map(|number| Instance::new(app, number, environment, one_stream)));
+        for instance in (0..app.instances).map(|number| Instance::new(app, number, environment, one_stream)) {
+            self.untold.push(instance.untold(clock::now(), None));
+            self.instances.push(instance);
+        }
     }
 
     /// Has one more instance of an app start, unless that runs already. Returns its name.
@@ -133,13 +147,14 @@ impl Apps {
             backoff: Some(RESTART_AFTER),
             ..Instance::new(&first.app, first.app.instances, &shared.to_vec(), first.one_stream)
         };
-        let name = extra.name.clone();
+        let (name, untold) = (extra.name.clone(), extra.untold(clock::now(), None));
         self.changes += 1;
         match self.instances.iter_mut().find(|one| one.name == name) {
             Some(earlier @ Instance { state: State::Down { until: None }, .. }) => *earlier = extra,
             Some(_) => return None,
             None => self.instances.push(extra),
         }
+        self.untold.push(untold);
         Some(name)
     }
 
@@ -186,10 +201,10 @@ impl Apps {
                     }
                 };
                 self.has_any_failed |= failure.is_some();
-                self.untold.extend(failure.is_some().then(|| (now, name.clone(), AppChange::Failed)));
                 self.places.borrow_mut().see_exit(&instance.app.name);
                 (instance.process, self.changes) = (None, self.changes + 1);
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
+                self.untold.push(instance.untold(now, failure.is_some().then_some(AppChange::Failed)));
                 ended.push(Ended {
                     failure,
                     exit: instance.exit.clone(),
@@ -206,17 +221,17 @@ impl Apps {
                     if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
                         Places::watch(&self.places, simulated, name);
                     }
-                    self.untold.extend((instance.starts > 0).then(|| (now, name.clone(), AppChange::Running)));
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     (instance.starts, self.changes) = (instance.starts + 1, self.changes + 1);
                     instance.is_ready.set(false);
                     instance.is_killed = false;
+                    self.untold.push(instance.untold(now, (instance.starts > 1).then_some(AppChange::Running)));
                 }
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
                     self.changes += 1;
-                    self.untold.push((now, name.clone(), AppChange::Running));
                     (instance.state, instance.runs_since) = (State::Running, now);
+                    self.untold.push(instance.untold(now, Some(AppChange::Running)));
                 }
                 _ => {}
             }
@@ -254,20 +269,6 @@ impl Apps {
     /// A number that differs after any change of a process.
     pub(crate) fn changes(&self) -> u64 {
         self.changes << 16 | self.ended() as u64
-    }
-
-    /// The state of each instance, if any has changed since the last call.
-    pub(crate) fn take_states(&mut self) -> impl Iterator<Item = (&str, ProcessState)> {
-        let has_changed = std::mem::replace(&mut self.noted_changes, self.changes) != self.changes;
-        self.instances.iter().filter(move |_| has_changed).map(|one| {
-            let state = match one.state {
-                State::Running => ProcessState::Running,
-                State::Paused { .. } => ProcessState::Paused,
-                State::Stopping { .. } if !one.is_killed => ProcessState::Stopping,
-                State::Stopping { .. } | State::Down { .. } => ProcessState::Down,
-            };
-            (one.name.as_str(), state)
-        })
     }
 
     /// Whether [`Apps::supervise`] has nothing to do until a change.
@@ -342,9 +343,8 @@ impl Apps {
                 external::Signal::Pause => process.signal(Signal::STOP),
                 external::Signal::Terminate => process.terminate(TERM_WITHIN),
             });
-            self.untold
-                .extend(instance.process.is_some().then(|| (now, instance.name.clone(), AppChange::Signalled(signal))));
             instance.is_killed |= matches!(signal, external::Signal::Kill);
+            self.untold.push(instance.untold(now, instance.process.is_some().then_some(AppChange::Signalled(signal))));
             names.push(instance.name.clone());
         }
         (!names.is_empty()).then(|| format!("app {}", names.join(", ")))

@@ -251,11 +251,10 @@ impl Program for Context {
             let Some(job) = self.jobs.borrow_mut().pop_front() else { break };
             job(self, run);
         }
-        for (at, instance, change) in std::mem::take(&mut self.apps.borrow_mut().untold) {
+        for (at, instance, state, change) in std::mem::take(&mut self.apps.borrow_mut().untold) {
             let ago = tribunal_hosts::clock::since(at).as_nanos() as u64;
-            run.note_app(tribunal_contract::Time(run.now().0.saturating_sub(ago)), instance, change);
+            run.note_app(tribunal_contract::Time(run.now().0.saturating_sub(ago)), instance, state, change);
         }
-        self.apps.borrow_mut().take_states().for_each(|(instance, state)| run.note_process(instance, state));
         if tribunal_hosts::clock::is_simulated() {
             self.note_activity(run);
         }

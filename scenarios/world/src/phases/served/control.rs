@@ -14,6 +14,8 @@ use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
+use tribunal_reports::cluster::ProcessState;
+
 use crate::external::{AppChange, WireClients};
 use crate::faults::Task;
 use crate::faults::fault_log::outlasts_healing;
@@ -129,19 +131,14 @@ impl Control<'_, '_> {
         faults.log.pause(now);
     }
 
-    /// Notes for the findings what has happened to an instance, such as `billing/0`.
+    /// Notes the new state of an instance, such as `billing/0`, and what a finding's steps may say about its cause.
     #[doc(hidden)]
-    pub fn note_app(&mut self, at: Time, instance: String, change: AppChange) {
-        if let Some(events) = &mut self.0.kernel.observer_mut().records.events {
+    pub fn note_app(&mut self, at: Time, instance: String, state: ProcessState, change: Option<AppChange>) {
+        let records = &mut self.0.kernel.observer_mut().records;
+        records.series.iter_mut().for_each(|series| series.observe_process(at, &instance, state));
+        if let Some((events, change)) = records.events.as_mut().zip(change) {
             events.apps.push((at, instance, change));
         }
-    }
-
-    /// Records the state of an instance's process for the report.
-    #[doc(hidden)]
-    pub fn note_process(&mut self, instance: &str, state: tribunal_reports::cluster::ProcessState) {
-        let (now, series) = (self.now(), &mut self.0.kernel.observer_mut().records.series);
-        series.iter_mut().for_each(|series| series.observe_process(now, instance, state));
     }
 
     /// The host of an instance, such as `billing/0`, loses power.
