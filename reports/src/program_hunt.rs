@@ -10,6 +10,7 @@ use tribunal_contract::StableSort;
 
 use crate::cases::{Case, Failure, Suite};
 pub use crate::fault_coverage::FaultCoverage;
+use crate::overview::{Cell, Grade, Overview, Row};
 use crate::words::count;
 
 /// The beginning of the note of an attempt that has shown the mistake of a finding again. Its signature follows.
@@ -356,6 +357,32 @@ impl ProgramHunt {
             ),
         };
         format!("{found} in {trials} {}{counts}", if trials == 1 { "trial" } else { "trials" })
+    }
+
+    /// The table of the findings, for a CI summary. Without a finding it has one row, with the hunt's verdict.
+    #[doc(hidden)]
+    pub fn overview(&self, verdict: Cell) -> Overview {
+        let row = |found: &Finding| {
+            let mut row = Row::new(&found.signature, Cell::new(Grade::Bad, "FAIL"));
+            let faults = Vec::from_iter(found.faults.iter().map(|(request, fault)| format!("{fault} at {request}")));
+            let reproduced = format!("{} of {}", found.reproduced.0, found.reproduced.1);
+            row.cells = [faults.join("; "), reproduced].map(|text| Cell::new(Grade::Missing, text)).into();
+            let remedy = found.remedies.first().map(|remedy| format!("remedy: {remedy}"));
+            row.finding = [found.detail.clone()].into_iter().chain(remedy).collect();
+            row.command = Some(found.replay.clone());
+            row
+        };
+        let mut overview = match self.findings.is_empty() {
+            true => Overview::new("hunt", "program", vec![Row::new(&self.subject, verdict.clone())]),
+            false => Overview::new("hunt", "finding", self.findings.iter().map(row).collect()),
+        };
+        if !self.findings.is_empty() {
+            overview.columns = ["faults", "reproduced"].map(str::to_owned).into();
+        }
+        (overview.verdict, overview.headline) = (verdict, self.summary());
+        let problem = self.problem.iter().filter_map(|why| why.lines().next());
+        overview.notes = problem.map(str::to_owned).chain(self.warnings.iter().cloned()).collect();
+        overview
     }
 
     /// A case for each finding and for a problem, or one that passed.

@@ -469,7 +469,8 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
         () if record.problem.is_some() => Exit::Inconclusive,
         () => Exit::AllHeld,
     };
-    machines.finish("hunt", record.suite().cases, exit, output)
+    let table = record.overview(super::ci::verdict(exit)).step_summary(written.ok().flatten().as_deref());
+    machines.finish_with(record.suite(), (&[], Some(table)), exit, output)
 }
 
 /// Combines the parts of a hunt in a program. `None` if no record is of that kind.

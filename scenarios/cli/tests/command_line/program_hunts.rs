@@ -67,7 +67,7 @@ pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
     fs::create_dir_all(folder.join("tmp")).unwrap();
     let mut command = Command::new(TRIBUNAL);
     command.args(arguments).current_dir(folder).env("TMPDIR", folder.join("tmp")).env("RUST_BACKTRACE", "0");
-    command.env("PROGRAM", std::env::current_exe().unwrap());
+    command.env("PROGRAM", std::env::current_exe().unwrap()).env("GITHUB_STEP_SUMMARY", "summary.md");
     command
 }
 
@@ -95,7 +95,7 @@ fn a_lost_response_is_found_explained_and_saved() {
         return tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(produce(&broker));
     }
     let folder = scratch("program-found");
-    let output = hunt(&folder, &["--junit", "junit.xml"], PRODUCER);
+    let output = hunt(&folder, &["--junit", "junit.xml", "--github"], PRODUCER);
     assert_eq!(output.status.code(), Some(110), "{output:?}");
     for says in [
         "lost response",
@@ -113,6 +113,9 @@ fn a_lost_response_is_found_explained_and_saved() {
         fs::read_to_string(folder.join("target/tribunal/hunt/hunt.html")).unwrap().contains("&lt;written&gt; twice")
     );
     assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains("failures=\"1\""));
+    let summary = fs::read_to_string(folder.join("summary.md")).unwrap();
+    assert!(summary.contains("| **FAIL** | lost response") && summary.contains("| 5 of 5 |"), "{summary}");
+    assert!(summary.contains(&record.findings[0].replay) && summary.lines().count() < 15, "{summary}");
     assert_eq!(replay(&folder, &record.findings[0].scenario).status.code(), Some(110));
 
     let merge = |other| command(&folder, &["merge", other, "target/tribunal/hunt"]).output().unwrap();
