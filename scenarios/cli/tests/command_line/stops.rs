@@ -87,3 +87,15 @@ fn the_log_is_json_on_request_and_names_the_other_side_of_a_cut() {
     assert_eq!([time("is cut off from broker 1"), time("is no longer cut off from broker 1")], [Some(1.0), Some(1.1)]);
     assert!(time("receives Produce request from producer 0").is_some() && time("its heartbeat timer fires").is_some());
 }
+
+#[test]
+fn an_election_has_one_time_and_the_log_counts_what_a_power_loss_has_taken() {
+    let said = out(&replay("election", ROLLING, &["--log", "broker1"]));
+    let step = said.lines().rfind(|line| line.contains(" s  broker 1 becomes leader of audit/0")).unwrap();
+    let (time, _) = step.trim().split_once(' ').unwrap();
+    assert!(said.contains(&format!(" {time} s  broker 1  audit/0: becomes leader")), "{said}");
+    let (before, _) = said.split_once("loses power").unwrap();
+    let last = before.rsplit_once("audit/0: appends offset ").unwrap().1.split(' ').next().unwrap();
+    let end = last.parse::<u64>().unwrap() + 1;
+    assert!(said.contains(&format!("log end offset 0; it was {end} before, so {end} offsets are gone")), "{said}");
+}

@@ -109,10 +109,14 @@ impl Facts<'_> {
                 _ => step("no in-sync replica is available"),
             });
         }
-        let end = self.events.observations().filter(|_| self.has_truth).find_map(|(.., obs)| match *obs {
-            Obs::LeaderStarted { partition, epoch, end } if (partition, epoch) == (id, state.leader_epoch) => Some(end),
+        let start = self.events.observations().filter(|_| self.has_truth).find_map(|(since, _, obs)| match *obs {
+            Obs::LeaderStarted { partition, epoch, end } if (partition, epoch) == (id, state.leader_epoch) => {
+                Some((since, end))
+            }
             _ => None,
         });
+        // The controller decides a moment earlier, but the broker's log and its state on the page have this time.
+        let (since, end) = start.unzip();
         let log = match end.filter(|_| !one.class.is_wait()) {
             Some(0) => ", with an empty log".to_owned(),
             Some(end) => format!(", with offsets up to {}", end - 1),
@@ -127,7 +131,7 @@ impl Facts<'_> {
         let epoch = if with_epochs { format!(" in epoch {}", state.leader_epoch) } else { String::new() };
         let step = |why| {
             let text = format!("{} becomes leader of {place}{epoch}{log}{why}", self.names.of_broker(state.leader));
-            Candidate::new(at, if loses || is_last { Essential } else { Useful }, text)
+            Candidate::new(since.unwrap_or(at), if loses || is_last { Essential } else { Useful }, text)
         };
         Some(match (state.unclean, self.topic(id).is_some_and(|topic| topic.unclean_election)) {
             (true, true) => {

@@ -130,8 +130,10 @@ struct Log<'r> {
     links: SortedMap<u64, ((NodeId, NodeId), bool)>,
     cut: SortedSet<(NodeId, NodeId)>,
     paused: SortedSet<NodeId>,
-    /// The place in `lines` of the last opening of a log.
-    opened: Option<usize>,
+    /// The place in `lines` of the last opening of a log, and where that log ended before.
+    opened: Option<(usize, i64)>,
+    /// The log end offset of each replica.
+    ends: SortedMap<(NodeId, Option<String>), i64>,
     metadata: SortedMap<NodeId, Learned>,
 }
 
@@ -166,8 +168,8 @@ impl<'r> Log<'r> {
             [(Fault::Partition { from, to, both: false }, true), (Fault::Heal { from, to, both: false }, false)]
                 .map(|(fault, is_cut)| (stable_hash(&fault), ((from, to), is_cut)))
         });
-        let (lines, cut, paused, opened, metadata) = Default::default();
-        Log { run, brokers, source, metadata, lines, links: links.collect(), cut, paused, opened }
+        let (lines, cut, paused, opened, ends, metadata) = Default::default();
+        Log { run, brokers, source, metadata, lines, links: links.collect(), cut, paused, opened, ends }
     }
 
     fn is_wanted(&self, node: NodeId) -> bool {
@@ -209,15 +211,21 @@ impl<'r> Log<'r> {
         let (time_s, broker) = (seconds(event.at, Time(self.run.zero_ns)), self.name(event.node));
         let is_of_same_step =
             |line: &&mut LogLine| (line.time_s, &line.broker, &line.partition) == (time_s, &broker, &record.partition);
+        let end = record
+            .offset
+            .filter(|_| [ObsKind::Appended, ObsKind::LogOpened, ObsKind::LogTruncated].into_iter().any(is));
+        let before = end.and_then(|end| self.ends.insert((event.node, record.partition.clone()), end));
         // A broker reports the batches that it finds at its start as appended.
-        let opened = self.opened.filter(|_| is(ObsKind::Appended)).and_then(|place| self.lines.get_mut(place));
-        if let Some((line, end)) = opened.filter(is_of_same_step).zip(record.offset) {
-            line.text = format!("opens its log, with log end offset {end}");
+        if let Some(((place, before), end)) = self.opened.filter(|_| is(ObsKind::Appended)).zip(end)
+            && let Some(line) = self.lines.get_mut(place).filter(is_of_same_step)
+        {
+            line.text = opening(end, before);
             return;
         }
-        match (record.offset, record.epoch) {
+        match (end, record.epoch) {
             (Some(end), _) if is(ObsKind::LogOpened) => {
-                (self.opened, text) = (Some(self.lines.len()), format!("opens its log, with log end offset {end}"));
+                let before = before.unwrap_or(0);
+                (self.opened, text) = (Some((self.lines.len(), before)), opening(end, before));
             }
             (_, Some(epoch)) if is(ObsKind::LeaderElected) => text += &format!(", in epoch {epoch}"),
             _ => {}
@@ -306,6 +314,19 @@ impl<'r> Log<'r> {
             _ => return None,
         })
     }
+}
+
+fn opening(end: i64, before: i64) -> String {
+    let lost = (end < before).then(|| {
+        format!(
+            "; it was {before} before, so {} gone",
+            match before - end {
+                1 => "1 offset is".to_owned(),
+                lost => format!("{lost} offsets are"),
+            }
+        )
+    });
+    format!("opens its log, with log end offset {end}{}", lost.unwrap_or_default())
 }
 
 fn label_of(trace: &Trace, label: u16) -> &str {

@@ -42,12 +42,12 @@ pub(crate) fn told(obs: &Obs, names: &Names) -> Option<Description> {
             of(partition, Some(epoch), Some(start), format!("acknowledges that the records before {start} are deleted"))
         }
         Obs::FolderSetAside { ref folder, .. } => plain(format!("sets {folder} aside")),
-        Obs::RecordsLost { log, from, records, ref why, .. } => of(
+        Obs::RecordsLost { log, from, ref why, .. } => of(
             log,
             None,
             Some(from),
-            // A broker knows only of the records below its last checkpoint, and of those that it finds damaged.
-            format!("has lost at least {} from offset {from} on ({why})", count(records as u64, "record")),
+            // Its count is too low: a broker knows only of the records below its last checkpoint, and of those that it finds damaged.
+            format!("finds that it has lost the records from offset {from} on ({why})"),
         ),
         Obs::LogDeleted { log } => of(log, None, None, "deletes its log".into()),
         Obs::BatchCleaned { .. } => None,
