@@ -125,6 +125,8 @@ struct Partition {
     /// The time of the last acknowledgement.
     acknowledged: Time,
     end: i64,
+    /// The records that were sent with `acks=0`, and that the high watermark has not passed yet.
+    without_offset: i64,
     /// The furthest position of each reader.
     positions: SortedMap<Reader, i64>,
     readers: SortedMap<Reader, Reading>,
@@ -177,7 +179,7 @@ pub struct Objectives {
     long: LongWaits,
     log: WaitLog,
     slow: Vec<SlowSend>,
-    /// Like `behind`, without the records from before a reader began.
+    /// Like `behind`, with only the workload's records that were acknowledged since a reader began.
     new_lag: Vec<u64>,
     /// The place of each reader in `new_lag`.
     numbers: SortedMap<Reader, usize>,
@@ -224,11 +226,16 @@ impl Objectives {
             }
             ClientObs::Acknowledged { id, partition, offset } => {
                 self.complete(at, (node, *id), Some(*offset));
+                let own = self.partitions.entry(*partition).or_default();
+                match *offset {
+                    ..0 => own.without_offset += 1,
+                    offset => self.peak_lag = self.peak_lag.max(own.raise_lag(offset, &mut self.new_lag)),
+                }
                 self.grown(at, *partition, offset + 1);
             }
             ClientObs::Failed { id, .. } => self.complete(at, (node, *id), None),
             ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, .. } => {
-                self.begin_reading(at, node, *partition, *offset);
+                self.begin_reading(at, node, *partition, *offset, matches!(client, ClientObs::Reset { .. }));
                 self.advance(node, *partition, *offset);
             }
             ClientObs::Polled { partition, offset, .. } => {
@@ -326,6 +333,8 @@ impl Objectives {
     fn complete_all(&mut self, end: Time) {
         while let Some(&send) = self.sends.keys().next() {
             self.complete(end, send, None);
+            // A send that could still be acknowledged promptly is neither available nor unavailable.
+            self.prompt.all.pop_if(|(since, _)| end.since(*since) <= PROMPT);
         }
         self.end_applications(end);
     }
@@ -335,7 +344,11 @@ impl Objectives {
         if end <= partition.end {
             return;
         }
-        self.peak_lag = self.peak_lag.max(partition.raise_lag(end, &mut self.new_lag));
+        let numbered = partition.without_offset.min(end - partition.end);
+        partition.without_offset -= numbered;
+        for offset in end - numbered..end {
+            self.peak_lag = self.peak_lag.max(partition.raise_lag(offset, &mut self.new_lag));
+        }
         for (reader, position) in &partition.positions {
             let behind = self.behind.entry(reader.clone()).or_default();
             *behind += (end - partition.end.max(*position)).max(0) as u64;

@@ -18,6 +18,9 @@ pub struct Answer {
     /// `None` if the run was cut short, or its clients report no history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub figures: Option<KeyFigures>,
+    /// In their place, if a limit or a signal has ended the run: those until then. No total and no comparison has them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub figures_so_far: Option<KeyFigures>,
     /// When a limit, a violation, a failed program or `--until` ended the run before its last phase, in seconds since the workload's zero.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_short_s: Option<f64>,

@@ -54,6 +54,7 @@ class History:
         self.lines = [line for line in lines if line["client"] in clients]
         self.final = [line for line in lines if (line["client"], line["event"]) == ("auditor", "polled")]
         self.writes: list[Write] = []
+        self.end = run["end_s"]
         waiting: dict[tuple[str, int], Write] = {}
         transactions: dict[str, list[Write]] = {}
         for line in self.lines:
@@ -111,12 +112,13 @@ class History:
             if line["event"] == "polled":
                 polls[line["client"].split(" of ")[-1]][line["partition"], line["offset"]] += 1
         has_readers = any(line["event"] in ("assigned", "polled") for line in self.lines)
+        decided = [write for write in self.writes if write.end < self.end or write.is_timed or write.has_failed]
         return {
             "acknowledged": len(acknowledged),
             "lost": sum(write.value not in copies for write in acknowledged),
             "failed": sum(write.has_failed for write in self.writes),
             "unsent": sum(write.event == "unsent" for write in self.writes),
-            "availability": self.prompt() / len(self.writes) if self.writes else None,
+            "availability": self.prompt() / len(decided) if decided else None,
             "write_outage_s": self.outage() or None,
             "send_p50_s": quantile(self.latencies(), 500),
             "send_p99_s": quantile(self.latencies(), 990),

@@ -141,25 +141,19 @@ def test_a_delivery_lasts_from_its_own_send_to_its_first_poll(folder):
     near(longest, max(times), 0.006)
 
 
-def peak_lag(folder, written):
-    """The peak lag if each record counts from the given time: a list of time, partition and offset."""
-    moves = [(line["time_s"], partition, line["offset"] + (line["event"] == "polled"), reader)
-             for (reader, partition), lines in readings(folder).items() for line in lines]
-    ends, positions, peak = Counter(), defaultdict(dict), 0
-    for _, partition, offset, reader in sorted([(time, partition, offset + 1, "") for time, partition, offset in written] + moves):
-        if reader:
-            positions[reader][partition] = max(positions[reader].get(partition, ends[partition]), offset)
-        else:
-            ends[partition] = max(ends[partition], offset)
-        peak = max([peak, *(sum(max(0, ends[of] - at) for of, at in own.items()) for own in positions.values())])
-    return peak
-
-
-def test_the_peak_lag_is_within_what_the_history_allows(folder):
-    # The history does not say when a record is committed: that is shortly before a client first learns of it.
-    known = [(line["time_s"], line["partition"], line["offset"]) for line in history(folder) if line["event"] in ("acknowledged", "polled")]
-    least, most = (peak_lag(folder, [(time - early, *rest) for time, *rest in known]) for early in (0, 0.01))
-    assert least <= figures(folder)["peak_lag"] <= most
+def test_the_peak_lag_counts_the_acknowledged_records_that_a_reader_has_not_polled(folder):
+    clients, positions, unpolled, peak = workload(folder), {}, defaultdict(set), 0
+    for line in (line for line in history(folder) if line["client"] in clients):
+        if line["event"] == "acknowledged":
+            for (reader, partition), position in positions.items():
+                if partition == line["partition"] and position <= line["offset"]:
+                    unpolled[reader].add((partition, line["offset"]))
+            peak = max([peak, *map(len, unpolled.values())])
+        elif line["event"] in ("assigned", "reset", "polled"):
+            reader, partition, position = line["client"].split(" of ")[-1], line["partition"], line["offset"] + (line["event"] == "polled")
+            positions[reader, partition] = position if line["event"] == "reset" else max(position, positions.get((reader, partition), 0))
+            unpolled[reader] = {(of, offset) for of, offset in unpolled[reader] if of != partition or offset >= position}
+    assert figures(folder)["peak_lag"] == peak
 
 
 def test_the_lag_plot_follows_the_owner_of_each_partition(folder):

@@ -1,5 +1,7 @@
 //! How long the clients of a run waited, whether or not it has objectives.
 
+use std::collections::VecDeque;
+
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
@@ -17,7 +19,7 @@ pub struct Waits {
     pub send: Option<[Span; 2]>,
     /// The share of the sends that were acknowledged within 0.5 s, in parts per million.
     pub availability: Option<u64>,
-    /// The most records that a reader had yet to poll, of those written since it began.
+    /// The most acknowledged records that a reader had yet to poll, of those written since it began.
     pub lag: Option<u64>,
     /// The longest wait of each kind in each partition, if it took more than 3 s.
     pub long: Vec<(WaitKind, Wait)>,
@@ -91,30 +93,38 @@ pub struct Wait {
 }
 
 /// A reader of one partition.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Reading {
     /// The time of its last poll, or else of its first position.
     last: Time,
     /// The first send after that. It counts even if it fails or is lost, because the reader then waits all the same.
     pub(super) next_send: Option<Time>,
-    /// Its furthest position, or the end of the partition when it began. The backlog at its start would hide that of a fault.
-    counted_from: i64,
+    /// Its furthest position since its last reset.
+    position: i64,
+    /// The offsets from there on that were acknowledged since it began, in order. The backlog at its start would hide that of a fault.
+    unpolled: VecDeque<i64>,
     /// The place of its reader among the lags.
     number: usize,
 }
 
 impl Reading {
-    fn lower_lag(&mut self, position: i64, end: i64, lags: &mut [u64]) {
-        lags[self.number] -= (position.min(end) - self.counted_from).max(0) as u64;
-        self.counted_from = self.counted_from.max(position);
+    fn lower_lag(&mut self, position: i64, lags: &mut [u64]) {
+        self.position = self.position.max(position);
+        while self.unpolled.pop_front_if(|offset| *offset < position).is_some() {
+            lags[self.number] -= 1;
+        }
     }
 }
 
 impl Partition {
-    /// The partition is about to end at `end`. Returns the greatest lag of its readers then.
-    pub(super) fn raise_lag(&self, end: i64, lags: &mut [u64]) -> Option<u64> {
-        let raised = self.readers.values().map(|reading| {
-            lags[reading.number] += (end - self.end.max(reading.counted_from)).max(0) as u64;
+    /// A record of the workload has got this offset. Returns the greatest lag of the partition's readers then.
+    pub(super) fn raise_lag(&mut self, offset: i64, lags: &mut [u64]) -> Option<u64> {
+        let raised = self.readers.values_mut().filter(|reading| reading.position <= offset).map(|reading| {
+            // After a loss, a record takes the place of the lost one.
+            if let Err(place) = reading.unpolled.binary_search(&offset) {
+                reading.unpolled.insert(place, offset);
+                lags[reading.number] += 1;
+            }
             lags[reading.number]
         });
         raised.max()
@@ -127,29 +137,32 @@ impl Objectives {
     }
 
     /// Only a reader's first position counts, so that a group's start is no stall but its later rebalances are.
-    pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64) {
+    pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64, is_reset: bool) {
         let reader = self.reader(node);
         let partition = self.partitions.entry(id).or_default();
         let number = *self.numbers.entry(reader.clone()).or_insert(self.new_lag.len());
         self.new_lag.resize(self.numbers.len(), 0);
         let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
         let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
-        let first = Reading { last, next_send: None, counted_from: partition.end, number };
-        partition.readers.entry(reader).or_insert(first).lower_lag(offset, partition.end, &mut self.new_lag);
+        let first = Reading { last, next_send: None, position: offset, unpolled: VecDeque::new(), number };
+        let reading = partition.readers.entry(reader).or_insert(first);
+        reading.lower_lag(offset, &mut self.new_lag);
+        if is_reset {
+            reading.position = offset;
+        }
         self.peak_lag.get_or_insert(0);
     }
 
     pub(super) fn end_stall(&mut self, at: Time, reader: Reader, id: TopicIdPartition, offset: i64) {
         let partition = self.partitions.entry(id).or_default();
         let Some(reading) = partition.readers.get_mut(&reader) else { return };
-        reading.lower_lag(offset + 1, partition.end, &mut self.new_lag);
-        let before = *reading;
-        (reading.last, reading.next_send) = (at, None);
-        if self.stall.is_some_and(|longest| at.since(before.last) <= longest.length.min(LONG)) {
+        reading.lower_lag(offset + 1, &mut self.new_lag);
+        let (last, next_send) = (std::mem::replace(&mut reading.last, at), reading.next_send.take());
+        if self.stall.is_some_and(|longest| at.since(last) <= longest.length.min(LONG)) {
             return;
         }
-        let Some(sent) = before.next_send.into_iter().chain(partition.sent.get(&offset).copied()).min() else { return };
-        let since = sent.max(before.last);
+        let Some(sent) = next_send.into_iter().chain(partition.sent.get(&offset).copied()).min() else { return };
+        let since = sent.max(last);
         self.long.add(WaitKind::Read, id, since, at);
         if self.stall.is_none_or(|longest| longest.length < at.since(since)) {
             self.stall = Some(Wait { partition: id, since, length: at.since(since) });
@@ -159,7 +172,9 @@ impl Objectives {
     /// Counts the stalls that last until `end`. Only for a run that is stuck: otherwise what is left unread has been aborted or lost.
     pub fn end_stalls(&mut self, end: Time) {
         let open = self.partitions.iter().flat_map(|(id, partition)| {
-            partition.readers.iter().map(move |(reader, reading)| (reader.clone(), *id, reading.counted_from))
+            partition.readers.iter().map(move |(reader, reading)| {
+                (reader.clone(), *id, reading.unpolled.front().map_or(reading.position, |first| *first))
+            })
         });
         for (reader, id, offset) in open.collect::<Vec<_>>() {
             self.end_stall(end, reader, id, offset);

@@ -49,7 +49,8 @@ pub(crate) fn answered_page(
     let is_timed = steps.steps.is_empty();
     let panels = if is_timed { panels } else { &[] };
     answer.findings.iter_mut().filter(|_| !is_timed).for_each(|finding| finding.steps.clear());
-    answer.figures = answer.figures.or_else(|| answer::figures_of(series).filter(|_| is_timed));
+    answer.figures =
+        answer.figures.or(answer.figures_so_far.take()).or_else(|| answer::figures_of(series).filter(|_| is_timed));
     let main = answer::main_chart(data, &answer, panels);
     // The main chart moves to the top from its section.
     let others =

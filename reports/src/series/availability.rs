@@ -106,7 +106,10 @@ impl Availability {
         let mut overall = Share::new("all".to_owned(), bins.count);
         let (mut partitions, mut clients) = (shares(&ops.partitions), shares(&ops.clients));
         let send = ops.kind("send");
-        for op in ops.writes() {
+        // At the end of a run that was cut short, a send may still be acknowledged promptly.
+        for op in
+            ops.writes().filter(|op| op.completed_s.is_finite() || op.took_s(data.run.end_s) > UNAVAILABLE_AFTER_S)
+        {
             let ok = Some(op.kind) == send && op.outcome == Outcome::Ok && op.took_s(data.run.end_s) <= limit_s;
             let bin = bins.of_time(op.invoked_s);
             overall.add(bin, ok);

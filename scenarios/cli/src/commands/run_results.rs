@@ -139,7 +139,7 @@ impl RunResults {
         let is_part = self.files.iter().flat_map(|file| file.runs.keys()).any(|seed| !columns.contains(seed));
         if !columns.is_empty() {
             let seeds = if is_part { format!("the {COLUMNS} worst seeds") } else { "the seeds".to_owned() };
-            overview.legend = format!("The columns are {seeds}, worst first. A time is a run's longest write outage.");
+            overview.legend = format!("The columns are {seeds}, worst first. A time is a run's longest outage.");
         }
         for (file, _) in &files {
             let warnings = file.warnings.split("warning: ").filter(|text| !text.is_empty());

@@ -246,7 +246,10 @@ fn text_with_notes(run: &RunOutcome, answer: &Answer, word: &str, notes: &str) -
             return format!("{head}   {counted}{expected}{allowed}{identical}\n{notes}{outage}{}", properties(run));
         }
         Verdict::Inconclusive => {
-            format!("{head}   {counted}{identical}\n  limit: {}\n", run.limit.as_deref().unwrap_or("unknown"))
+            let so_far = answer.figures_so_far.as_ref().zip(answer.cut_short_s);
+            let so_far =
+                String::from_iter(so_far.map(|(figures, end)| format!("  until {end:.1} s: {}\n", figures.line())));
+            format!("{head}   {counted}{identical}\n  limit: {}\n{so_far}", run.limit.as_deref().unwrap_or("unknown"))
         }
         Verdict::Violated if run.identical => format!("{head}   trace {}{identical}\n", short(run.trace_hash)),
         Verdict::Violated => format!("{head}\n"),

@@ -69,6 +69,19 @@ fn an_interrupted_run_neither_passes_nor_misses_its_expectations() {
     assert_eq!(lines(&output, "summary")[0]["exit"], 120);
 }
 
+/// A limit ends a run as a signal does, but at a known time.
+#[test]
+fn a_run_that_is_cut_short_has_its_figures_so_far() {
+    let folder = with_scenarios("figures-so-far");
+    let mut command = Command::new(TRIBUNAL);
+    command.args(["run", "endless.toml", "--out", "o"]).current_dir(&folder).env("TRIBUNAL_MEMORY_LIMIT", "1MiB");
+    fs::write(folder.join("endless.toml"), read(&folder, "endless.toml").split("fault = [").next().unwrap()).unwrap();
+    let said = out(&command.output().unwrap());
+    // The last send is still under way, which does not make it unavailable.
+    assert!(said.contains(" s: acknowledged ") && said.contains(" · lost unknown · availability 100% · "), "{said}");
+    assert!(read(&folder, "o/endless/0x0/verdict.json").contains("figures_so_far"));
+}
+
 #[test]
 fn an_interrupted_sweep_keeps_its_finished_values() {
     let folder = with_scenarios("interrupted-sweep");

@@ -32,7 +32,7 @@ impl<'p> Run<'p> {
         self.nodes.producers.iter().copied().zip(workloads).collect()
     }
 
-    /// `None` if nobody wants them, or if the run has no whole history. Notes in `measures` what findings quote.
+    /// `None` if nobody wants them, or if `--until` or a recording has left out a part of the history. Notes in `measures` what findings quote.
     pub(super) fn key_figures(
         &mut self,
         promises: &Promises,
@@ -41,7 +41,7 @@ impl<'p> Run<'p> {
         vanished: Vanished,
         measures: &mut Measures,
     ) -> Option<KeyFigures> {
-        if self.output.answer.is_none() || self.is_cut_short() || self.served.is_partial {
+        if self.output.answer.is_none() || self.is_cut_short() && self.limit.is_none() || self.served.is_partial {
             return None;
         }
         let now = self.kernel.now();
@@ -99,6 +99,8 @@ impl<'p> Run<'p> {
         (found, told): (&[tribunal_model::Violation], &[Violation]),
         explains_outage: bool,
     ) -> Option<Answer> {
+        let (figures, figures_so_far) = if self.is_cut_short() { (None, figures) } else { (figures, None) };
+        let explains_outage = explains_outage && figures_so_far.is_none();
         let longest = explains_outage.then(|| measures.add_longest_wait()).flatten();
         let measures = &*measures;
         let (plan, observer) = (self.plan, self.kernel.observer());
@@ -144,7 +146,8 @@ impl<'p> Run<'p> {
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::waits_note(plan, figures)));
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_long_commit(plan, figures)));
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
-        answer.figures = figures;
+        (answer.figures, answer.figures_so_far) =
+            (figures, figures_so_far.filter(|figures| figures.acknowledged + figures.failed > 0));
         let has_begun = self.looks.next_look.is_some();
         let has_failed = self.served.results.violations().any(|(property, _)| property == ProgramProperty::Program);
         // Only a run with a program may end without its final reads.

@@ -179,7 +179,8 @@ impl Run<'_> {
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, vanished, &mut measures);
-        notes.extend(self.kernel.observer_mut().tallies.counts.note_figures(figures.as_ref()));
+        let whole = figures.as_ref().filter(|_| !self.is_cut_short());
+        notes.extend(self.kernel.observer_mut().tallies.counts.note_figures(whole));
         violations.extend(self.kernel.observer().tallies.counts.exceeded(now));
         let mut objectives = self.kernel.observer_mut().checks.objectives.take();
         let waits = objectives.as_mut().map(|objectives| objectives.take_log(now));
