@@ -240,7 +240,11 @@ impl ServeArgs {
             || !self.bugs.is_empty()
             || !self.settings.is_empty()
             || !self.bootstrap_env.is_empty();
-        self.brokers == 1 && !has_files && !has_lists && self.registry.is_none() && self.peers.is_none()
+        #[cfg(feature = "registry")]
+        if self.registry.is_some() {
+            return false;
+        }
+        self.brokers == 1 && !has_files && !has_lists && self.peers.is_none()
     }
 }
 
