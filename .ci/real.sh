@@ -96,7 +96,7 @@ system_calls() {
 }
 
 second_methods() {
-    figures 1..2 && phases 0..14 && same_figures 1..4 9..13 && switches --losses 12 --rows &&
+    figures 1..2 && phases 0..14 && same_figures 1..4 9..13 2165599..2165600 && switches --losses 12 --rows &&
         library_rules --clients librdkafka --rules gives-up-send gives-up-commit gives-up-poll loses-partitions refused-OffsetCommit &&
         system_calls 0 15 options space && on_hosts backoff
 }

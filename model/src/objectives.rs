@@ -233,7 +233,7 @@ impl Objectives {
                 }
                 self.grown(at, *partition, offset + 1);
             }
-            ClientObs::Failed { id, .. } => self.complete(at, (node, *id), None),
+            ClientObs::Failed { id, .. } => self.fail(at, (node, *id)),
             ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, .. } => {
                 self.begin_reading(at, node, *partition, *offset, matches!(client, ClientObs::Reset { .. }));
                 self.advance(node, *partition, *offset);

@@ -84,6 +84,8 @@ struct Application {
     /// The due times of the records that the application still has, and by id of those that its library has.
     due: VecDeque<Time>,
     passed: SortedMap<u64, Time>,
+    /// The sends that have failed in the step that made them. The application reports only afterwards when they were due.
+    failed_at_once: Vec<u64>,
     /// The partition of its last send. Before the first, its topic with partition -1.
     partition: Option<TopicIdPartition>,
     /// When a send last got its outcome.
@@ -122,7 +124,13 @@ impl Objectives {
                 }
             }
             AppEvent::Due(ago) => app.due.push_back(Time(at.0.saturating_sub(ago.0))),
-            AppEvent::Passed(id) => app.passed.extend(id.zip(app.due.pop_front())),
+            AppEvent::Passed(id) => {
+                app.passed.extend(id.zip(app.due.pop_front()));
+                if let Some(place) = app.failed_at_once.iter().position(|own| Some(*own) == id) {
+                    let send = app.failed_at_once.remove(place);
+                    self.complete(at, (node, send), None);
+                }
+            }
             AppEvent::GaveUp => self.give_up(at, node),
             AppEvent::ClientFailed => {
                 self.applications.failed_clients += u64::from(!std::mem::replace(&mut app.has_failed, true));
@@ -177,6 +185,16 @@ impl Objectives {
             self.outage.add(since, until.since(since).0, Some(id), None);
             self.long.add(WaitKind::Write, id, since, until);
             self.log.add_outage(id, since, until);
+        }
+    }
+
+    pub(super) fn fail(&mut self, at: Time, (node, send): (NodeId, u64)) {
+        let is_new = self.sends.get(&(node, send)).is_some_and(|(sent, _)| *sent == at);
+        match self.applications.all.get_mut(&node) {
+            Some(app) if is_new && !app.due.is_empty() && !app.passed.contains_key(&send) => {
+                app.failed_at_once.push(send);
+            }
+            _ => self.complete(at, (node, send), None),
         }
     }
 
