@@ -9,6 +9,7 @@ import argparse
 import re
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -166,7 +167,13 @@ def main() -> int:
         if args.java and kind in OF_THE_BUILT_IN_CLIENT:
             continue
         case = kind(Random(seed))
-        found = mistakes(case, run(args.tribunal, case.scenario, file, flags), is_rerun=not flags)
+        verdict = run(args.tribunal, case.scenario, file, flags)
+        found = mistakes(case, verdict, is_rerun=not flags)
+        if found and "batch_size" in case.remedies:
+            # A remedy is printed only if its rerun meets the objective, which the round trips alone may miss.
+            cured = replace(case.scenario, producer=case.scenario.producer | {"batch_size": 1_000_000})
+            is_curable = run(args.tribunal, cured, file.with_suffix(".cured.toml"), flags)["verdict"] == "held"
+            found = mistakes(case, verdict, is_rerun=is_curable and not flags)
         wrong, checked = wrong + bool(found), checked + 1
         for mistake in found:
             print(f"{file} ({kind.__name__}): {mistake}", flush=True)
