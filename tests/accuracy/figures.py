@@ -18,7 +18,10 @@ LOSSES = ["lost-write", "unseen", "inconsistent-offsets"]
 # Linux writes a file back in the first round after it has been dirty for 30 s. The rounds of the two worlds begin at other times.
 WRITE_BACK_S = 35
 # The notes of docs/reference/kafka-compatibility.md, with the figures that they explain.
-LISTED = {"Kafka would not have recognised the duplicate": {"duplicated", "verdict"}}
+LISTED = {
+    "Kafka would not have recognised the duplicate": {"duplicated", "verdict"},
+    "notices late that request.timeout.ms has passed": {"write_outage", "availability", "send_p50_s", "send_p99_s", "failed", "acknowledged"},
+}
 
 
 def stop(broker: int, at: int, seconds: int, how: str = "shutdown") -> Table:

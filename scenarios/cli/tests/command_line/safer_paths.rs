@@ -80,3 +80,16 @@ fn so_does_a_run_on_real_sockets() {
     let paths = noted("real", &scenario, "run s.toml --seed 0 --no-report --world processes");
     assert!(paths.contains(&SaferPath::CrashAfterDeletion), "{paths:?}");
 }
+
+/// On Kafka with the Java client, the outage with the small buffer lasts until the network heals.
+#[test]
+fn a_timeout_with_a_full_buffer_has_a_note() {
+    let has_note = |bytes: u32| {
+        let folder = scratch(&format!("safer-buffer-{bytes}"));
+        let producer = format!("for = '4s', value_size = 9000, settings = {{ 'buffer.memory' = {bytes} }}");
+        let scenario = with_faults("{ at = '1s', partition = { isolate = 'leader:t/0' }, heal_after = '9s' }");
+        fs::write(folder.join("s.toml"), scenario.replace("for = '4s'", &producer)).unwrap();
+        out(&tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"])).contains("notices late")
+    };
+    assert_eq!([has_note(100_000), has_note(10_000_000)], [true, false]);
+}

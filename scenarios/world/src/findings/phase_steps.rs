@@ -1,7 +1,7 @@
 //! The phases of a slow send in words, with the settings that decide them.
 
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::Producer;
+use tribunal_language::internal::{Action, Producer};
 use tribunal_reports::words::{duration, list};
 
 use super::remedy::Setting;
@@ -128,6 +128,23 @@ impl Facts<'_> {
              --client java shows it"
                 .to_owned()
         });
-        reasons.iter().map(|why| format!("sends failed with REQUEST_TIMED_OUT: {why}")).chain(of_java).collect()
+        let reasons = reasons.iter().map(|why| format!("sends failed with REQUEST_TIMED_OUT: {why}"));
+        reasons.chain(of_java).chain(self.late_timeout_note()).collect()
+    }
+
+    /// Java's producer looks for timeouts only when something wakes it, as each new batch does.
+    fn late_timeout_note(&self) -> Option<String> {
+        let outage = self.measures.waits.as_ref()?.outage?;
+        self.plan
+            .faults
+            .iter()
+            .find(|fault| matches!(fault.action, Action::Partition { .. } | Action::Pause { .. }))?;
+        let mut blocked = self.events.produces.blocked.iter().filter(|(_, send)| send.lacked_memory);
+        let has_timed_out = |node| self.producer(node).is_some_and(|own| own.request_timeout <= outage.length);
+        blocked.any(|((node, _), _)| has_timed_out(*node)).then(|| {
+            "with a full buffer the Java client notices late that request.timeout.ms has passed, so its outage can be twice as long; \
+             --client java shows it"
+                .to_owned()
+        })
     }
 }
