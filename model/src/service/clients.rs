@@ -38,11 +38,9 @@ impl Open {
     }
 
     /// Whether the records can fill a buffer of this size, so that those of any partition wait for all others. A batch may be
-    /// half empty. A partition's open batch, and those that were in flight and wait for a retry, may have one record each.
+    /// half empty, and each partition has one that is still open.
     fn may_fill(&self, buffer: Option<[u64; 2]>) -> bool {
-        const OPEN_AND_IN_FLIGHT: u32 = 6;
-        let batches = || self.partitions.values().map(|(records, _)| u64::from(OPEN_AND_IN_FLIGHT.min(*records)));
-        buffer.is_some_and(|[memory, batch]| 2 * self.bytes + batches().sum::<u64>() * batch >= memory)
+        buffer.is_some_and(|[memory, batch]| 2 * self.bytes + self.partitions.len() as u64 * batch >= memory)
     }
 
     /// Notes the outcome of a record. Returns its partition, if the record was open.

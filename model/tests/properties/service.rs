@@ -421,20 +421,18 @@ fn what_is_sent_to_a_healthy_partition_is_acknowledged() {
 
 #[test]
 fn a_library_with_a_full_buffer_waits_for_every_partition() {
-    let is_late = |stuck: usize, memory: u64| {
+    let is_late = |memory: u64| {
         let (mut cluster, other) = (Cluster::new(), TopicIdPartition { partition: 1, ..ORDERS });
         cluster.service.add_library_buffer(memory, 1_000);
         let state = committed(2, -1, 1, &[]);
         cluster.tells(1, with(state, |state| state.partition = other));
-        for (id, partition) in (0..).zip(std::iter::repeat_n(other, stuck).chain([ORDERS])) {
+        for (id, partition) in [(0, other), (1, ORDERS)] {
             cluster.tells(PRODUCER, Obs::Client(ClientObs::Send { id, partition, key: None, value: None }));
         }
         let is_it = |one: &Violation| (one.property, one.partition) == (Property::ServedInTime, Some(ORDERS));
         cluster.looks(20).iter().any(is_it)
     };
-    assert_eq!([is_late(1, 2_000), is_late(1, 2_001)], [false, true]);
-    // Five batches wait for a retry, and the sixth takes the other records.
-    assert_eq!([is_late(9, 7_000), is_late(9, 7_001)], [false, true]);
+    assert_eq!([is_late(2_000), is_late(2_001)], [false, true]);
 }
 
 #[test]
