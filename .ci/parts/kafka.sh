@@ -24,7 +24,8 @@ part_accuracy() {
 
 # Generated scenarios have the figures that they have on Kafka with Java, and a slow send is explained by its true phase.
 part_figures() {
-    check figures "$((DAY * 10))..$((DAY * 10 + 10))"
+    # In the second range, the records of an offline partition fill Java's buffer and hold up a healthy partition.
+    check figures "$((DAY * 10))..$((DAY * 10 + 10))" 208239..208240
     check phases "$((DAY * 140))..$((DAY * 140 + 140))"
     check same_figures "$((DAY * 104))..$((DAY * 104 + 104))"
     check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java

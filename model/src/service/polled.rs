@@ -45,6 +45,12 @@ impl<'a> PolledCluster<'a> {
         self.truth.partitions[QUORUM].begin_leadership(since, node, epoch, 0);
     }
 
+    /// Adds a partition that no broker is known to lead. Its records can hold up those of other partitions.
+    #[doc(hidden)]
+    pub fn add_offline_partition(&mut self, partition: TopicIdPartition) {
+        self.truth.index(partition);
+    }
+
     /// Adds a partition whose leader has led since `since`. `fetched` is a follower's last fetch offset, if one was seen.
     pub fn add_partition(
         &mut self,

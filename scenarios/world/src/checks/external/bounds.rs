@@ -210,6 +210,9 @@ impl ExternalChecks {
             let fetched = |follower| fetched.get(&(*id, follower)).copied();
             cluster.add_partition(&led.state, led.since, offsets.high_watermark, fetched);
         }
+        // The others are partitions of deleted topics.
+        let offline = self.polls.without_leader().filter(|(_, last)| able_since(&[*last]).is_none());
+        offline.for_each(|(id, _)| cluster.add_offline_partition(id));
         service.look_polled(now, &cluster).into_iter().for_each(|violation| self.results.report(violation));
         self.results.events.truth().excused().take_from(cluster.excused());
         self.results.count(&REJOINS, 0);

@@ -63,6 +63,12 @@ pub(super) struct Polls {
 }
 
 impl Polls {
+    /// The partitions that no broker leads any more, each with its last leader.
+    pub(super) fn without_leader(&self) -> impl Iterator<Item = (TopicIdPartition, NodeId)> {
+        let unled = self.epochs.iter().filter(|(id, _)| !self.led.contains_key(id));
+        unled.filter_map(|(id, epochs)| Some((*id, epochs.values().next_back()?.0)))
+    }
+
     pub(super) fn see_end(&mut self, id: TopicIdPartition, end: i64) -> i64 {
         *self.seen_ends.entry(id).and_modify(|known| *known = end.max(*known)).or_insert(end)
     }
