@@ -136,7 +136,15 @@ impl Producer {
     fn unblock_in_order(&mut self, io: &mut DynClientIo<'_>) -> bool {
         let before = self.blocked.len();
         while let Some((placed, record)) = self.blocked.records.pop_front() {
-            if !self.try_push(placed, &record, io) {
+            // A Java thread gets to a record only after those before it. Retention would take an older stamp for the record's age.
+            let waited = match placed.memory {
+                Memory::ByBatch(_, sent) if record.timestamp.is_none() => io.now.since(sent.min(io.now)),
+                _ => Span::ZERO,
+            };
+            // Its wait for metadata came before its stamp.
+            let timestamp =
+                (placed.timestamp + waited.as_millis() as i64).min(io.now.as_millis()).max(placed.timestamp);
+            if !self.try_push(Placed { timestamp, ..placed }, &record, io) {
                 self.blocked.records.push_front((placed, record));
                 break;
             }
