@@ -199,8 +199,14 @@ impl Read<'_> {
         let (bytes, is_committed) = (data.records.as_deref().unwrap_or_default(), request.isolation_level == 1);
         let (limit, cleaned) =
             (if is_committed { data.last_stable_offset } else { data.high_watermark }, producers.cleaned(led.id));
+        // As in Kafka, a high watermark that was checkpointed before a truncation can lie inside a later batch. No part of that is served.
+        let is_inside_a_batch = || {
+            let segments = view.read(led.id, ".log").unwrap_or_default();
+            let mut batches = segments.iter().flat_map(|bytes| BatchHeaders::new(bytes).map_while(Result::ok));
+            batches.any(|(_, header)| header.base_offset <= one.fetch_offset && limit < header.next_offset())
+        };
         require!(
-            before + bytes.len() > 0 || one.fetch_offset >= limit || one.fetch_offset < cleaned,
+            before + bytes.len() > 0 || one.fetch_offset >= limit || one.fetch_offset < cleaned || is_inside_a_batch(),
             "serves nothing from offset {}, although it may serve up to {limit}",
             one.fetch_offset
         );
