@@ -48,9 +48,14 @@ impl Service {
         loop {
             let is_calm =
                 |context: &Context| context.apps.borrow().are_calm() && context.request_summary().joins.is_empty();
-            match clock::is_simulated() && self.cluster.with(move |context, _| is_calm(context)).await {
+            let look = move |context: &Context| (is_calm(context), context.apps.borrow().next_due());
+            let (is_calm, due) = match clock::is_simulated() {
+                true => self.cluster.with(move |context, _| look(context)).await,
+                false => (false, None),
+            };
+            match is_calm {
                 true => changes.next(poll).await,
-                false => sleep(poll).await,
+                false => sleep(due.map_or(poll, |due| due.min(poll))).await,
             }
             let step = self.cluster.with(|context, run| {
                 let ended = context.apps.borrow_mut().supervise()?;

@@ -117,7 +117,7 @@ impl Instance {
 enum State {
     Running,
     Paused { until: Option<Instant> },
-    Stopping { down: Option<Duration> },
+    Stopping { until: Option<Instant> },
     Down { until: Option<Instant> },
 }
 
@@ -188,8 +188,8 @@ impl Apps {
             let instance = &mut self.instances[index];
             let name = &instance.name;
             if let Some(status) = instance.process.as_mut().and_then(Process::supervise) {
-                let (down, failure) = match instance.state {
-                    State::Stopping { down } => (down, None),
+                let (until, failure) = match instance.state {
+                    State::Stopping { until } => (until, None),
                     _ if status.success() => {
                         instance.exit = Some(format!("app {name} has ended with exit code 0"));
                         (None, None)
@@ -197,13 +197,13 @@ impl Apps {
                     _ => {
                         let down = instance.backoff.unwrap_or(RESTART_AFTER);
                         instance.backoff = instance.backoff.map(|last| (4 * last).min(LONGEST_BACKOFF));
-                        (Some(down), Some(format!("app {name} has failed: {status}")))
+                        (Some(now + down), Some(format!("app {name} has failed: {status}")))
                     }
                 };
                 self.has_any_failed |= failure.is_some();
                 self.places.borrow_mut().see_exit(&instance.app.name);
                 (instance.process, self.changes) = (None, self.changes + 1);
-                instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
+                instance.state = State::Down { until: until.map(|until| until.max(now + RESTART_AFTER)) };
                 self.untold.push(instance.untold(now, failure.is_some().then_some(AppChange::Failed)));
                 ended.push(Ended {
                     failure,
@@ -271,6 +271,16 @@ impl Apps {
         self.changes << 16 | self.ended() as u64
     }
 
+    /// The time until the next start or the next end of a pause.
+    pub(crate) fn next_due(&self) -> Option<Duration> {
+        let due = self.instances.iter().filter_map(|one| match one.state {
+            State::Down { until } | State::Paused { until } => until?.checked_duration_since(clock::now()),
+            State::Running | State::Stopping { .. } => None,
+        });
+        // A start that is overdue waits for another app.
+        due.filter(|wait| !wait.is_zero()).min()
+    }
+
     /// Whether [`Apps::supervise`] has nothing to do until a change.
     pub(crate) fn are_calm(&self) -> bool {
         self.are_steady() && self.ended() == 0
@@ -333,10 +343,8 @@ impl Apps {
                 (State::Down { until }, _) => State::Down { until: later(until) },
                 (State::Paused { until }, external::Signal::Pause) => State::Paused { until: later(until) },
                 (State::Running, external::Signal::Pause) => State::Paused { until: later(Some(now)) },
-                (State::Stopping { down: other }, _) => {
-                    State::Stopping { down: other.zip(down).map(|(a, b)| a.max(b)) }
-                }
-                _ => State::Stopping { down },
+                (State::Stopping { until }, _) => State::Stopping { until: later(until) },
+                _ => State::Stopping { until: later(Some(now)) },
             };
             instance.process.iter_mut().for_each(|process| match signal {
                 external::Signal::Kill => process.signal(Signal::KILL),
