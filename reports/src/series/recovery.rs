@@ -76,25 +76,39 @@ fn end_of(fault: &FaultRecord) -> f64 {
     fault.ended_s.unwrap_or(fault.began_s)
 }
 
-/// The fault that an election is attributed to: the newest that began before it and did not end long before it.
-fn blamed(faults: &[FaultRecord], start: &LeaderStart) -> Option<usize> {
-    let before = |fault: &&FaultRecord| {
+/// The kinds of faults that can take a leader away, and those that move leadership without harming a broker.
+const STOPS: [&str; 6] = ["crash", "partition", "pause", "restart_loop", "rolling_restart", "shutdown"];
+const MOVES: [&str; 2] = ["elect", "reassign"];
+
+/// The fault that an election is attributed to, among those that began before it and did not end long before it.
+///
+/// Those that stopped the old leader or moved leadership come first, and then the others that struck that leader. Among them,
+/// the one that lasted closest to the election decides, and then the earliest. Without any of them, it is the newest fault.
+fn blamed(faults: &[FaultRecord], start: &LeaderStart, old_leader: Option<&String>) -> Option<usize> {
+    let recent = faults.iter().enumerate().filter(|(_, fault)| {
         fault.happened() && fault.began_s <= start.time_s && start.time_s <= end_of(fault) + BLAME_S
+    });
+    let struck = |fault: &FaultRecord| old_leader.is_some_and(|name| fault.nodes.contains(name));
+    let is_of = |kinds: &[&str], fault: &FaultRecord| kinds.contains(&fault.kind.as_str());
+    let closest = |is_suspect: &dyn Fn(&FaultRecord) -> bool| {
+        let distance = |fault| (start.time_s - end_of(fault)).max(0.0);
+        recent.clone().filter(|(_, fault)| is_suspect(fault)).min_by(|a, b| distance(a.1).total_cmp(&distance(b.1)))
     };
-    let (number, _) = faults.iter().enumerate().rfind(|(_, fault)| before(fault))?;
-    Some(number)
+    let direct = closest(&|fault| struck(fault) && is_of(&STOPS, fault) || is_of(&MOVES, fault));
+    direct.or_else(|| closest(&struck)).or_else(|| recent.clone().next_back()).map(|(number, _)| number)
 }
 
 fn rows(data: &Data) -> Vec<RecoveryRow> {
     let mut rows: Vec<RecoveryRow> = Vec::new();
     let starts = &data.replicas.leader_starts;
     for (n, start) in starts.iter().enumerate().filter(|(_, start)| start.time_s >= 0.0) {
-        let Some(fault) = blamed(&data.faults, start) else { continue };
+        let before = starts[..n].iter().rev().find(|other| other.partition == start.partition);
+        let old_leader = before.and_then(|before| data.brokers().find(|node| node.id == before.broker));
+        let Some(fault) = blamed(&data.faults, start, old_leader.map(|node| &node.name)) else { continue };
         if rows.iter().any(|row| row.fault == fault && row.partition == start.partition) {
             continue;
         }
         let began_s = data.faults[fault].began_s;
-        let before = starts[..n].iter().rev().find(|other| other.partition == start.partition);
         rows.push(RecoveryRow {
             fault,
             partition: start.partition.clone(),
@@ -162,4 +176,33 @@ fn effect(
     let lengths = availability.windows.iter().filter(overlaps).map(|window| window.end_s - window.start_s.max(began_s));
     effect.unavailable_s = lengths.fold(0.0, |sum, length| sum + length);
     effect
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_election_belongs_to_the_fault_that_took_the_old_leader_away() {
+        let of = |faults: &[(&str, &str, f64, f64)]| {
+            let record = |&(kind, node, began_s, ended_s): &(&str, &str, f64, f64)| FaultRecord {
+                fault: 0,
+                kind: kind.into(),
+                began_s,
+                ended_s: Some(ended_s),
+                nodes: vec![node.into()],
+                spared: Vec::new(),
+                text: String::new(),
+            };
+            let start = LeaderStart { time_s: 5.0, partition: "t/0".into(), broker: 2, epoch: 1 };
+            blamed(&Vec::from_iter(faults.iter().map(record)), &start, Some(&"b1".to_owned()))
+        };
+        let cut = ("partition", "b1", 3.0, 9.0);
+        assert_eq!(of(&[cut, ("shutdown", "b3", 4.0, 8.0)]), Some(0));
+        assert_eq!(of(&[cut, ("pause", "b1", 4.5, 4.6)]), Some(0));
+        assert_eq!(of(&[("slow_link", "b1", 0.0, 9.0), ("pause", "b1", 1.0, 1.1), cut]), Some(2));
+        assert_eq!(of(&[("crash", "b1", 1.0, 2.0), ("elect", "", 4.9, 4.9)]), Some(1));
+        assert_eq!(of(&[("disk", "b1", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(0));
+        assert_eq!(of(&[("pause", "b4", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(1));
+    }
 }
