@@ -99,3 +99,12 @@ fn an_election_has_one_time_and_the_log_counts_what_a_power_loss_has_taken() {
     let end = last.parse::<u64>().unwrap() + 1;
     assert!(said.contains(&format!("log end offset 0; it was {end} before, so {end} offsets are gone")), "{said}");
 }
+
+#[test]
+fn a_leader_that_does_not_know_its_successor_is_no_follower() {
+    let cut = "{ at = '5s', partition = { isolate = 'broker 1' }, heal_after = '9s' }";
+    assert_in_order(
+        &out(&replay("replaced", cut, &[])),
+        &["11.000 s  broker 1, the replaced leader of audit/0, loses"],
+    );
+}

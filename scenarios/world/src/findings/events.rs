@@ -69,6 +69,7 @@ impl Events {
             Obs::Client(ClientObs::PartitionsLost { .. } | ClientObs::Reset { .. })
             | Obs::ControllerActive { .. }
             | Obs::CoordinatorLoaded { groups: 1.., .. }
+            | Obs::FollowerStarted { .. }
             | Obs::GenerationStarted { .. }
             | Obs::IsrProposed { shrink: true, .. }
             | Obs::LeaderStarted { .. }
@@ -109,6 +110,18 @@ impl Events {
     pub(super) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let last = self.lifecycles.iter().rfind(|(changed, own, _)| *changed <= at && *own == node);
         last.is_none_or(|(.., change)| matches!(change, Lifecycle::Started(_)))
+    }
+
+    /// Whether a broker's process has become the leader of a partition before `at`, and has not learned of another since.
+    pub(super) fn acts_as_leader(&self, node: NodeId, id: TopicIdPartition, at: Time) -> bool {
+        let own = self.all.iter().rev().filter(|event| event.at < at && event.node == node);
+        let mut roles = own.filter_map(|event| match event.what {
+            What::Observed(Obs::LeaderStarted { partition, .. }) if partition == id => Some(true),
+            What::Observed(Obs::FollowerStarted { partition, .. }) if partition == id => Some(false),
+            What::Process => Some(false),
+            _ => None,
+        });
+        roles.next().unwrap_or(false)
     }
 
     pub(super) fn controller(&self, at: Time) -> Option<NodeId> {

@@ -245,11 +245,12 @@ impl Facts<'_> {
         let state =
             one.partition.and_then(|id| self.state(id, at)).filter(|state| state.replicas.contains(&(node.0 as i32)));
         let replica = state.map(|state| {
-            format!(
-                "{} of {}",
-                if state.leader == node.0 as i32 { "the leader" } else { "a follower" },
-                self.place(state.partition)
-            )
+            let role = match state.leader {
+                leader if leader == node.0 as i32 => "the leader",
+                _ if self.events.acts_as_leader(node, state.partition, at) => "the replaced leader",
+                _ => "a follower",
+            };
+            format!("{role} of {}", self.place(state.partition))
         });
         let controller = (self.events.controller(at) == Some(node)).then(|| "the active controller".to_owned());
         let mut targets = fault
