@@ -82,13 +82,29 @@ impl Report<'_> {
                 Seen { harm: *harm, is_by_design: false, at, what, run, topics: &[] }
             })
         });
-        let all = Vec::from_iter(explained.chain(unexplained));
-        // A risk leaves out the stop of consumers that follows from a stop of writes, but the headline counts it.
-        let stalls = all.iter().filter(|one| {
-            let row = &self.rows.all[one.at];
-            one.harm == Harm::WritesStop && row.own.stops(Harm::ConsumersStop) > 0 && !row.has(Harm::ConsumersStop)
-        });
-        all.iter().copied().chain(stalls.map(|one| Seen { harm: Harm::ConsumersStop, ..*one })).collect()
+        let mut all = Vec::from_iter(explained.chain(unexplained));
+        // A risk names only the topics of its cause, and leaves out the stop of consumers that follows from a stop of writes.
+        for (at, row) in self.rows.all.iter().enumerate() {
+            let Some(cause) = all.iter().find(|one| one.at == at && one.harm.is_stop()).copied() else { continue };
+            for run in &row.own.0 {
+                let stops = [(Harm::WritesStop, &run.stopped_topics), (Harm::ConsumersStop, &run.stalled_topics)];
+                for (harm, topic) in stops.into_iter().flat_map(|(harm, all)| all.iter().map(move |one| (harm, one))) {
+                    if all.iter().any(|one| (one.at, one.harm) == (at, harm) && self.concerns(one, topic)) {
+                        continue;
+                    }
+                    let is_own = self.concerns(&cause, topic);
+                    all.push(Seen {
+                        harm,
+                        is_by_design: if is_own { cause.is_by_design } else { row.sound.stops(harm) > 0 },
+                        what: if is_own { cause.what } else { harm.text() },
+                        run,
+                        topics: std::slice::from_ref(topic),
+                        at,
+                    });
+                }
+            }
+        }
+        all
     }
 
     /// A cause that names some of the topics decides. For one that they all share, the figures of the run do, where they can.

@@ -19,6 +19,8 @@ pub(crate) struct Run {
     pub(crate) stops: Vec<Harm>,
     /// The topics whose writes have waited that long.
     pub(crate) stopped_topics: Vec<String>,
+    /// Those whose consumers have.
+    pub(crate) stalled_topics: Vec<String>,
     /// The only harm that counts in its failure, if the search has found that.
     pub(crate) sought: Option<Harm>,
     /// The records that groups got again although they had committed them. It is none unless the row looks for that.
@@ -43,6 +45,7 @@ impl Run {
             waits.filter(|(_, wait)| wait.iter().any(|wait| schedule.is_stop(kind, wait))).map(|(harm, _)| harm);
         let outages =
             || measured.topics.values().flat_map(|own| &own.write_outage).filter(|wait| schedule.is_stop(kind, wait));
+        let stalls = measured.topics.values().flat_map(|own| &own.consumer_stall);
         let readers = scenario.topics.iter().map(|topic| {
             let reads = |one: &&Workload| !matches!(one, Workload::Producer(_)) && one.topics().contains(&topic.name);
             scenario.workloads.iter().filter(reads).count() as u64
@@ -51,6 +54,7 @@ impl Run {
         Run {
             stops: stops.collect(),
             stopped_topics: outages().map(|outage| outage.topic.clone()).collect(),
+            stalled_topics: stalls.filter(|wait| schedule.is_stop(kind, wait)).map(|wait| wait.topic.clone()).collect(),
             sought: failure.sought.map(|sought| sought.harm),
             // Each group may also get the one record again whose commit has failed.
             committed_repeats: match failure.sought.is_some_and(|sought| sought.harm == Harm::CommitLost) {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_reports::cases::{Case, Failure, Suite};
 use tribunal_reports::overview::{Cell, Grade, Overview, Row};
-use tribunal_reports::words::{count, duration};
+use tribunal_reports::words::{count, duration, list};
 use tribunal_reports::{Answer, SeedFigures, thousands};
 use tribunal_world::internal::{RunRequest, Severity, Subject};
 use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
@@ -23,6 +23,8 @@ use super::{Exit, ci, interrupt, progress};
 const SHOWN: usize = 5;
 /// The most seeds that have a column.
 const COLUMNS: usize = 10;
+/// The most scenarios that a common note names.
+const NAMED: usize = 3;
 const NOT_REACHED: &str = "no seed showed what `must` or `sometimes` requires";
 
 /// What the runs of a command have shown.
@@ -141,11 +143,23 @@ impl RunResults {
             let seeds = if is_part { format!("the {COLUMNS} worst seeds") } else { "the seeds".to_owned() };
             overview.legend = format!("The columns are {seeds}, worst first. A time is a run's longest outage.");
         }
+        let mut notes: Vec<(String, Vec<&str>)> = Vec::new();
         for (file, _) in &files {
             let warnings = file.warnings.split("warning: ").filter(|text| !text.is_empty());
-            let all = file.cautions.iter().cloned().chain(warnings.map(|text| text.trim_end().replace("\n  ", ". ")));
-            overview.notes.extend(all.map(|note| format!("{}: {note}", file.case.name)));
+            let warnings = warnings.map(|text| text.trim_end().replace("\n  ", ". "));
+            for note in warnings.chain(file.cautions.iter().cloned()).chain(file.notes.lines()) {
+                match notes.iter_mut().find(|(known, _)| *known == note) {
+                    Some((_, names)) => names.push(&file.case.name),
+                    None => notes.push((note, vec![&file.case.name])),
+                }
+            }
         }
+        let ran = self.files.iter().filter(|file| !file.runs.is_empty()).count();
+        overview.notes = Vec::from_iter(notes.iter().map(|(note, names)| match names.len() {
+            all @ 2.. if all == ran => format!("all scenarios: {note}"),
+            ..=NAMED => format!("{}: {note}", list(names)),
+            many => format!("{} and {} more: {note}", names[..NAMED].join(", "), many - NAMED),
+        }));
         overview
     }
 }

@@ -167,6 +167,7 @@ fn a_run_has_one_table_with_the_worst_first() {
     let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
     assert!(rows[2].starts_with("| orders | **FAIL in 3 of 3 seeds** | **lost "), "{summary}");
     assert!(rows[3].starts_with("| safe | PASS in 3 seeds | pass, ") && summary.lines().count() < 15, "{summary}");
+    assert_eq!(summary.matches("shortened timeouts").count(), 1, "{summary}");
     let lost = rows[2].split("**lost ").skip(1).map(|cell| cell.split('*').next().unwrap().parse::<u32>().unwrap());
     assert!(lost.is_sorted_by(|worse, better| worse >= better), "{summary}");
 
@@ -214,4 +215,27 @@ fn each_case_has_a_name_of_its_own() {
 
     fs::write(folder.join("bad.toml"), "name = 'bad'\ncluster = { x = 1, y = 2 }").unwrap();
     assert_eq!(names(&in_ci(&folder, "run", &["bad.toml"]).2), ["bad.toml:2", "bad.toml:2 (2)"]);
+}
+
+#[test]
+fn files_with_one_scenario_name_each_link_to_a_run() {
+    let folder = scratch("ci-same-name");
+    fs::write(folder.join("a.toml"), ORDERS).unwrap();
+    fs::write(folder.join("b.toml"), ORDERS.replace("acks = 1", "acks = 'all'")).unwrap();
+    with_summary(&folder, "run a.toml b.toml --seed 0 --no-fail-fast -j 1 --out o");
+    assert_eq!(std::collections::BTreeSet::from_iter(links(&folder.join("o/run.html"))).len(), 2);
+}
+
+#[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn a_drill_shows_the_stop_of_a_topic_beside_that_of_a_worse_one() {
+    let folder = scratch("ci-drill-stops");
+    let topics = "name = 'shop'\n\
+        topic = [{ name = 'bills', replication = 3, min_insync = 2 }, { name = 'logs', replication = 2, min_insync = 2 }]\n\
+        workload = [{ kind = 'producer', topic = 'bills', rate = '2/s' }, { kind = 'producer', topic = 'logs', rate = '2/s' }]";
+    fs::write(folder.join("s.toml"), topics).unwrap();
+    let (_, summary) =
+        with_summary(&folder, "drill s.toml --only broker-isolated --seeds 0..1 --no-remedies -j 1 --out o");
+    let bills = summary.lines().find(|line| line.starts_with("| bills | ")).unwrap();
+    assert!(bills.starts_with("| bills | AS DESIGNED | none | none | ") && bills.contains(", by design"), "{summary}");
 }

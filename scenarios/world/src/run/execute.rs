@@ -141,7 +141,10 @@ pub fn execute(
     let wants_worst = reporter.wants_worst() && options.report;
     // A run in real time cannot be repeated once it has turned out to be the worst.
     let records_all = wants_worst && world.runs_in_real_time();
-    let is_recorded = requests.iter().map(|request| seen.insert(request.subject.scenario()) || records_all).collect();
+    // Each file has a row in the command's table, which links to a run.
+    let row = |request: &'_ RunRequest| if wants_worst { request.subject.path().to_owned() } else { String::new() };
+    let is_recorded =
+        requests.iter().map(|one| seen.insert((one.subject.scenario(), row(one))) || records_all).collect();
     let runner = Runner {
         requests,
         is_recorded,
