@@ -129,7 +129,7 @@ POSITIONS = {
     "diverts": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to dead/0: acknowledged"], None),
     "ignores": (AT_OUT + 'error = "INVALID_RECORD" }', ["sends it to out/0: INVALID_RECORD"], "wait for each send"),
     "late": (None, ["resets its position past it, to the end of in/0"], "auto.offset.reset=earliest"),
-    "purges": (None, ["deletes it from in/0", "OFFSET_OUT_OF_RANGE"], None),
+    "purges": (None, ["deletes it from in/0", "OFFSET_OUT_OF_RANGE"], "delete only below"),
     "resets": (None, ["looks up the end of in/0"], None),
     "rewinds": (None, ["resets its position before it, to the log start of in/0"], "do not go back"),
     "skips": (None, ["moves its position past it, to offset 3 of in/0"], None),
@@ -141,11 +141,13 @@ def positions(args: argparse.Namespace) -> None:
     (args.work / "relay.py").write_text(RELAY)
     for name in args.names or POSITIONS:
         fault, steps, remedy = POSITIONS[name]
+        # The app's start takes up to 3 s, which must not decide whether any input comes after its deletion.
+        start = 5 if name == "purges" else 0
         scenario = f"""name = "s"
 cluster = {{ brokers = 1 }}
 topic = [{{ name = "in" }}, {{ name = "stage" }}, {{ name = "out" }}, {{ name = "dead" }}]
 app = [{{ name = "relay", command = ["python3", "relay.py", "{name}"], ready = ["true"] }}]
-workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "2/s", for = "3s" }}]
+workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "2/s", start = "{start}s", for = "3s" }}]
 delivery = [{{ from = "in", to = "out", match = "json:id", guarantee = "exactly-once" }}]
 fault = [{f"{{ {fault} }}" if fault else ""}]
 """
