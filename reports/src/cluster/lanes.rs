@@ -134,11 +134,14 @@ impl Lanes<'_> {
         let label_of = |name: &str| reader.labels.iter().position(|label| label == name).map(|place| place as u16);
         let (pause, resume) = (label_of("Pause"), label_of("Resume"));
         let names: SortedMap<u32, &str> = run.nodes.iter().map(|node| (node.id, node.name.as_str())).collect();
+        let brokers = Vec::from_iter(self.data.brokers().map(|node| node.id));
         for event in reader {
             let event = event?;
             let state = match event.kind {
                 TraceKind::Crashed => Some((Kind::Down, "down")),
                 TraceKind::Halted => Some((Kind::Down, "stopped")),
+                // A broker gets no other command.
+                TraceKind::Input if brokers.contains(&event.node.0) => Some((Kind::Paused, "stopping")),
                 TraceKind::PowerLost => Some((Kind::Down, "no power")),
                 TraceKind::Fault { label, .. } if Some(label) == pause => Some((Kind::Paused, "paused")),
                 TraceKind::Fault { label, .. } if Some(label) == resume => None,
@@ -151,6 +154,7 @@ impl Lanes<'_> {
                 // The node of an app only carries its connections.
                 _ if lane.is_app => continue,
                 TraceKind::Fault { .. } if lane.state() == Some(Kind::Down) => continue,
+                TraceKind::Input if lane.state().is_some() => continue,
                 TraceKind::Started { .. } => lane.await_start(at),
                 _ => {}
             }

@@ -1,5 +1,7 @@
 //! The result of a sweep: one figure as a line over the values of the knob.
 
+use tribunal_contract::StableSort;
+
 use super::conclusion::{clause, violations};
 use super::metrics::{Metric, Unit};
 use super::{Comparison, Group};
@@ -39,13 +41,22 @@ impl Comparison {
         responding().find(matters).or_else(|| responding().next()).or_else(|| all().find(matters))
     }
 
+    /// In the order of the chart's axis.
+    fn groups_by_value(&self) -> Vec<&Group> {
+        let Some((numbers, _)) = self.numbers() else { return self.groups.iter().collect() };
+        let mut all = Vec::from_iter(numbers.into_iter().zip(&self.groups));
+        all.stable_sort_by(|a, b| a.0.total_cmp(&b.0));
+        all.into_iter().map(|(_, group)| group).collect()
+    }
+
     /// The medians of the leading figure over the values. `None` if this is no sweep, or no run has a figure.
     #[doc(hidden)]
     pub fn line(&self) -> Option<String> {
         let metric = self.leading()?;
-        let medians = Vec::from_iter(self.groups.iter().map(|group| metric.median(group)));
+        let groups = self.groups_by_value();
+        let medians = Vec::from_iter(groups.iter().map(|group| metric.median(group)));
         let ends = [[0, medians.len() - 1], extremes(medians.iter().copied())?].concat();
-        let named = self.groups.iter().enumerate().filter(|(at, _)| medians.len() <= NAMED_VALUES || ends.contains(at));
+        let named = groups.into_iter().enumerate().filter(|(at, _)| medians.len() <= NAMED_VALUES || ends.contains(at));
         let point = |(at, group): (usize, &Group)| match medians[at] {
             Some(median) => format!("{} → {}", group.label, metric.shown(median)),
             None if group.cut_short() > 0 => format!("{} → cut short", group.label),
@@ -58,7 +69,7 @@ impl Comparison {
     #[doc(hidden)]
     pub fn bars(&self) -> String {
         let Some(metric) = self.leading() else { return String::new() };
-        let medians = || self.groups.iter().map(|group| metric.median(group));
+        let medians = || self.groups_by_value().into_iter().map(|group| metric.median(group));
         let most = medians().flatten().fold(f64::MIN_POSITIVE, f64::max);
         let bar = |median: f64| BARS[(median / most * (BARS.len() - 1) as f64).round() as usize];
         medians().map(|median| median.map_or('·', bar)).collect()

@@ -271,13 +271,18 @@ impl HostEvents {
         let exception = cause
             .first()
             .filter(|text| text.contains("Exception"))
-            .map(|text| format!("; {:.MOST_CHARACTERS$}", without_data_folder(text.trim_start_matches("Caused by: "))));
+            .map(|text| format!("; {}", shortened(&without_data_folder(text.trim_start_matches("Caused by: ")))));
         format!(
-            "{process} logs in {class}: {message:.MOST_CHARACTERS$}{}{}",
+            "{process} logs in {class}: {}{}{}",
+            shortened(&message),
             exception.unwrap_or_default(),
             method.map(|place| format!(", at {place}")).unwrap_or_default()
         )
     }
+}
+
+fn shortened(text: &str) -> String {
+    format!("{text:.MOST_CHARACTERS$}{}", if text.chars().count() > MOST_CHARACTERS { "…" } else { "" })
 }
 
 fn failed_calls(incidents: &[&Incident], usual: &SortedSet<u64>) -> Vec<(Time, String)> {

@@ -176,8 +176,8 @@ fn hunt_in(
     let is_empty_part = options.part.1 > 1 && record.attempts.is_empty() && !is_interrupted();
     if !record.has_injected() && !is_empty_part {
         let why = if has_tried_all && !is_interrupted() { "no request could be hit" } else { why };
-        problem
-            .get_or_insert(Problem::Unhealthy(format!("no fault was tested: {why}; check --budget and --skip-client")));
+        let help = if is_interrupted() { "" } else { "; check --budget and --skip-client" };
+        problem.get_or_insert(Problem::Unhealthy(format!("no fault was tested: {why}{help}")));
     }
     // A part, or a hunt that has ended early, has had no chance to meet every cause.
     if problem.is_none() && options.part.1 == 1 && !is_stopped_early {

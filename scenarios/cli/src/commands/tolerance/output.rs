@@ -266,9 +266,14 @@ impl Checked<'_> {
         let mut lines = Vec::from_iter(
             found.map(|(nth, steps)| format!("{}: {} (run: {})", label(nth), steps.join("; "), remedies.effect)),
         );
-        lines.extend((lines.is_empty() && fails).then(|| match remedies.is_cut_short {
-            true => "remedy: the search for one was cut short; check these topics alone, without --limit".to_owned(),
-            false => "remedy: none found that you can apply".to_owned(),
+        lines.extend((lines.is_empty() && fails).then(|| {
+            match remedies.is_cut_short {
+                true => {
+                    "remedy: the search for one was cut short; check these topics alone, or raise --budget or --limit"
+                        .to_owned()
+                }
+                false => "remedy: none found that you can apply".to_owned(),
+            }
         }));
         lines
     }
