@@ -152,7 +152,9 @@ def scenario(trial: Trial, client: str) -> str:
     if trial.mistake:
         client = "driver:" + shlex.join(["python3", str(HERE / "misreporting.py"), *map(str, trial.mistake), *driver_command(client)])
     is_disturbed = trial.disturbances is not None
-    rate = 1 if "max_poll_interval" in trial.keys else 40 if "members" in trial.keys and not is_disturbed else 3
+    # Until a poll is empty, a library may still report an error of its start.
+    needs_empty_poll = trial.mistake is not None and trial.mistake[0] == "fails"
+    rate = 1 if "max_poll_interval" in trial.keys or needs_empty_poll else 40 if "members" in trial.keys and not is_disturbed else 3
     producer: dict[str, object] = {"kind": "producer", "topic": "orders", "rate": f"{rate}/s"}
     member: dict[str, object] = {"kind": "group", "group": "billing", "topics": ["orders"], "members": 1}
     *others, own = {
