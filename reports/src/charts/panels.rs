@@ -347,11 +347,11 @@ fn lag(data: &Data, series: &Series) -> Panel {
     lines("lag", "Consumer lag", "records", data, layers.collect())
 }
 
-/// Adds the peak lag to the chart of lag, whose samples may miss it.
+/// Adds the peak lag to the chart of lag, whose samples may miss it, and also count records that are not acknowledged.
 pub(crate) fn mark_key_figures(panels: &mut [Panel], figures: &crate::KeyFigures) {
     let Some((panel, peak)) = panels.iter_mut().find(|panel| panel.id == "lag").zip(figures.peak_lag) else { return };
     let points = vec![(panel.x.from, peak as f64), (panel.x.to, peak as f64)];
-    let name = format!("peak lag, also between the samples: {}", crate::thousands(peak));
+    let name = format!("peak lag, of acknowledged records only: {}", crate::thousands(peak));
     panel.layers.push(Layer { name, colour: GREY, draw: Draw::Dashes, points });
     panel.y.to = panel.y.to.max(peak as f64 * 1.08);
 }

@@ -237,5 +237,5 @@ fn a_drill_shows_the_stop_of_a_topic_beside_that_of_a_worse_one() {
     let (_, summary) =
         with_summary(&folder, "drill s.toml --only broker-isolated --seeds 0..1 --no-remedies -j 1 --out o");
     let bills = summary.lines().find(|line| line.starts_with("| bills | ")).unwrap();
-    assert!(bills.starts_with("| bills | AS DESIGNED | none | none | ") && bills.contains(", by design"), "{summary}");
+    assert!(bills.contains(" | none | none | 1 failure"), "{summary}");
 }

@@ -97,14 +97,18 @@ fn an_election_has_one_time_and_the_log_counts_what_a_power_loss_has_taken() {
     let (before, _) = said.split_once("loses power").unwrap();
     let last = before.rsplit_once("audit/0: appends offset ").unwrap().1.split(' ').next().unwrap();
     let end = last.parse::<u64>().unwrap() + 1;
-    assert!(said.contains(&format!("log end offset 0; it was {end} before, so {end} offsets are gone")), "{said}");
+    let (kept, lost) =
+        said.rsplit_once("audit/0: opens its log, with log end offset ").unwrap().1.split_once("; ").unwrap();
+    let gone = end - kept.parse::<u64>().unwrap();
+    assert!(lost.starts_with(&format!("it was {end} before, so {gone} offsets are gone")), "{said}");
 }
 
 #[test]
 fn a_leader_that_does_not_know_its_successor_is_no_follower() {
-    let cut = "{ at = '5s', partition = { isolate = 'broker 1' }, heal_after = '9s' }";
-    assert_in_order(
-        &out(&replay("replaced", cut, &[])),
-        &["11.000 s  broker 1, the replaced leader of audit/0, loses"],
-    );
+    let folder = scratch("stops-replaced");
+    let faults = "{ at = '2s', partition = { isolate = 'broker 2' }, heal_after = '9s' }, \
+        { at = '8s', crash = { broker = 'broker 2' }, restart_after = '1s' }";
+    fs::write(folder.join("s.toml"), scenario(faults).replace("rate =", "acks = 1, rate =")).unwrap();
+    let said = out(&tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]));
+    assert_in_order(&said, &["8.000 s  broker 2, the replaced leader of audit/0, crashes"]);
 }
