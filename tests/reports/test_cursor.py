@@ -53,6 +53,17 @@ def test_each_step_shows_what_a_replay_ends_with(chromium: WebDriver, folders: d
         assert [[*row, ""][:7] for row in page.execute_script(ROWS)] == rows, step.text
 
 
+def test_the_page_of_skipped_records_opens_at_the_crash_of_their_member(chromium: WebDriver, tmp_path: Path) -> None:
+    (tmp_path / "s.toml").write_text("""name = "s"
+duration = "12s"
+topic = [{ name = "t", partitions = 2, replication = 3, min_insync = 2 }]
+workload = [{ kind = "producer", topic = "t", rate = "60/s", for = "10s" },
+    { kind = "group", group = "g", topics = ["t"], members = 2, commit = "before", processing = "30ms..40ms" }]
+fault = [{ at = "4s", crash = { broker = "member 0 of g" }, restart_after = "5s" }]
+expect = { also_never = ["group-skipped"] }""")
+    assert time_of(opened(chromium, run(tmp_path, [str(tmp_path / "s.toml"), "--seed", "2"], 100))) == "4.000"
+
+
 def test_a_link_restores_the_view(chromium: WebDriver, folders: dict[str, Path]) -> None:
     page = opened(chromium, folders["KIP-279"])
     page.find_element(By.CSS_SELECTOR, ".cause button").click()

@@ -63,6 +63,8 @@ impl Comparison {
         let rows = self.different_settings();
         let settings = table(&Vec::from_iter(["setting that differs"].into_iter().chain(labels)), &rows);
         out += &match rows.len() {
+            // The settings are read from the runs.
+            0 if self.groups.iter().any(|group| group.runs.is_empty()) => String::new(),
             0 => "<p>No setting differs.</p>".to_owned(),
             _ if self.is_sweep() => format!("<details><summary>The settings that differ</summary>{settings}</details>"),
             1..=SHOWN_SETTINGS => settings,

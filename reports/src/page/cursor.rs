@@ -86,7 +86,7 @@ impl WrongStep {
 /// 1. the first step that violates an invariant
 /// 2. for a service, the first call in which the harmed record's path differs from another record's
 /// 3. for a loss, the last election of the partition, or else its last truncation
-/// 4. for a wait or a service, the fault that is closest to the harm
+/// 4. for a wait, skipped records or a service, the fault that is closest to the harm
 /// 5. the last step
 fn deciding_step(finding: &Finding, data: &Data, cluster: &Cluster, wrong_steps: &[WrongStep]) -> Option<Millis> {
     let steps = Vec::from_iter(finding.steps.iter().map(|step| millis(step.time_s)));
@@ -108,8 +108,8 @@ fn deciding_step(finding: &Finding, data: &Data, cluster: &Cluster, wrong_steps:
         let cuts = data.replicas.truncations.iter().filter(|cut| cut.partition == *name).map(|cut| millis(cut.time_s));
         elections.filter(|at| steps.contains(at)).max().or(cuts.filter(|at| steps.contains(at)).max())
     });
-    let faults =
-        finding.steps.iter().filter(|step| step.line.is_some() && (has("-objective") || finding.partition.is_none()));
+    let is_of_fault = ["-objective", "-missed", "-skipped"].into_iter().any(has) || finding.partition.is_none();
+    let faults = finding.steps.iter().filter(|step| step.line.is_some() && is_of_fault);
     let fault = faults.min_by_key(|step| step.line != finding.line).map(|step| millis(step.time_s));
     wrong.or(difference).or(loss).or(fault).or(steps.last().copied())
 }

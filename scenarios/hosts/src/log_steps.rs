@@ -274,7 +274,7 @@ impl HostEvents {
             .map(|text| format!("; {}", shortened(&without_data_folder(text.trim_start_matches("Caused by: ")))));
         format!(
             "{process} logs in {class}: {}{}{}",
-            shortened(&message),
+            shortened(message),
             exception.unwrap_or_default(),
             method.map(|place| format!(", at {place}")).unwrap_or_default()
         )

@@ -183,7 +183,7 @@ fn shown(outcome: &SweepOutcome) -> String {
     let mut text = String::from_iter(comparison::doubts(comparison).iter().map(line_of));
     text += &line_of(match comparison.line() {
         Some(line) => format!("{}: {}  {line}", comparison.title, comparison.bars()),
-        None => format!("{}: no run has a figure", comparison.title),
+        None => format!("{}: no run has a figure to show as a line", comparison.title),
     });
     text.extend(comparison.conclusions().iter().map(|sentence| line_of(format!("  {sentence}"))));
     text.extend(comparison.about.lines().map(|line| line_of(format!("  {line}"))));

@@ -90,7 +90,8 @@ fn an_interrupted_sweep_keeps_its_finished_values() {
     let output = interrupted(&folder, "sweep s.toml -j 1 --out o", "o/endless/runs/1", Signal::TERM);
     assert_eq!(output.status.code(), Some(120));
     assert!(read(&folder, "o/endless/compare.csv").contains("8s"));
-    assert!(read(&folder, "o/endless/compare.html").contains("1 of 2 runs was cut short"));
+    let page = read(&folder, "o/endless/compare.html");
+    assert!(page.contains("1 of 2 runs was cut short") && !page.contains("No setting differs"));
 }
 
 #[test]
