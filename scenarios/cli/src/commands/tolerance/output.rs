@@ -268,6 +268,9 @@ impl Checked<'_> {
         );
         lines.extend((lines.is_empty() && fails).then(|| {
             match remedies.is_cut_short {
+                true if crate::commands::interrupt::has_come() => {
+                    "remedy: the search for one was interrupted".to_owned()
+                }
                 true => {
                     "remedy: the search for one was cut short; check these topics alone, or raise --budget or --limit"
                         .to_owned()
