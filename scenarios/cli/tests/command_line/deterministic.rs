@@ -157,7 +157,7 @@ fn other_worlds_refuse_faults_of_processes() {
 #[test]
 fn a_kill_reaches_an_app_that_has_put_itself_in_the_background() {
     let folder = scratch("deterministic-background");
-    let scenario = "name = 's'\nduration = '9500ms'\nfault = [{ at = '2500ms', crash = { broker = 'app:a' }, restart_after = '5s' }]\n\
+    let scenario = "name = 's'\nduration = '9200ms'\nfault = [{ at = '2500ms', crash = { broker = 'app:a' }, restart_after = '5s' }]\n\
                     app = [{ name = 'a', command = ['sh', '-c', 'for n in 1 2 3 4 5 6; do sleep 1; echo $n; done &'] }]";
     fs::write(folder.join("s.toml"), scenario).unwrap();
     let ran = run(&folder, &[]);

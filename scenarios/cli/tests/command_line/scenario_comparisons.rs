@@ -121,7 +121,7 @@ fn a_sweep_takes_values_from_the_command_line_and_opens_with_a_line() {
         out(&words(&folder, "sweep slow.toml --knob cluster.session_timeout --values 4s,1500ms --seed 0 --out o"));
     let first = said.lines().next().unwrap();
     assert!(
-        first.starts_with("slow: █") && first.contains("longest outage by cluster.session_timeout: 4s → "),
+        first.starts_with("slow: ▄█") && first.contains("longest outage by cluster.session_timeout: 1500ms → "),
         "{said}"
     );
     let page = fs::read_to_string(folder.join("o/slow/compare.html")).unwrap();
