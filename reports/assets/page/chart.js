@@ -287,12 +287,10 @@ class Chart extends Zoomable {
     const { panel, scene, top, bottom } = this;
     this.yRange = this.range();
     this.rowNames(g, panel.rows.map((name, row) => [name, top + row * 24 + 12]));
-    g.save(); this.clip(g, top, bottom);
-    if (panel.timed) this.bands(g, scene, top, bottom);
-    g.restore();
     if (panel.x.names) this.namesAxis(g); else if (panel.x.log) this.logAxis(g); else this.timeAxis(g, top, bottom, panel.x.label);
     if (panel.rows.length) this.drawRows(g); else this.yAxis(g);
     g.save(); this.clip(g, top, bottom);
+    if (panel.timed) this.bands(g, scene, top, bottom);
     for (const area of scene.areas) if (area.panel === panel.id && !this.hides(area.layer)) this.drawArea(g, area);
     for (const layer of this.layers) this.drawLayer(g, layer);
     if (panel.timed && scene.names_faults) this.faultNames(g);
