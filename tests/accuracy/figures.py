@@ -20,7 +20,7 @@ WRITE_BACK_S = 35
 # The notes of docs/reference/kafka-compatibility.md, with the figures that they explain.
 LISTED = {
     "Kafka would not have recognised the duplicate": {"duplicated", "verdict"},
-    "notices late that request.timeout.ms has passed": {"write_outage", "availability", "send_p50_s", "send_p99_s", "failed", "acknowledged"},
+    "notices late that request.timeout.ms has passed": {"write_outage", "availability", "send_p50_s", "send_p99_s"},
 }
 
 
