@@ -192,5 +192,5 @@ alone+=(mistakes)
 # The checker and a hunt catch each mistake of tests/mutants/mistakes, unless it is listed as missed.
 part_mistakes() {
     # Its program must not replace the release build.
-    check env -u CARGO_TARGET_DIR tests/mutants/mistakes.py --set all --out "$target/mistakes"
+    check env -u CARGO_TARGET_DIR tests/mutants/mistakes.py --set all --jobs 2 --out "$target/mistakes"
 }

@@ -165,10 +165,13 @@ def judge_all(mistakes: list[Mistake], commands: dict[str, list[str]], jobs: int
     caught: dict[tuple[str, str], list[bool]] = {}
     wrong = []
     with ThreadPoolExecutor(jobs) as pool:
-        for judge, verdict in zip(commands, pool.map(lambda judge: attempt(judge, commands[judge], 0), commands), strict=True):
-            if verdict.outcome != "missed":
-                sys.exit(f"{judge} fails without a mistake: {verdict.detail}")
+        # A judge that finds nothing takes minutes, so the trials do not wait for it.
+        without_mistake = pool.map(lambda judge: attempt(judge, commands[judge], 0), commands)
         verdicts = pool.map(lambda trial: attempt(trial[1], commands[trial[1]], trial[0].number), trials)
+        for judge, verdict in zip(commands, without_mistake, strict=True):
+            if verdict.outcome != "missed":
+                pool.shutdown(cancel_futures=True)
+                sys.exit(f"{judge} fails without a mistake: {verdict.detail}")
         for (mistake, judge), verdict in zip(trials, verdicts, strict=True):
             print(f"{judge}\t{verdict.outcome}\t{mistake.name}\t{verdict.detail or '-'}\t{verdict.seconds:.1f} s", flush=True)
             caught.setdefault((mistake.set, judge), []).append(verdict.outcome == "caught")
