@@ -64,6 +64,19 @@ expect = { also_never = ["group-skipped"] }""")
     assert time_of(opened(chromium, run(tmp_path, [str(tmp_path / "s.toml"), "--seed", "2"], 100))) == "4.000"
 
 
+def test_a_broker_that_shuts_down_is_stopping_before_it_has_stopped(chromium: WebDriver, tmp_path: Path) -> None:
+    (tmp_path / "s.toml").write_text("""name = "s"
+topic = [{ name = "t", partitions = 3, replication = 3, min_insync = 2 }]
+workload = [{ kind = "producer", topic = "t", rate = "50/s", for = "15s" }]
+fault = [{ at = "2s", rolling_restart = { every = "4s", down = "2s" } }]""")
+    page = opened(chromium, run(tmp_path, [str(tmp_path / "s.toml"), "--seed", "0"], 0))
+    for time, states in [("1.999", []), ("2.000", ["stopping"]), ("3.000", ["stopped"]), ("5.000", [])]:
+        page.get(f"{page.current_url.split('#')[0]}#t={time}")
+        wait(lambda time=time: time_of(page) == time)
+        text = page.find_element(By.ID, "cursor-state").text
+        assert [state for state in ("stopping", "stopped") if f"{state} since" in text] == states, text
+
+
 def test_a_link_restores_the_view(chromium: WebDriver, folders: dict[str, Path]) -> None:
     page = opened(chromium, folders["KIP-279"])
     page.find_element(By.CSS_SELECTOR, ".cause button").click()
