@@ -18,6 +18,12 @@ need() {
     command -v "$1" >/dev/null || fail "there is no $1: $2"
 }
 
+# Two Maven processes that download the same file into ~/.m2 remove each other's partial copy, so one runs at a time.
+maven() {
+    need mvn "install Maven 3.8 or later"
+    flock "$to/maven.lock" mvn --quiet --batch-mode "$@"
+}
+
 # `is_done` says whether a part was installed from these files; `done_with` records that it was.
 stamp_of() {
     cat "$@" | sha256sum | cut -d' ' -f1
@@ -83,11 +89,10 @@ kafkajs_client() {
 apache_kafka() {
     local pom=$here/clients/java/pom.xml sources=("$here"/clients/java/*.java)
     is_done kafka "$pom" "${sources[@]}" && return
-    need mvn "install Maven 3.8 or later"
     need javac "install a JDK, 17 or later"
     rm -rf "$to/kafka"
     mkdir -p "$to/kafka"
-    mvn --quiet --batch-mode -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/kafka/libs"
+    maven -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/kafka/libs"
     [[ $(find "$to/kafka/libs" -name '*.jar' | wc -l) -eq $KAFKA_JARS ]] || fail "Maven did not bring $KAFKA_JARS jars"
     javac -Xlint:all,-processing,-path,-classfile -cp "$to/kafka/libs/*" -d "$to/kafka/classes" "${sources[@]}"
     done_with kafka "$pom" "${sources[@]}"
@@ -97,11 +102,10 @@ apache_kafka() {
 spring_application() {
     local from=$here/clients/spring
     is_done spring "$from/pom.xml" "$from"/*.java && return
-    need mvn "install Maven 3.8 or later"
     need javac "install a JDK, 17 or later"
     rm -rf "$to/spring"
     mkdir -p "$to/spring"
-    mvn --quiet --batch-mode -f "$from/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/spring/libs"
+    maven -f "$from/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/spring/libs"
     javac -cp "$to/spring/libs/*" -d "$to/spring/classes" "$from"/*.java
     done_with spring "$from/pom.xml" "$from"/*.java
 }
@@ -109,10 +113,9 @@ spring_application() {
 # JUnit 5 with its console launcher, in one jar.
 junit_launcher() {
     [[ -f $to/junit/$JUNIT.stamp ]] && return
-    need mvn "install Maven 3.8 or later"
     rm -rf "$to/junit"
     mkdir -p "$to/junit"
-    mvn --quiet --batch-mode org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dmdep.stripVersion \
+    maven org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dmdep.stripVersion \
         -Dartifact="org.junit.platform:junit-platform-console-standalone:$JUNIT" -DoutputDirectory="$(cd "$to" && pwd)/junit"
     mv "$to/junit/junit-platform-console-standalone.jar" "$to/junit/launcher.jar"
     touch "$to/junit/$JUNIT.stamp"
@@ -142,11 +145,10 @@ example_programs() {
     local sources=("$from/java/pom.xml" "$from"/java/*.java "$from"/go/go.* "$from"/go/*/*.go)
     is_done examples "${sources[@]}" && return
     need go "install Go 1.26 or later"
-    need mvn "install Maven 3.8 or later"
     need javac "install a JDK, 17 or later"
     out=$(cd "$to" && pwd)/examples
     rm -rf "$out"
-    mvn --quiet --batch-mode -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$out/libs"
+    maven -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$out/libs"
     javac -cp "$out/libs/*" -d "$out" "$from"/java/*.java
     (cd "$from/go" && go build -o "$out/" ./...)
     done_with examples "${sources[@]}"
@@ -199,9 +201,8 @@ other_databases() {
 debezium() {
     local pom=$here/../../scenarios/examples/shop/pom.xml
     is_done debezium "$pom" && return
-    need mvn "install Maven 3.8 or later"
     rm -rf "$to/debezium"
-    mvn --quiet --batch-mode -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/debezium"
+    maven -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/debezium"
     done_with debezium "$pom"
 }
 
@@ -222,13 +223,12 @@ java_25() {
 # Another schema registry, to compare answers with.
 apicurio_registry() {
     [[ -f $to/apicurio/$APICURIO.stamp ]] && return
-    need mvn "install Maven 3.8 or later"
     rm -rf "$to/apicurio"
     mkdir -p "$to/apicurio/app"
     local java
     java=$(java_25)
     ln -s "$java" "$to/apicurio/java"
-    mvn --quiet --batch-mode org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+    maven org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
         -Dartifact="io.apicurio:apicurio-registry-app:$APICURIO:tar.gz:all" -DoutputDirectory="$(cd "$to" && pwd)/apicurio"
     tar -xzf "$to/apicurio/apicurio-registry-app-$APICURIO-all.tar.gz" -C "$to/apicurio/app"
     rm "$to/apicurio/apicurio-registry-app-$APICURIO-all.tar.gz"
@@ -243,7 +243,6 @@ registry_clients() {
     need python3 "install Python 3.11 or later with venv"
     need npm "install Node.js 20 or later"
     need go "install Go 1.26 or later"
-    need mvn "install Maven 3.8 or later"
     rm -rf "$to/registry"
     mkdir -p "$to/registry/js"
     python3 -m venv "$to/registry/python"
@@ -251,7 +250,7 @@ registry_clients() {
     cp "$from/package.json" "$from/package-lock.json" "$to/registry/js"
     (cd "$to/registry/js" && npm ci --silent --ignore-scripts --no-audit --no-fund)
     (cd "$from/franz" && go build -o "$(cd "$to" && pwd)/registry/franz" .)
-    mvn --quiet --batch-mode -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/registry/java"
+    maven -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/registry/java"
     javac -cp "$to/registry/java/*" -d "$to/registry/java" "$from"/java/*.java
     done_with registry "${pins[@]}"
 }
