@@ -112,6 +112,7 @@ fn three_sound_zones_get_no_row_from_the_search() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn one_power_loss_loses_offsets_without_zones() {
     let rest = "topic = [{ name = 'o', replication = 3 }]\n\
                 workload = [{ kind = 'producer', topic = 'o' }, { kind = 'group', group = 'g', topics = ['o'], from = 'latest' }]";
@@ -152,6 +153,7 @@ fn a_wait_that_outlasts_its_failure_is_no_stop() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_lowered_factor_is_neither_blamed_nor_advised() {
     let node = |id| {
         format!(
@@ -168,6 +170,7 @@ fn a_lowered_factor_is_neither_blamed_nor_advised() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn each_producer_is_tried_on_each_topic_in_any_order() {
     let producers = [
         "{ kind = 'producer', topic = 'single', rate = '2/s' }",

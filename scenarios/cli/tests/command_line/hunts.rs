@@ -164,6 +164,7 @@ fn a_find_with_many_bytes_shrinks_to_few_records() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn reruns_show_when_a_failure_became_inevitable() {
     let folder = scratch("inevitable");
     let shrink = ["shrink", "fast-failovers-lose-nothing-by-lookup-truncation", "--seed", "0", "--bug", BUG];

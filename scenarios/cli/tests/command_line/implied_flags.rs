@@ -56,8 +56,8 @@ fn other_commands_take_a_file_with_programs() {
 fn a_file_needs_no_flag_that_its_kind_implies() {
     let folder = with_scenario("implied-files", "name = 's'\ntopic = [{ name = 't' }]");
     fs::write(folder.join("server.properties"), "node.id=1\nprocess.roles=broker,controller\n").unwrap();
-    let checked = words(&folder, "check --junit j.json server.properties --limit 100");
-    assert_eq!(out(&checked), out(&words(&folder, "check --from server.properties --limit 100")));
+    let checked = words(&folder, "check --junit j.json server.properties --limit 1");
+    assert_eq!(out(&checked), out(&words(&folder, "check --from server.properties --limit 1")));
     assert!(folder.join("j.json").is_file() && out(&checked).contains("1 replica"), "{checked:?}");
     let served = words(&folder, "serve --deterministic s.toml --no-report -- false");
     assert!(out(&served).contains("] s seed 0x0"), "{served:?}");

@@ -38,6 +38,7 @@ fn a_service_gets_input_after_an_hour() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_command_meets_a_restart_of_its_broker() {
     let folder = scratch("mistake-restart");
     let hunt = [&HUNT[..], &["--brokers=1", "--create=orders:1:1", "--fail-fast", "--", "sh", "-c", PROGRAM]].concat();
@@ -75,6 +76,7 @@ fn an_overwritten_value_is_progress_and_an_outdated_one_fails() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn an_accepted_harm_does_not_hide_that_of_another_delivery() {
     let folder = scratch("mistake-hidden");
     write_sink(&folder, &["a", "b"], "guarantee = 'at-most-once'", "");

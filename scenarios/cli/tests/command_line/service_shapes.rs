@@ -213,6 +213,7 @@ fn a_late_output_is_saved_with_the_input_that_it_needs() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_changed_program_is_hunted_again_and_its_wrong_result_is_found() {
     let (folder, script) = (scratch("shape-changed"), format!(". ./module; {PROGRAM}"));
     let flags =

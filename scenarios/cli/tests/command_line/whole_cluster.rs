@@ -97,6 +97,7 @@ fn a_producer_that_starts_and_a_pipeline_depend_on_more_than_their_partitions() 
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_transactional_producer_that_starts_needs_the_quorum() {
     let text = "cluster = { dedicated_controllers = 2, offsets_min_insync = 2 }\ntopic = [{ name = 't', replication = 3, min_insync = 2 }]
         workload = [{ kind = 'producer', topic = 't', transactional_id = 'x' }]";
@@ -108,6 +109,7 @@ fn a_transactional_producer_that_starts_needs_the_quorum() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn an_old_release_takes_no_writes_below_its_minimum() {
     let text = "cluster = { deployment = { release = '3.4.1' }, settings = { 'min.insync.replicas' = 2 } }\ntopic = [{ name = 't' }]";
     let answer = check("old-minimum", text, "1000").remove(0);

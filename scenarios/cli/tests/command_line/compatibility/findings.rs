@@ -131,6 +131,7 @@ mod with_programs {
     }
 
     #[test]
+    #[ignore = "long; `.ci/run` runs it"]
     fn a_suites_finding_fails_again_and_is_accepted() {
         for release in releases() {
             let folder = with_program(release, "suite/suite.c", "shop.test");
