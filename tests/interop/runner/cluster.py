@@ -25,6 +25,8 @@ class Failed(Exception):
 def end_in_order() -> None:
     """Lets SIGTERM stop all started processes, as Ctrl-C does."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by SIGTERM"))
+    # A background job of a shell ignores SIGINT. Kafka would inherit that, and `Cluster.stop` could not stop it.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 # Ports that the system does not assign by itself, so that a killed broker finds its port free when it restarts.
