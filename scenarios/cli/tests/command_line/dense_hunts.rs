@@ -70,6 +70,7 @@ fn write_service(folder: &Path, fault: &str) {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_held_call_waits_until_another_task_has_written() {
     match env::var("PART").as_deref() {
         Ok("store") => return store(),

@@ -107,6 +107,7 @@ fn without_a_spare_replica_a_restart_stops_writes_and_misses_the_objective() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn lost_records_are_counted_as_the_history_shows_them() {
     for acks in [0, 1] {
         let producer =

@@ -133,6 +133,7 @@ fn the_summary_says_that_unknown_controllers_were_spared() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_rolling_restart_wipes_ephemeral_storage() {
     let text = "{apiVersion: kafka.strimzi.io/v1beta2, kind: Kafka, metadata: {name: c}, spec: {zookeeper: {replicas: 3}, kafka: \
                 {replicas: 3, storage: {type: ephemeral}, config: {default.replication.factor: 1, offsets.topic.num.partitions: 1}}}}";

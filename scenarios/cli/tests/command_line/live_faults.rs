@@ -116,6 +116,7 @@ fn bandwidth_limits_answers_until_its_own_fault_ends() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_lost_write_counts_where_the_file_forbids_it() {
     let never = "[expect]\nnever = [\"lost-write\"]\n";
     for (expect, is_answered, code) in [(never, true, 100), ("", true, 0), (never, false, 0)] {

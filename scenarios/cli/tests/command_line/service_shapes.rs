@@ -204,6 +204,7 @@ fn only_a_silent_drop_is_found_and_hunts_add_up() {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn a_late_output_is_saved_with_the_input_that_it_needs() {
     let folder = scratch("shape-late");
     write_service(&folder, "1m", "");

@@ -10,6 +10,7 @@ workload = [{ kind = "producer", topic = "orders", acks = 1 }]
 "#;
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn each_counterexample_of_a_topic_shows_as_a_scenario() {
     let folder = scratch("tolerance");
     fs::write(folder.join("shop.toml"), ORDERS).unwrap();
