@@ -71,6 +71,8 @@ def space(seed: int, begin: Begin, stays_full: bool = False) -> Iterator[str]:
     """Writes, holes, links and removals, before and on a full disk.
 
     ext4 also spends blocks on its own structures, so its counts can be compared only while no block is free.
+    File systems differ past the end of a file. On ext4 a failed write releases the blocks that are reserved there, and a hole
+    that reaches the end frees the last block. So only the comparison with tmpfs has KEEP_SIZE and such holes.
     """
     draws, files = Random(seed), list[int]()
     Path("source").write_bytes(b"s" * 5 * BLOCK)
@@ -89,14 +91,15 @@ def space(seed: int, begin: Begin, stays_full: bool = False) -> Iterator[str]:
             continue
         index = draws.randrange(len(files))
         fd = files[index]
-        modes = {"fallocate": 0, "fallocate KEEP_SIZE": 1}
+        modes = {"fallocate": 0} if stays_full else {"fallocate": 0, "fallocate KEEP_SIZE": 1}
         calls: dict[str, Callable[[], object]] = {
             **writes(fd, source, memoryview(bytes([step + 1]) * length), at),
             **{call: partial(c_call, "fallocate", fd, mode, at, length) for call, mode in modes.items()},
             f"link {name} {other}": partial(os.link, name, other),
         }
+        hole = max(0, min(length, os.fstat(fd).st_size - at - 1)) if stays_full else length
         freeing: dict[str, Callable[[], object]] = {
-            "fallocate PUNCH_HOLE": partial(c_call, "fallocate", fd, 3, at, length),
+            "fallocate PUNCH_HOLE": partial(c_call, "fallocate", fd, 3, at, hole),
             "ftruncate": partial(os.ftruncate, fd, at),
             "close": partial(os.close, fd),
             f"truncate {name}": partial(os.truncate, name, at),
@@ -113,6 +116,9 @@ def space(seed: int, begin: Begin, stays_full: bool = False) -> Iterator[str]:
             # File systems differ in how much of a failed allocation they keep.
             yield f"{call} with file {index}, {length} bytes at {at}: {got}"
             break
+        # When two extents merge, ext4 may free a block of its own.
+        if not frees and "FAULT" in os.environ and os.statvfs(".").f_bavail:
+            begin()
         free = [os.statvfs(place).f_bavail for place in (".", fd)] if step >= 15 else ""
         contents = sum(os.pread(fd, 1 << 20, 0))
         yield f"{call} with file {index}, {length} bytes at {at}: {got}, {state(fd)}, sum {contents}, free {free}"

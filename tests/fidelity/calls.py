@@ -23,6 +23,8 @@ from caller import BLOCK, FAULT_AT, ROUND, WAITED, free_blocks, sync_case
 TRIBUNAL, WORK = (Path(one).resolve() for one in sys.argv[1:3])
 CALLER = [sys.executable, "-S", str(Path(__file__).with_name("caller.py").resolve())]
 EXT4 = "mkfs.ext4 -qF -b 4096 -m 0 -O ^has_journal -E lazy_itable_init=0 -e continue"
+# With large folios, a write that does not fit stores whole folios and not whole blocks. This feature turns them off.
+SMALL_FOLIOS = "-O encrypt"
 # Write-back returns the blocks that ext4 has reserved, and the filler's own extents need some.
 FILL_EXT4 = "sync -f .; for n in 1 2 3; do fallocate -l 16M ../filler$n 2>/dev/null || sync -f .; done"
 IMAGE = WORK / "outer/image"
@@ -60,7 +62,7 @@ def on_linux(kind: str, seed: int) -> list[str]:
     if kind == "options":
         prepare = "ip link set lo up"
     elif kind == "full":
-        prepare, fault = f"truncate -s 16M image; {EXT4} image; mount image disk", FILL_EXT4
+        prepare, fault = f"truncate -s 16M image; {EXT4} {SMALL_FOLIOS} image; mount image disk", FILL_EXT4
     elif kind == "syncs":
         prepare = f"truncate -s 32M image; {EXT4} image; mount image outer; truncate -s 16M {IMAGE}; {EXT4} {IMAGE}; mount {IMAGE} disk"
         stall = f"fsfreeze -f {IMAGE.parent}; (sleep {2 * WAITED}; fsfreeze -u {IMAGE.parent}) &"
