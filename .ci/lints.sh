@@ -83,7 +83,7 @@ failed=()
 check ruff check --quiet --no-cache <<<"${found[python]:-}"
 check mypy_each < <(grep -vE "$TESTS" <<<"${found[python]:-}")
 check eslint --config "$home/eslint.config.mjs" --max-warnings 0 <<<"${found[javascript]:-}"
-check tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --target es2023 --module nodenext --types node \
+check tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --target esnext --module nodenext --types node \
     --typeRoots "$home/node_modules/@types" < <(grep -vE "$TESTS" <<<"${found[javascript]:-}${found[typescript]:-}")
 check go_vet <<<"${found[go]:-}"
 check shellcheck <<<"${found[shell]:-}"

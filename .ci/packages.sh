@@ -73,7 +73,7 @@ check_wheel() {
 
 check_npm() {
     cp "$repo/tests/interop/clients/kafkajs/package.json" "$examples"/node/*.js "$repo/tests/packages/typed.mts" .
-    npm install --loglevel=error --no-audit --no-fund --save-dev "$dist"/*.tgz typescript@5.9.3 @types/node@20.19.43
+    npm install --loglevel=error --no-audit --no-fund --save-dev "$dist"/*.tgz typescript@7.1.2 @types/node@26.6.13
     first_verdict node_modules/.bin/tribunal
     node_modules/.bin/tsc --strict --module nodenext typed.mts
     node --test --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=node.xml \
@@ -89,7 +89,7 @@ check_junit() {
     local jar=("$dist"/*.jar) version
     version=${jar[0]##*-junit-}
     local maven=(mvn --quiet --batch-mode "-Dtribunal.version=${version%.jar}")
-    "${maven[@]}" org.apache.maven.plugins:maven-install-plugin:3.1.3:install-file "-Dfile=${jar[0]}"
+    "${maven[@]}" org.apache.maven.plugins:maven-install-plugin:3.2.0:install-file "-Dfile=${jar[0]}"
     cp "$examples"/junit/{*.java,pom.xml} .
     "${maven[@]}" test
     junit_passed target/surefire-reports/TEST-OrdersTest.xml

@@ -2,7 +2,7 @@
 # Builds the packages of docs/reference/packages.md from one binary, for this machine's platform. `cargo xtask dist` runs this.
 set -euo pipefail
 readonly USAGE='usage: cargo xtask dist [--binary FILE] [--out DIR] [tarball] [wheel] [npm] [junit] [go]'
-readonly MATURIN=1.17.1 WHEEL=0.48.0
+readonly MATURIN=1.17.3 WHEEL=0.48.0
 
 fail() {
     printf 'error: %s\n' "$1" >&2
@@ -102,8 +102,8 @@ done
 [[ ${#packages[@]} -gt 0 ]] || packages=(tarball wheel npm junit go)
 for package in "${packages[@]}"; do
     case $package in
-    wheel) need python3 "Python 3.9 or later" ;;
-    npm) need npm "Node.js 20 or later" ;;
+    wheel) need python3 "Python 3.15 or later" ;;
+    npm) need npm "Node.js 26 or later" ;;
     junit) need mvn "Maven and a JDK, 17 or later" ;;
     esac
 done

@@ -18,7 +18,7 @@ builds[dependencies]=none
 # Checks licences, bans and sources of dependencies by deny.toml. Advisories need a clone of RustSec's database, which is no
 # package, so only `cargo xtask deny advisories` checks them.
 part_dependencies() {
-    cargo_tool deny 0.20.2
+    cargo_tool deny 0.22.3
     check cargo xtask deny
 }
 

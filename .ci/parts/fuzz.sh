@@ -7,7 +7,6 @@ readonly FUZZ_TARGETS=(batches frames metadata_records requests responses scenar
 builds[fuzzing]=none
 # The tests run the committed seeds and random inputs through the same code.
 part_fuzzing() {
-    rustup toolchain list | grep -q '^nightly' || rustup toolchain install nightly --profile minimal
     cargo_tool fuzz 0.13.2
     build_fuzz
     check fuzz
@@ -22,7 +21,7 @@ fuzz_target() {
     if ! "$work/fuzz/$1" "$corpus" "$seeds" -max_total_time="$FUZZ_SECONDS" -seed="$DAY" \
         -max_len=4096 -rss_limit_mb=512 -artifact_prefix="$work/" -print_final_stats=1 &>"$log"; then
         tail -n 40 "$log"
-        # Prints the failing input. `cargo +nightly fuzz run TARGET FILE` repeats it.
+        # Prints the failing input. `cargo fuzz run --sanitizer none TARGET FILE` repeats it.
         sed -n 's/^Base64: /input, in base64: /p' "$log"
         return 1
     fi
@@ -32,8 +31,8 @@ fuzz_target() {
 
 build_fuzz() {
     local name build=$target/fuzz
-    # Safe Rust needs no address sanitizer. The targets look for panics and excessive memory.
-    (cd broker/protocol && cargo +nightly fuzz build --sanitizer none --codegen-units 16 --target-dir "$build") || return 1
+    # Safe Rust needs no address sanitizer, and so no nightly compiler. The targets look for panics and excessive memory.
+    (cd broker/protocol && cargo fuzz build --sanitizer none --codegen-units 16 --target-dir "$build") || return 1
     mkdir -p "$work/fuzz"
     for name in "${FUZZ_TARGETS[@]}"; do
         cp "$(find "$build" -type f -name "$name" -path '*/release/*' -perm -u+x | head -n 1)" "$work/fuzz/" ||

@@ -25,7 +25,8 @@ part_simulated_programs() {
 part_linux_behaviour() {
     local dotnet=$target/interop/dotnet
     command -v dotnet >/dev/null || [[ -d $dotnet ]] || micromamba create --quiet --yes --prefix "$dotnet" --channel conda-forge dotnet-sdk
-    check python3 tests/deterministic/cpython_suite.py "$release" "$target/interop/cpython-results"
+    tests/interop/install.sh cpython_tests
+    check /usr/bin/python3 tests/deterministic/cpython_suite.py "$release" "$target/interop/cpython-results"
     PATH=$PATH:$dotnet/lib/dotnet DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 rows 2 python3 tests/deterministic/tools.py "$release" "$work/tools"
 }
 
@@ -96,10 +97,11 @@ services() {
 
 # Hunts find the listed defects of open-source programs, which kcat confirms. Other programs harm records under a written fault.
 part_open_source() {
-    local programs=$target/interop/open-source
+    local programs=$target/interop/open-source python=$target/interop/python-3.12
     tests/interop/install.sh postgresql
     tests/interop/install.sh rsyslog
-    scenarios/open-source/install.sh "$programs"
+    [[ -d $python ]] || micromamba create --quiet --yes --prefix "$python" --channel conda-forge python=3.12
+    PYTHON=$python/bin/python scenarios/open-source/install.sh "$programs"
     local -x PATH=$programs/bin:$PATH:/usr/sbin NODE_PATH=$programs/node_modules
     rows 1 each_of_todays open_source_hunt bytewax faststream quixstreams rsyslog
     check scenarios/open-source/defects.py "$release" "$work/defects"

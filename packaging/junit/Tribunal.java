@@ -25,7 +25,7 @@ import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * Kafka brokers for a JUnit 5 test class, with fault injection. The jar has this class in the package {@code tribunal.junit}.
+ * Kafka brokers for a JUnit test class, with fault injection. The jar has this class in the package {@code tribunal.junit}.
  * The file also works alone, copied beside your tests.
  *
  * <pre>
@@ -33,7 +33,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * static final Tribunal cluster = new Tribunal("--brokers", "3", "--create", "orders:3:3");
  * </pre>
  *
- * It needs Java 17. Environment: TRIBUNAL names the binary (default: {@code tribunal} on PATH), TRIBUNAL_TIMEOUT limits each
+ * It needs Java 25. Environment: TRIBUNAL names the binary (default: {@code tribunal} on PATH), TRIBUNAL_TIMEOUT limits each
  * wait (seconds), and TRIBUNAL_CONSOLE attaches to a running cluster. TRIBUNAL_WORLD is the default for {@code --world}, such as
  * {@code processes} or {@code kafka:4.1.1}.
  */

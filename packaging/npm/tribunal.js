@@ -3,7 +3,7 @@
 //   test("…", async (t) => {
 //     const cluster = await tribunal.start(t, "--brokers", "3", "--create", "orders:3:3");
 //
-// It needs Node.js 20.12 or later. Environment: TRIBUNAL names the binary, TRIBUNAL_TIMEOUT limits each wait (seconds), and
+// It needs Node.js 26 or later. Environment: TRIBUNAL names the binary, TRIBUNAL_TIMEOUT limits each wait (seconds), and
 // TRIBUNAL_CONSOLE attaches to a running cluster. TRIBUNAL_WORLD is the default for `--world`, such as `processes` or `kafka:4.1.1`.
 
 const { spawn } = require("node:child_process");

@@ -15,9 +15,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/interop/runn
 from rotation import todays
 
 POM = """<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId><version>1</version>
-<properties><maven.compiler.source>17</maven.compiler.source><maven.compiler.target>17</maven.compiler.target></properties>
+<properties><maven.compiler.source>25</maven.compiler.source><maven.compiler.target>25</maven.compiler.target></properties>
 <dependencies><dependency><groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version></dependency></dependencies>
-<build><plugins><plugin><artifactId>maven-surefire-plugin</artifactId><version>3.2.5</version></plugin></plugins></build></project>"""
+<build><plugins><plugin><artifactId>maven-surefire-plugin</artifactId><version>3.7.0</version></plugin></plugins></build></project>"""
 JAVA = """public class BrokerTest { @org.junit.Test public void connects() throws Exception {
     if (System.getenv("KAFKA_BOOTSTRAP_SERVERS") != null) new java.net.Socket("b1", 9092).close();
     System.out.println(Math.random()); } }"""

@@ -2,12 +2,12 @@
 # Installs the foreign judges at pinned versions into target/interop: Apache Kafka, ten clients, Spring, and Apicurio Registry.
 # It skips installed parts. It needs Debian's packages, PyPI, npm, Maven Central and Go modules.
 # Usage: install.sh [PART…], of the functions below: all parts unless some are named.
-# INTEROP_CLIENTS_ONLY=1 leaves out Apicurio with its Java runtime, and kaskade. Only `registries` and `screens` need them.
+# INTEROP_CLIENTS_ONLY=1 leaves out Apicurio and kaskade. Only `registries` and `screens` need them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 readonly here
 readonly to=${INTEROP_HOME:-$here/../../target/interop}
-readonly KCAT=1.7.1 KAFKA_JARS=96 JUNIT=1.14.2 APICURIO=3.3.3 KASKADE=5.1.0
+readonly KCAT=1.7.1 KAFKA_JARS=96 JUNIT=6.1.3 APICURIO=3.3.3 KASKADE=5.1.0
 
 fail() {
     printf 'tests/interop/install.sh: %s\n' "$*" >&2
@@ -20,7 +20,7 @@ need() {
 
 # Two Maven processes that download the same file into ~/.m2 remove each other's partial copy, so one runs at a time.
 maven() {
-    need mvn "install Maven 3.8 or later"
+    need mvn "install Maven 3.10 or later"
     flock "$to/maven.lock" mvn --quiet --batch-mode "$@"
 }
 
@@ -53,10 +53,11 @@ debian_packages() {
 python_environment() {
     local name=$1 pins=$2
     is_done "$name" "$pins" && return
-    need python3 "install Python 3.11 or later with venv"
+    need python3 "install Python 3.15 or later with venv"
     rm -rf "${to:?}/$name"
     python3 -m venv "$to/$name"
-    "$to/$name/bin/pip" --quiet --disable-pip-version-check install --only-binary :all: -r "$pins"
+    # lz4 has no wheel for Python 3.15, and compiles in seconds.
+    "$to/$name/bin/pip" --quiet --disable-pip-version-check install --only-binary :all: --no-binary lz4 -r "$pins"
     done_with "$name" "$pins"
 }
 
@@ -78,7 +79,7 @@ kaskade_interface() {
 kafkajs_client() {
     local from=$here/clients/kafkajs
     is_done kafkajs "$from/package-lock.json" && return
-    need npm "install Node.js 20 or later"
+    need npm "install Node.js 26 or later"
     mkdir -p "$to/kafkajs"
     cp "$from/package.json" "$from/package-lock.json" "$to/kafkajs"
     (cd "$to/kafkajs" && npm ci --silent --ignore-scripts --no-audit --no-fund)
@@ -89,7 +90,7 @@ kafkajs_client() {
 apache_kafka() {
     local pom=$here/clients/java/pom.xml sources=("$here"/clients/java/*.java)
     is_done kafka "$pom" "${sources[@]}" && return
-    need javac "install a JDK, 17 or later"
+    need javac "install a JDK, 25 or later"
     rm -rf "$to/kafka"
     mkdir -p "$to/kafka"
     maven -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/kafka/libs"
@@ -102,7 +103,7 @@ apache_kafka() {
 spring_application() {
     local from=$here/clients/spring
     is_done spring "$from/pom.xml" "$from"/*.java && return
-    need javac "install a JDK, 17 or later"
+    need javac "install a JDK, 25 or later"
     rm -rf "$to/spring"
     mkdir -p "$to/spring"
     maven -f "$from/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/spring/libs"
@@ -110,12 +111,12 @@ spring_application() {
     done_with spring "$from/pom.xml" "$from"/*.java
 }
 
-# JUnit 5 with its console launcher, in one jar.
+# JUnit with its console launcher, in one jar.
 junit_launcher() {
     [[ -f $to/junit/$JUNIT.stamp ]] && return
     rm -rf "$to/junit"
     mkdir -p "$to/junit"
-    maven org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dmdep.stripVersion \
+    maven org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -Dmdep.stripVersion \
         -Dartifact="org.junit.platform:junit-platform-console-standalone:$JUNIT" -DoutputDirectory="$(cd "$to" && pwd)/junit"
     mv "$to/junit/junit-platform-console-standalone.jar" "$to/junit/launcher.jar"
     touch "$to/junit/$JUNIT.stamp"
@@ -125,7 +126,7 @@ junit_launcher() {
 go_program() {
     local name=$1 from=$here/clients/$1
     is_done "$name" "$from"/go.mod "$from"/go.sum "$from"/*.go && return
-    need go "install Go 1.26 or later"
+    need go "install Go 1.27 or later"
     (cd "$from" && go build -o "$(cd "$to" && pwd)/$name" .)
     done_with "$name" "$from"/go.mod "$from"/go.sum "$from"/*.go
 }
@@ -144,8 +145,8 @@ example_programs() {
     local from=$here/../../scenarios/examples out
     local sources=("$from/java/pom.xml" "$from"/java/*.java "$from"/go/go.* "$from"/go/*/*.go)
     is_done examples "${sources[@]}" && return
-    need go "install Go 1.26 or later"
-    need javac "install a JDK, 17 or later"
+    need go "install Go 1.27 or later"
+    need javac "install a JDK, 25 or later"
     out=$(cd "$to" && pwd)/examples
     rm -rf "$out"
     maven -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$out/libs"
@@ -189,6 +190,14 @@ linux_tools() {
         e2fsprogs iproute2 nftables xfsprogs >/dev/null
 }
 
+# CPython's own tests, which most builds of Python leave out.
+cpython_tests() {
+    dpkg-query -s libpython3.11-testsuite &>/dev/null && return
+    need apt-get "install Debian's libpython3.11-testsuite by hand"
+    apt-get -qq -o DPkg::Lock::Timeout=120 update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends libpython3.11-testsuite >/dev/null
+}
+
 # MariaDB and Redis, which simulated runs start themselves.
 other_databases() {
     [[ -x /usr/sbin/mariadbd ]] && command -v redis-server >/dev/null && return
@@ -206,29 +215,12 @@ debezium() {
     done_with debezium "$pom"
 }
 
-# A Java runtime of version 25 or later: the usual one, one beside it, or one from conda-forge.
-java_25() {
-    local java
-    for java in "$(command -v java)" /usr/lib/jvm/*/bin/java; do
-        if [[ $("$java" -version 2>&1 | sed -n 's/.*version "\([0-9]*\).*/\1/p') -ge 25 ]]; then
-            readlink -f "$java"
-            return
-        fi
-    done
-    need micromamba "install a Java runtime, 25 or later"
-    micromamba create --quiet --yes --prefix "$to/apicurio/jre" --channel conda-forge openjdk=25 >/dev/null
-    echo "$(cd "$to" && pwd)/apicurio/jre/bin/java"
-}
-
 # Another schema registry, to compare answers with.
 apicurio_registry() {
     [[ -f $to/apicurio/$APICURIO.stamp ]] && return
     rm -rf "$to/apicurio"
     mkdir -p "$to/apicurio/app"
-    local java
-    java=$(java_25)
-    ln -s "$java" "$to/apicurio/java"
-    maven org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+    maven org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy \
         -Dartifact="io.apicurio:apicurio-registry-app:$APICURIO:tar.gz:all" -DoutputDirectory="$(cd "$to" && pwd)/apicurio"
     tar -xzf "$to/apicurio/apicurio-registry-app-$APICURIO-all.tar.gz" -C "$to/apicurio/app"
     rm "$to/apicurio/apicurio-registry-app-$APICURIO-all.tar.gz"
@@ -240,9 +232,9 @@ registry_clients() {
     local from=$here/clients/registry
     local pins=("$from/requirements.txt" "$from/package-lock.json" "$from"/franz/* "$from"/java/*)
     is_done registry "${pins[@]}" && return
-    need python3 "install Python 3.11 or later with venv"
-    need npm "install Node.js 20 or later"
-    need go "install Go 1.26 or later"
+    need python3 "install Python 3.15 or later with venv"
+    need npm "install Node.js 26 or later"
+    need go "install Go 1.27 or later"
     rm -rf "$to/registry"
     mkdir -p "$to/registry/js"
     python3 -m venv "$to/registry/python"
@@ -259,7 +251,7 @@ registry_clients() {
 kafka_avro_client() {
     local from=$here/clients/registry/kafka-avro prefix
     is_done kafka-avro "$from/package-lock.json" && return
-    need npm "install Node.js 20 or later"
+    need npm "install Node.js 26 or later"
     rm -rf "$to/registry-avro"
     mkdir -p "$to/registry-avro"
     cp "$from/package.json" "$from/package-lock.json" "$to/registry-avro"

@@ -6,18 +6,26 @@ runs:
     - shell: bash
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
-        apt-get -qq update
-        apt-get -qq install -y --no-install-recommends cmake default-jdk-headless maven python-is-python3 python3-dev python3-pip python3-venv
-        # CPython's own tests, for the part `linux_behaviour`.
-        apt-get -qq install -y --no-install-recommends libpython3.11-testsuite
         curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --default-toolchain none
         echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
+    - uses: actions/setup-python@v5
+      with:
+        python-version-file: .python-version
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: 25
+    - shell: bash
+      run: |
+        curl --proto '=https' -sSf https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz |
+          tar -xz -C /opt
+        echo /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
     - uses: actions/setup-node@v4
       with:
-        node-version: 20
+        node-version: 26
     - uses: actions/setup-go@v5
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         cache: false
     - uses: mamba-org/setup-micromamba@v2
       with:

@@ -48,7 +48,7 @@ impl Process {
 
     /// The registry to compare with.
     pub(super) fn apicurio() -> Result<Process, BenchError> {
-        let root = checkout(ORACLE, &[PYTHON, "target/interop/apicurio/java"])?;
+        let root = checkout(ORACLE, &[PYTHON, "target/interop/apicurio/app"])?;
         let mut command = Command::new(root.join(PYTHON));
         let (mut server, line) = Process::start(command.arg(root.join(ORACLE)))?;
         let said: Said = serde_json::from_str(&line).map_err(|error| failed(format!("{ORACLE}: {error}")))?;

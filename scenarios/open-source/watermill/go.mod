@@ -1,6 +1,6 @@
 module watermill-relay
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/IBM/sarama v1.43.3

@@ -48,7 +48,7 @@ class Apicurio:
         self.log = folder / "apicurio.log"
         (port, management) = free_ports(2)
         self.address = ("127.0.0.1", port, "/apis/ccompat/v7")
-        command = [HOME / "java", *flags, f"-Dquarkus.http.port={port}", "-Dquarkus.http.host=127.0.0.1",
+        command = ["java", *flags, f"-Dquarkus.http.port={port}", "-Dquarkus.http.host=127.0.0.1",
                    f"-Dquarkus.management.port={management}", "-Dquarkus.management.host=127.0.0.1",
                    "-jar", HOME / "app/quarkus-run.jar"]
         with self.log.open("w") as log:

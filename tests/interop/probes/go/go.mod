@@ -1,6 +1,6 @@
 module example.com/orders
 
-go 1.22
+go 1.27.0
 
 require tribunal-kafka v0.0.0
 

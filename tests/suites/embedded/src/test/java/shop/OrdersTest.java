@@ -11,7 +11,7 @@ import org.springframework.kafka.test.context.EmbeddedKafka;
 
 /** A suite with a broker in its own JVM. The planted bug: the result of a send is ignored. */
 @SpringBootTest
-@EmbeddedKafka(kraft = true, partitions = 5, topics = "orders")
+@EmbeddedKafka(partitions = 5, topics = "orders")
 class OrdersTest {
     @SpringBootApplication
     static class Shop {}

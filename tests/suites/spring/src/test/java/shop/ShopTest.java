@@ -9,10 +9,10 @@ import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.boot.testcontainers.service.connection.ServiceConnection;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.kafka.core.KafkaTemplate;
-import org.testcontainers.containers.PostgreSQLContainer;
 import org.testcontainers.junit.jupiter.Container;
 import org.testcontainers.junit.jupiter.Testcontainers;
 import org.testcontainers.kafka.KafkaContainer;
+import org.testcontainers.postgresql.PostgreSQLContainer;
 
 /** A Testcontainers suite that knows nothing of Tribunal. The planted bug: the producer of orders is not idempotent. */
 @SpringBootTest(properties = "spring.kafka.producer.properties.enable.idempotence=false")
@@ -22,7 +22,7 @@ class ShopTest {
     static class Shop {}
 
     @Container @ServiceConnection static KafkaContainer kafka = new KafkaContainer("apache/kafka:3.8.0");
-    @Container @ServiceConnection static PostgreSQLContainer<?> postgres = new PostgreSQLContainer<>("postgres:16");
+    @Container @ServiceConnection static PostgreSQLContainer postgres = new PostgreSQLContainer("postgres:16");
 
     @Test
     void theDatabaseHasItsUser(@Autowired JdbcTemplate db) {
