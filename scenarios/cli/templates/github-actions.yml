@@ -45,7 +45,7 @@ jobs:
             echo "::error::Set the variable TRIBUNAL_TARBALL, or both TRIBUNAL_GIT and TRIBUNAL_REV, at the top of this workflow."
             exit 1
           elif [[ ! -x .tribunal/bin/tribunal ]]; then
-            rustup run --install 1.95.0 cargo install --locked --root .tribunal --git "$TRIBUNAL_GIT" --rev "$TRIBUNAL_REV" tribunal
+            rustup run --install 1.100.1 cargo install --locked --root .tribunal --git "$TRIBUNAL_GIT" --rev "$TRIBUNAL_REV" tribunal
           fi
           .tribunal/bin/tribunal --version
           # An artifact loses file modes, and an archive keeps them.

@@ -14,7 +14,7 @@
   needs: []
   inherit:
     default: [interruptible, tags]
-  image: rust:1.95
+  image: rust:1.100
   cache:
     key: tribunal-git-$TRIBUNAL_REV
     paths: [.tribunal/git]
@@ -33,7 +33,7 @@
       else
         root=.tribunal/git
         [[ -x $root/bin/tribunal ]] ||
-          rustup run --install 1.95.0 cargo install --locked --root "$root" --git "$TRIBUNAL_GIT" --rev "$TRIBUNAL_REV" tribunal
+          rustup run --install 1.100.1 cargo install --locked --root "$root" --git "$TRIBUNAL_GIT" --rev "$TRIBUNAL_REV" tribunal
       fi
       export PATH="$PWD/$root/bin:$PATH"
       tribunal --version
