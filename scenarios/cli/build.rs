@@ -5,6 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+// These only select features (see Cargo.toml). Cargo warns of a dependency that no code names.
+use syn as _;
+use syn2 as _;
+
 /// `git archive` replaces this with the commit, because `.gitattributes` says so.
 const ARCHIVED: &str = "$Format:%H$";
 

@@ -110,11 +110,12 @@ impl Indexes {
 
     /// Decodes both files. `None` if they cannot be the indexes of a segment of `size` bytes.
     pub(crate) fn decode(offsets: &[u8], times: &[u8], size: u64) -> Option<Indexes> {
-        if !offsets.len().is_multiple_of(OFFSET_ENTRY) || !times.len().is_multiple_of(TIME_ENTRY) {
+        let ((offsets, []), (times, [])) = (offsets.as_chunks::<OFFSET_ENTRY>(), times.as_chunks::<TIME_ENTRY>())
+        else {
             return None;
-        }
-        let offsets: Vec<_> = offsets.chunks_exact(OFFSET_ENTRY).filter_map(OffsetEntry::decode).collect();
-        let times: Vec<_> = times.chunks_exact(TIME_ENTRY).filter_map(TimeEntry::decode).collect();
+        };
+        let offsets: Vec<_> = offsets.iter().filter_map(|entry| OffsetEntry::decode(entry)).collect();
+        let times: Vec<_> = times.iter().filter_map(|entry| TimeEntry::decode(entry)).collect();
         let sound = offsets.is_sorted_by(|a, b| a.relative < b.relative && a.position < b.position)
             && times.is_sorted_by(|a, b| a.timestamp < b.timestamp && a.relative < b.relative)
             && offsets.iter().all(|e| e.position > 0 && u64::from(e.position) < size && e.relative <= i32::MAX as u32)

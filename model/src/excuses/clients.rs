@@ -74,7 +74,7 @@ impl Resend<'_> {
         let follows_pause = |sent: &Time| self.resumed.iter().any(|&end| (end..=end + self.lease).contains(sent));
         // A poller does not store a failure after its lease has ended, so the next attempt is neither counted nor delayed.
         let longest = self.sends.windows(2).map(|pair| pair[1].since(pair[0])).max().unwrap_or_default();
-        let lease_left = Some(self.lease - longest).filter(|_| property != Property::OneSender);
+        let lease_left = (property != Property::OneSender).then_some(self.lease - longest);
         let is_by_clock = |error: Span| Span::ZERO < error && error <= self.clock_error;
         let has_lost_lease = lease_left == Some(Span::ZERO) || self.sends.iter().any(follows_pause);
         let rows = [

@@ -99,7 +99,7 @@ impl OutageProgress {
 
     /// A transactional producer must go on.
     pub fn check_transactions(&mut self, name: &str, timeouts: Timeouts, uses: &ExcuseUses) -> Option<String> {
-        let now = Some(self.outage.lasts).filter(|_| self.outage.serves_transactions)?;
+        let now = self.outage.serves_transactions.then_some(self.outage.lasts)?;
         let waited = now - *self.waits_since.get_or_insert(now);
         let bound = self.exceeded(waited, timeouts, uses)?;
         self.report(&format!(

@@ -179,8 +179,8 @@ impl Lanes<'_> {
 
     fn add_fault(&mut self, fault: &FaultRecord, records: &[ClusterRecord]) {
         let from = millis(fault.began_s);
-        let to = Some(fault.ended_s.map_or(from, millis).max(from + 1))
-            .filter(|_| fault.ended_s.is_none_or(|ended| ended < self.data.run.end_s));
+        let is_within_run = fault.ended_s.is_none_or(|ended| ended < self.data.run.end_s);
+        let to = is_within_run.then_some(fault.ended_s.map_or(from, millis).max(from + 1));
         let label = match fault.kind.as_str() {
             kind @ ("clock" | "disk" | "process" | "request") => format!("{kind} fault"),
             "input" => "further input".to_owned(),

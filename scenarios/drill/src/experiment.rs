@@ -69,7 +69,7 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) 
         let row = &mut rows[at];
         let Some((causes, sound)) = found else {
             // Only further runs could tell the other harms from chance.
-            let runs = Some(row.with(harm)).filter(|_| harm.is_stop() || !harm.is_relative(kind)).unwrap_or_default();
+            let runs = if harm.is_stop() || !harm.is_relative(kind) { row.with(harm) } else { Default::default() };
             let what = runs.worst_in(harm).and_then(|run| harm.shown(kind, run, &row.sound));
             row.unexplained.extend(what.map(|what| (harm, what)));
             continue;

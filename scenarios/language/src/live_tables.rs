@@ -50,7 +50,7 @@ impl Live {
             ("serve.teardown".to_owned(), self.serve.teardown.as_ref()),
         ];
         for (index, app) in self.apps.iter().enumerate() {
-            all.push((format!("app[{index}].command"), Some(&app.command).filter(|_| app.server.is_none())));
+            all.push((format!("app[{index}].command"), app.server.is_none().then_some(&app.command)));
             all.push((format!("app[{index}].ready"), app.ready.as_ref()));
             all.push((format!("app[{index}].verify"), app.verify.as_ref()));
         }

@@ -186,7 +186,7 @@ async fn orders(ctx: Context) {
     (config.linger, config.batch_size) = (Span::ZERO, 400);
     (config.net.request_timeout, config.net.retry_backoff) = (Span::from_millis(700), Span::from_millis(20));
     let producer = ctx.producer_with(config);
-    for number in 0.. {
+    for number in 0..=i32::MAX {
         drop(producer.send(ProducerRecord::new("orders", format!("order {number}"))));
         ctx.sleep(Span::from_millis(3)).await;
     }

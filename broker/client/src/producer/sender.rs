@@ -49,7 +49,7 @@ impl Producer {
                         return Some(node);
                     }
                     // Thousands of partitions may wait for one broker that is gone, and each event comes here.
-                    busy = Some(node).filter(|_| self.ready.len() > MANY_READY);
+                    busy = (self.ready.len() > MANY_READY).then_some(node);
                 }
             }
         }

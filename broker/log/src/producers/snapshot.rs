@@ -89,7 +89,7 @@ pub fn decode_snapshot(bytes: &[u8]) -> Result<Producers, SnapshotError> {
     if has_older {
         rest = rest.strip_prefix(&OLDER_BATCHES).ok_or(SnapshotError::Length)?;
     }
-    for bytes in entries.chunks_exact(ENTRY_LEN) {
+    for bytes in entries.as_chunks::<ENTRY_LEN>().0 {
         let (id, mut entry) = decode_entry(bytes)?;
         *entry.last_offset_in_snapshot = entry.last_offset().unwrap_or(-1);
         if has_older {
@@ -126,7 +126,7 @@ fn take_older_batches<'a>(entry: &mut ProducerEntry, bytes: &'a [u8]) -> Result<
     if count >= REMEMBERED || count > 0 && entry.batches.is_empty() {
         return Err(SnapshotError::Entry);
     }
-    for bytes in older.chunks_exact(BATCH_LEN).rev() {
+    for bytes in older.as_chunks::<BATCH_LEN>().0.iter().rev() {
         let (sequence, bytes) = split::<4>(bytes)?;
         let (offset, bytes) = split::<8>(bytes)?;
         let (delta, bytes) = split::<4>(bytes)?;

@@ -319,7 +319,7 @@ impl Player {
         let read = (|| {
             let is_start = start.try_get_u8() == Ok(kind::START);
             let last = Moment::take(Moment::default(), &mut start)?;
-            Some((last, Field::take(&mut start)?, config::take(entries.format, &mut start)?)).filter(|_| is_start)
+            is_start.then_some((last, Field::take(&mut start)?, config::take(entries.format, &mut start)?))
         })();
         let (last, (part, is_new), cfg) = read.ok_or_else(|| entries.damaged())?;
         let (path, next) = (path.to_owned(), Next::Start(last));

@@ -243,7 +243,7 @@ impl Notes {
                     false => format!("sets the ISR of {partition} to {isr}"),
                 };
                 let is_told = self.partition.map_or(has_moved, |id| id == state.partition);
-                (offset, Some(text).filter(|_| is_told && names.of_topic(state.partition).is_some()))
+                (offset, (is_told && names.of_topic(state.partition).is_some()).then_some(text))
             }
             Obs::TopicRemoved { offset, .. } => (offset, Some("deletes the topic".to_owned())),
             _ => return None,

@@ -69,7 +69,7 @@ impl WorldArgs {
 
     /// The `--repeats` of a command that runs a failing scenario only once.
     fn no_repeats(&self) -> Option<u32> {
-        Some(0).filter(|_| !self.deterministic && self.world.as_deref().is_some_and(|name| !SIMULATORS.contains(&name)))
+        (!self.deterministic && self.world.as_deref().is_some_and(|name| !SIMULATORS.contains(&name))).then_some(0)
     }
 
     /// The flags that select this world in another process.

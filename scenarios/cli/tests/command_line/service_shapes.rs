@@ -81,7 +81,7 @@ async fn send_until_refused(broker: SocketAddr) {
 
 /// Writes the id of each record of `orders` to the files `a` and `b`. Every start begins at the first record.
 async fn store_ids(broker: SocketAddr, role: &str) {
-    for offset in 0.. {
+    for offset in 0..=i64::MAX {
         while !has_record(broker, "orders", offset).await {}
         for file in ["a", "b"].map(|name| std::env::temp_dir().join(name)) {
             let (earlier, id) = (fs::read_to_string(&file).unwrap_or_default(), format!("p0-{offset}\n"));

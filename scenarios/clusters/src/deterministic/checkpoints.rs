@@ -43,7 +43,7 @@ impl DeterministicWorld {
             && plan.workloads.iter().all(is_in_jvm);
         let is_variation = matches!(how.ends_at, EndsAt::Property(_)) && how.folder.is_none();
         let follows = has_only_jvms && is_variation && std::env::var_os(NO_IMAGES).is_none();
-        Resumable::new(processes, Some(EARLIER.take()).filter(|_| follows))
+        Resumable::new(processes, follows.then_some(EARLIER.take()))
     }
 
     /// Keeps the checkpoints of a service's start, whatever has become of the run. Returns whether it must be made again without them.

@@ -58,11 +58,9 @@ impl Reaction {
         let of_clients = if moment.is_of_client { 4 * OF_CLIENTS } else { OF_CLIENTS };
         let place = draws.below(kinds.len() as u64 + of_clients + OF_REQUESTS);
         let (weight, action) = match kinds.get(place as usize) {
-            Some(&kind) => {
-                (weight(kind), of_cluster(scenario, kind, Some(active).filter(|_| !moment.is_of_client), draws))
-            }
+            Some(&kind) => (weight(kind), of_cluster(scenario, kind, (!moment.is_of_client).then_some(active), draws)),
             None if place < kinds.len() as u64 + of_clients
-                && let Some(action) = of_client(scenario, Some(active).filter(|_| moment.is_of_client), draws) =>
+                && let Some(action) = of_client(scenario, moment.is_of_client.then_some(active), draws) =>
             {
                 (OF_CLIENTS, action)
             }

@@ -196,7 +196,7 @@ fn failing_requests(scenario: &mut Scenario, draws: &mut Draws) {
         // Bursts fill the requests in flight, and leave time to a library that sends each record on its own.
         let burst = draws.pick(&[3, 8]);
         let due = (0..8).flat_map(|turn| (0..burst).map(move |nth| Span::from_millis(400 + turn * 450 + nth * 6)));
-        (own.at, own.linger) = (Some(due.collect()).filter(|_| own.clients == 1), Span::ZERO);
+        (own.at, own.linger) = ((own.clients == 1).then_some(due.collect()), Span::ZERO);
     }
     let client_id = Some(libraries::target(&subject).to_string().trim_start_matches("client ").to_owned());
     for _ in 0..draws.pick(&[1, 2, 2]) {

@@ -52,7 +52,7 @@ impl<'v> Pool<'v> {
 
     /// The top of the values, and then the pool's own, which win.
     fn levels(&self) -> impl DoubleEndedIterator<Item = Level<'v>> + use<'v> {
-        [Level { prefix: "", values: self.top }].into_iter().chain(Some(self.own).filter(|_| self.has_pools()))
+        [Level { prefix: "", values: self.top }].into_iter().chain(self.has_pools().then_some(self.own))
     }
 
     /// The full name of the first of these keys that is set.

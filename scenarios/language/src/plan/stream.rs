@@ -17,9 +17,9 @@ impl Stream {
             .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3));
         let mut state = mix(mix(mix(seed) ^ name) ^ index);
         let mut bytes = [0; 32];
-        for word in bytes.chunks_exact_mut(8) {
+        for word in bytes.as_chunks_mut::<8>().0 {
             state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-            word.copy_from_slice(&mix(state).to_le_bytes());
+            *word = mix(state).to_le_bytes();
         }
         Stream(Xoshiro256PlusPlus::from_seed(bytes))
     }

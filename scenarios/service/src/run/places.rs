@@ -148,7 +148,7 @@ impl Places {
     fn count(&mut self, app: &str, place: &Place) -> Option<usize> {
         let first_at = self
             .now()
-            .or_else(|| Some(clock::since(self.command_began?).as_secs_f64()).filter(|_| app == PlaceFault::COMMAND))?;
+            .or_else(|| (app == PlaceFault::COMMAND).then_some(clock::since(self.command_began?).as_secs_f64()))?;
         let known = self.survey.places.entry(app.to_owned()).or_default();
         let is_same =
             |one: &SeenPlace| (one.place.call, &one.place.to, &one.place.text) == (place.call, &place.to, &place.text);

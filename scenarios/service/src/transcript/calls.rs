@@ -40,6 +40,7 @@ impl<'log> Calls<'log> {
         if matches!(request.api, ApiKey::InitProducerId | ApiKey::JoinGroup) {
             self.failed.remove(&client);
         }
-        Some((at, SeenError::fatal(request.api, error)?)).filter(|_| self.failed.insert(client))
+        let fatal = SeenError::fatal(request.api, error)?;
+        self.failed.insert(client).then_some((at, fatal))
     }
 }

@@ -53,7 +53,7 @@ impl Writer {
             let headers = Vec::from_iter(known.percent(10).then(|| Header::new("h", None)));
             batch.append(
                 known.now_ms - known.pick(&[0, self.age_ms]),
-                Some(key.as_bytes()).filter(|_| !known.errs()),
+                (!known.errs()).then_some(key.as_bytes()),
                 value.as_deref().map(str::as_bytes),
                 &headers,
             );

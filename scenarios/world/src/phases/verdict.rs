@@ -102,7 +102,7 @@ impl Run<'_> {
         let (judgement, sends) = observer.checks.finish_and_count(
             now,
             self.ending.audited && !self.ending.is_stuck,
-            Some(&promises).filter(|_| self.limit.is_none()),
+            self.limit.is_none().then_some(&promises),
             &self.names,
             self.output.answer.as_ref().map(|_| self.nodes.prober),
         );

@@ -73,7 +73,7 @@ impl Replica {
                 (point.leader, point.epoch) = (leads, Some(epoch));
             }
             Obs::HighWatermark { value, leader, .. } => {
-                point.high_watermark = Some(value).filter(|_| point.leader || !leader || self.reports_as_follower);
+                point.high_watermark = (point.leader || !leader || self.reports_as_follower).then_some(value);
                 // A broker reports the high watermark of each log that it has opened.
                 (self.reports_as_follower, self.is_opening) = (self.reports_as_follower || !leader, false);
             }

@@ -52,7 +52,7 @@ impl Memory {
             let (mut words, number) = (line.split_whitespace(), |text| u64::from_str_radix(text, 16).ok());
             let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
             if let Some((start, end)) = first.split_once('-').and_then(|(start, end)| number(start).zip(number(end))) {
-                last = Some((start, end, second == "rw-s")).filter(|_| !shared_page::contains(start));
+                last = (!shared_page::contains(start)).then_some((start, end, second == "rw-s"));
             } else if matches!(first, "Anonymous:" | "Swap:") {
                 all.extend(last.take_if(|(.., is_shared)| *is_shared || second != "0"));
             }
