@@ -92,8 +92,8 @@ impl Suite {
         let mut report = Report::new("tribunal");
         report.add_test_suite(suite);
         let xml = report.to_string().map_err(|error| error.to_string())?;
-        // The library always gives the suite this attribute, which the schema of Jenkins' xUnit plugin (junit-10.xsd) refuses.
-        Ok(crate::text::xml_characters(&xml.replacen(r#" disabled="0""#, r#" skipped="0""#, 1)))
+        // The library always gives the root element this attribute, which the schema of Jenkins' xUnit plugin (junit-10.xsd) refuses.
+        Ok(crate::text::xml_characters(&xml.replacen(r#" skipped="0""#, "", 1)))
     }
 
     /// At most [`MAX_ANNOTATIONS`] workflow commands. If there are more failures, the last one counts the rest.

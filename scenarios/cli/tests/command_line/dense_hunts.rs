@@ -52,7 +52,7 @@ fn work(number: u64) -> io::Result<()> {
 }
 
 fn write_service(folder: &Path, fault: &str) {
-    let part = |name| format!(r#"["sh", "-c", 'PART={name} exec "$PROGRAM" a_held_call_waits --nocapture']"#);
+    let part = |name| format!(r#"["sh", "-c", 'PART={name} exec "$PROGRAM" --ignored a_held_call_waits --nocapture']"#);
     let [store, worker, query] = ["store", "worker", "query"].map(part);
     let scenario = format!(
         r#"name = "list"
