@@ -52,7 +52,9 @@ def write(file: Path, frozen: Frozen) -> None:
 
 
 def read(file: Path) -> Frozen:
-    rows = map(json.loads, lzma.decompress(file.read_bytes()).splitlines())
+    # The compiler of some releases had a type `Infallible`, which is now an alias of `!`.
+    text = lzma.decompress(file.read_bytes()).replace(b"convert::Infallible", b"never")
+    rows = map(json.loads, text.splitlines())
     return [(paths, Shape(facts, closed)) for paths, facts, closed in rows]
 
 
