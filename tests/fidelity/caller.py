@@ -25,6 +25,7 @@ BLOCK = 4096
 ROUND, FAULT_AT = 10, 2
 # A call that takes so many seconds has waited for the device.
 WAITED = 0.4
+RWF_DSYNC, RWF_SYNC, RWF_APPEND = 2, 4, 16
 LIBC = ctypes.CDLL(None, use_errno=True)
 Begin = Callable[[], object]
 
@@ -37,9 +38,28 @@ def result(call: Callable[..., object], *arguments: object) -> object:
 
 
 def c_call(name: str, *arguments: int) -> int:
-    if getattr(LIBC, name)(*map(ctypes.c_long, arguments)) < 0:
+    returned: int = getattr(LIBC, name)(*map(ctypes.c_long, arguments))
+    if returned < 0:
         raise OSError(ctypes.get_errno(), name)
-    return 0
+    return returned
+
+
+# A Python that was built for an old C library, as those of conda-forge are, lacks the next two calls.
+def pwritev2(fd: int, parts: list[memoryview], at: int, flags: int) -> int:
+    # Direct writes need memory that is aligned to a page.
+    copies = [mmap.mmap(-1, len(part) + 1) for part in parts]
+    vector = [field for copy, part in zip(copies, parts, strict=True) for field in (address_of(copy), copy.write(part))]
+    array = (ctypes.c_long * len(vector))(*vector)
+    return c_call("pwritev2", fd, ctypes.addressof(array), len(parts), at, flags)
+
+
+def copy_file_range(source: int, fd: int, length: int, at: int) -> int:
+    start, target = ctypes.c_long(0), ctypes.c_long(at)
+    return c_call("copy_file_range", source, ctypes.addressof(start), fd, ctypes.addressof(target), length, 0)
+
+
+def address_of(mapping: mmap.mmap) -> int:
+    return ctypes.addressof(ctypes.c_char.from_buffer(mapping))
 
 
 def free_blocks(kind: str, seed: int) -> int:
@@ -55,11 +75,11 @@ def writes(fd: int, source: int, data: memoryview, at: int) -> dict[str, Callabl
         "writev": partial(os.writev, fd, parts),
         "pwrite": partial(os.pwrite, fd, data, at),
         "pwritev": partial(os.pwritev, fd, parts, at),
-        "RWF_APPEND": partial(os.pwritev, fd, parts, -1, os.RWF_APPEND),
-        "RWF_DSYNC": partial(os.pwritev, fd, parts, -1, os.RWF_DSYNC),
-        "RWF_SYNC": partial(os.pwritev, fd, parts, at, os.RWF_SYNC),
+        "RWF_APPEND": partial(pwritev2, fd, parts, -1, RWF_APPEND),
+        "RWF_DSYNC": partial(pwritev2, fd, parts, -1, RWF_DSYNC),
+        "RWF_SYNC": partial(pwritev2, fd, parts, at, RWF_SYNC),
         "sendfile": partial(os.sendfile, fd, source, 0, len(data)),
-        "copy_file_range": partial(os.copy_file_range, source, fd, len(data), 0, at),
+        "copy_file_range": partial(copy_file_range, source, fd, len(data), at),
     }
 
 
@@ -157,7 +177,7 @@ def syncs(seed: int, begin: Begin) -> Iterator[str]:
         sender, receiver = socket.socketpair()
         socket.send_fds(sender, [b"x"], [fd])
         fd = socket.recv_fds(receiver, 1, 1)[1][0]
-    address = ctypes.addressof(ctypes.c_char.from_buffer(mapping := mmap.mmap(fd, BLOCK))) if call.startswith("MS_") else 0
+    address = address_of(mapping := mmap.mmap(fd, BLOCK)) if call.startswith("MS_") else 0
     calls: dict[str, Callable[[], object]] = {
         # `O_DIRECT` needs a buffer that begins at a page.
         **writes(fd, source, memoryview(mmap.mmap(-1, BLOCK)), BLOCK),

@@ -150,7 +150,7 @@ def test_faults_are_marked_and_points_drawn_in_both_schemes(chromium, held, sche
     bright = sum(ground) / 3
     assert bright > 230 if scheme == "light" else bright < 60, ground
     assert sum(abs(a - b) for a, b in zip(ground, inside)) > 12, (ground, inside)
-    blues = sum(1 for r, g, b in image.getdata() if b > r + 60)
+    blues = sum(1 for r, g, b in image.get_flattened_data() if b > r + 60)
     assert blues > 300, "the points of sends are blue"
 
 
