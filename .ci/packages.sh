@@ -75,7 +75,7 @@ check_npm() {
     cp "$repo/tests/interop/clients/kafkajs/package.json" "$examples"/node/*.js "$repo/tests/packages/typed.mts" .
     npm install --loglevel=error --no-audit --no-fund --save-dev "$dist"/*.tgz typescript@7.1.2 @types/node@26.6.13
     first_verdict node_modules/.bin/tribunal
-    node_modules/.bin/tsc --strict --module nodenext typed.mts
+    node_modules/.bin/tsc --strict --module nodenext --types node typed.mts
     node --test --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=node.xml \
         orders.test.js typed.mjs
     junit_passed node.xml

@@ -270,4 +270,7 @@ function milliseconds(duration) {
   return found ? Math.ceil(Number(found[1]) * units[found[2]]) : 0;
 }
 
-module.exports = { Cluster, program, start };
+// With one assignment for each name, the generated declarations also export `Cluster` as a type.
+module.exports.Cluster = Cluster;
+module.exports.program = program;
+module.exports.start = start;

@@ -39,6 +39,10 @@ PROGRAMS = {
     "franz-go": "ledger",
     "pytest": "billing",
 }
+SLOW_NODE_START = """for (let step = 0; step < 100; step++) {
+  require("fs").existsSync(require("crypto").pbkdf2Sync("a", "b", 20_000, 8, "sha256").toString("hex"));
+}
+"""
 # For an example in each language: its source, the place of a harmless edit, that edit, and the command that builds it.
 EDITS = {
     "payments": ("payments.py", r"import os\n", 'print("starting"); __import__("time").sleep(%d / 1000)\n', "true"),
@@ -149,6 +153,10 @@ def images(workspace: Workspace, program: str) -> str:
     """Runs a scenario as a trial of a hunt does: without images, then to make them, and then from them."""
     folder = workspace.folder / "images"
     folder.mkdir()
+    if program == "kafkajs":
+        # The example alone starts too quickly to be worth an image.
+        script = workspace.folder / "tickets.js"
+        script.write_text(SLOW_NODE_START + script.read_text())
     # That file has every request with its time in nanoseconds.
     serve = ["serve", "--deterministic", "--scenario", write_scenario(workspace, program), "--observed", "observed.json"]
     runs = set()

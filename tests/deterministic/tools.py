@@ -38,8 +38,8 @@ NO_SOURCES = "<configuration><packageSources><clear/></packageSources></configur
 # The files, the command that prepares them, and the command under test.
 TOOLS = {
     "maven": ({"pom.xml": POM, "src/test/java/BrokerTest.java": JAVA}, "mvn -q test", "mvn -o test"),
-    "go": ({"go.mod": "module a\ngo 1.21\n", "a_test.go": GO}, "go test ./...", "go test ./..."),
-    "vitest": ({"package.json": "{}", "a.test.js": VITEST}, "npm install --no-audit vitest@3", "npx vitest run"),
+    "go": ({"go.mod": "module a\ngo 1.27\n", "a_test.go": GO}, "go test ./...", "go test ./..."),
+    "vitest": ({"package.json": "{}", "a.test.js": VITEST}, "npm install --no-audit vitest@5", "npx vitest run"),
     "dotnet": (
         {"a.csproj": PROJECT, "a.cs": CSHARP, "nuget.config": NO_SOURCES},
         "DOTNET_CLI_TELEMETRY_OPTOUT=1 dotnet build --disable-build-servers -o built",

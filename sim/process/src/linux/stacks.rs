@@ -13,7 +13,7 @@ use tribunal_contract::{SortedMap, Time};
 use super::calls::{Signal, lookup};
 use super::objects::{Descriptor, Endpoint, Family, Peer};
 use super::schedule::STOPS_THE_JVM;
-use super::x86_64::Operand::{self, Number, Result, Space};
+use super::x86_64::Operand::{self, Holding, Number, Result, Space};
 use super::x86_64::{TRAP, WAIT_FOR_EVER, calling_code};
 use super::{Id, Processes};
 use crate::{Event, Output, ProcessStacks, Runtime, Tree};
@@ -33,7 +33,8 @@ type Functions = SortedMap<String, u64>;
 type Calls = Vec<(&'static str, Vec<Operand>)>;
 
 /// The calls that run the script at an address, and those that make a busy interpreter call a function as soon as it can.
-fn calls_for(runtime: Runtime, script: u64, function: u64) -> [Calls; 2] {
+/// They may write to the memory at `zeros`.
+fn calls_for(runtime: Runtime, script: u64, function: u64, zeros: u64) -> [Calls; 2] {
     if runtime == Runtime::Python {
         return [
             vec![("PyGILState_Ensure", vec![]), (PYTHON_RUN, vec![Number(script), Number(0)])],
@@ -43,7 +44,8 @@ fn calls_for(runtime: Runtime, script: u64, function: u64) -> [Calls; 2] {
     [
         vec![
             (V8_ISOLATE, vec![]),
-            ("_ZN2v811HandleScopeC1EPNS_7IsolateE", vec![Space, Result(0)]),
+            // V8 no longer exports the constructor of a handle scope. Of its environment, this function needs only the isolate.
+            ("napi_open_handle_scope", vec![Holding(zeros, 0), Space]),
             ("_ZN2v87Isolate17GetCurrentContextEv", vec![Result(0)]),
             (
                 "_ZN2v86String11NewFromUtf8EPNS_7IsolateEPKcNS_13NewStringTypeEi",
@@ -169,11 +171,12 @@ impl Processes {
         let (registers, context) = (tracee.registers().ok()?, tracee.context().ok()?);
         let (access, flags) =
             (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC, libc::MAP_PRIVATE | libc::MAP_ANON);
-        let mapping = registers.at_bare_call().with_arguments([0, 3 * PART, access as u64, flags as u64, u64::MAX, 0]);
+        let mapping = registers.at_bare_call().with_arguments([0, 4 * PART, access as u64, flags as u64, u64::MAX, 0]);
         let start = tracee.run_to_trap(&mapping.returning(libc::SYS_mmap)).ok()?;
         tracee.write(start + 2 * PART, script.as_bytes());
-        for (calls, (address, end)) in
-            calls_for(runtime, start + 2 * PART, start).into_iter().zip([(start, WAIT_FOR_EVER), (start + PART, TRAP)])
+        for (calls, (address, end)) in calls_for(runtime, start + 2 * PART, start, start + 3 * PART)
+            .into_iter()
+            .zip([(start, WAIT_FOR_EVER), (start + PART, TRAP)])
         {
             let calls = Option::<Vec<_>>::from_iter(
                 calls.into_iter().map(|(name, operands)| Some((*functions.get(name)?, operands))),

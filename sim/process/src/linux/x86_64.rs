@@ -151,6 +151,8 @@ pub(super) enum Operand {
     Result(u8),
     /// The address of 128 free bytes.
     Space,
+    /// This address, after the result of the earlier call with this index has been stored in its second word.
+    Holding(u64, u8),
 }
 
 /// `int3`.
@@ -169,6 +171,11 @@ pub(super) fn calling_code(calls: &[(u64, Vec<Operand>)]) -> Vec<u8> {
                 Operand::Number(number) => code.extend([0x48, 0xb8 + register].into_iter().chain(number.to_le_bytes())),
                 Operand::Result(earlier) => code.extend([0x48, 0x8b, 0x44 | register << 3, 0x24, 8 * earlier]),
                 Operand::Space => code.extend([0x48, 0x8d, 0x44 | register << 3, 0x24, 96]),
+                Operand::Holding(address, earlier) => {
+                    code.extend([0x48, 0xb8 + register].into_iter().chain(address.to_le_bytes()));
+                    // mov r11, [rsp + 8 * earlier]; mov [register + 8], r11
+                    code.extend([0x4c, 0x8b, 0x5c, 0x24, 8 * earlier, 0x4c, 0x89, 0x58 | register, 8]);
+                }
             }
         }
         // call rax; mov [rsp + 8 * index], rax
