@@ -194,7 +194,7 @@ impl Toolchain {
             Library::Aiokafka => self.pip(&requirement("[lz4,snappy,zstd]", "=="), scratch, folder),
             Library::FranzGo | Library::Sarama => self.go(version, local, scratch, folder),
             Library::Java => {
-                let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.13.2"]];
+                let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.15.0"]];
                 let maven = Maven::new(&artifacts, scratch)?;
                 self.run(maven.command(folder), scratch)?;
                 maven.verify().map_err(|why| format!("cannot be installed: {why}"))?;

@@ -9,7 +9,7 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use crate::at;
 
 /// Without a version, each release of Maven would choose another.
-const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1";
+const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
 
 /// A download of artifacts, a logger and their dependencies.
 pub struct Maven {
