@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the foreign judges at pinned versions into target/interop: Apache Kafka, ten clients, Spring, and Apicurio Registry.
-# It skips installed parts. It needs Debian's packages, PyPI, npm, Maven Central and Go modules.
+# It skips installed parts. It needs Debian's packages, PyPI, npm, Maven Central, Go modules and conda-forge.
 # Usage: install.sh [PART…], of the functions below: all parts unless some are named.
 # INTEROP_CLIENTS_ONLY=1 leaves out Apicurio and kaskade. Only `registries` and `screens` need them.
 set -euo pipefail
@@ -71,7 +71,10 @@ suite_clients() {
 
 kaskade_interface() {
     [[ -f $to/kaskade/$KASKADE.stamp ]] && return
-    python3 -m venv --clear "$to/kaskade"
+    # This program does not install on Python 3.15.
+    need micromamba "install it, for Python 3.14"
+    rm -rf "$to/kaskade"
+    micromamba create --quiet --yes --prefix "$(cd "$to" && pwd)/kaskade" --channel conda-forge python=3.14 pip >/dev/null
     "$to/kaskade/bin/pip" --quiet --disable-pip-version-check install "kaskade==$KASKADE"
     touch "$to/kaskade/$KASKADE.stamp"
 }
