@@ -42,6 +42,11 @@ TRACE = re.compile(r"\tat |\t\.\.\. |\s*Suppressed|Caused by")
 ALONE = ["kafka-verifiable-producer"]
 
 
+def with_sorted_keys(line):
+    """The order of the keys that a tool prints depends on the JVM."""
+    return json.dumps(json.loads(line[0]), sort_keys=True, separators=(",", ":"))
+
+
 class Tools:
     """One JVM that runs the tools, in a folder for their files."""
 
@@ -77,7 +82,7 @@ class Tools:
         if tool in ALONE:
             done = subprocess.run(java(MAINS[tool], *flags), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                                   timeout=PATIENCE, check=False)
-            said, code = done.stdout, done.returncode
+            said, code = re.sub(r"^\{.*\}$", with_sorted_keys, done.stdout, flags=re.MULTILINE), done.returncode
         else:
             self.process.stdin.write(json.dumps({"main": MAINS[tool], "args": flags, "in": text}) + "\n")
             self.process.stdin.flush()
