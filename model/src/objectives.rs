@@ -217,7 +217,7 @@ impl Objectives {
         match client {
             ClientObs::Send { id, partition, .. } => {
                 self.sends.insert((node, *id), (at, *partition));
-                let awaited = self.awaited_since((node, *id), at);
+                let awaited = self.awaited_since((node, *id), at).min(self.unplaced_since(node).unwrap_or(at));
                 let partition = self.partitions.entry(*partition).or_default();
                 partition.waiting += 1;
                 // A send that is read off a request is reported late.

@@ -48,8 +48,9 @@ hunt_with_a_kill() {
 }
 
 if [[ $3 == kafka ]]; then
-    hunt_with_a_kill kafka offset-lookup --world kafka:4.1.1 --seeds 0..22 --no-shrink "$repository/scenarios/kafka-bugs/empty-segment-hides-timestamps.toml"
-    [[ $(grep -c '"operations"' kafka/hunt.json) -eq 22 ]]
+    # With fewer seeds, a task on a fast machine ends before it first saves its record.
+    hunt_with_a_kill kafka offset-lookup --world kafka:4.1.1 --seeds 0..60 --no-shrink "$repository/scenarios/kafka-bugs/empty-segment-hides-timestamps.toml"
+    [[ $(grep -c '"operations"' kafka/hunt.json) -eq 60 ]]
 else
     cp "$repository"/scenarios/examples/python/billing.* .
     hunt_with_a_kill service '' --scenario billing.toml --budget 60s

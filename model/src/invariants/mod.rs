@@ -106,6 +106,13 @@ impl Invariants {
         self.truth.quorum.member(node).epoch = -1;
     }
 
+    /// The world has taken the disk with its votes from `node`. It need not know them, but a second vote is still a violation.
+    #[doc(hidden)]
+    pub fn on_votes_lost(&mut self, node: NodeId) {
+        let member = self.truth.quorum.member(node);
+        member.votes_lost_until = member.votes.keys().copied().max().unwrap_or(-1);
+    }
+
     /// Notes an event that only the world sees. One that lasts is noted again with the time of its end.
     pub fn note(&mut self, at: Time, event: RunEvent) {
         self.truth.note(at, event);

@@ -231,6 +231,13 @@ impl Objectives {
         due.map_or(sent, |due| due.min(sent))
     }
 
+    /// Since when an application's sends have failed while they waited for metadata. The readers of the next one's partition
+    /// have waited that long too.
+    #[inline]
+    pub(super) fn unplaced_since(&self, node: NodeId) -> Option<Time> {
+        self.applications.all.get(&node)?.unplaced_since
+    }
+
     /// Counts what an application still waits for when it stops.
     pub(super) fn end_application(&mut self, at: Time, node: NodeId) {
         let Some(app) = self.applications.all.get_mut(&node) else { return };

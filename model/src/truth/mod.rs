@@ -249,6 +249,12 @@ impl Truth {
         Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.epoch)
     }
 
+    /// The base offset of the batch that holds an offset in a replica's log.
+    #[doc(hidden)]
+    pub fn base_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i64> {
+        Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.base)
+    }
+
     /// A replica's log start offset, and the highest one that it had before its log was last opened.
     #[doc(hidden)]
     pub fn log_starts(&self, partition: TopicIdPartition, node: NodeId) -> Option<(i64, i64)> {
@@ -261,10 +267,10 @@ impl Truth {
         self.node(node).is_none_or(|known| known.crashes.is_empty() || known.registered && known.epoch == broker_epoch)
     }
 
-    /// The candidate for which a voter has voted in a quorum epoch, if it has.
+    /// The candidate for which a voter has voted in a quorum epoch, unless it has since lost the disk with that vote.
     #[doc(hidden)]
     pub fn vote(&self, voter: NodeId, epoch: i32) -> Option<i32> {
-        self.quorum.get(voter)?.votes.get(&epoch).copied()
+        self.quorum.get(voter).filter(|member| epoch > member.votes_lost_until)?.votes.get(&epoch).copied()
     }
 
     /// The offsets of batches that a leader has appended again, because it had rightly forgotten their producer.

@@ -18,6 +18,8 @@ pub(crate) struct Member {
     pub(crate) epoch: i32,
     /// The candidate this member voted for in each epoch, without pre-votes. Votes survive restarts.
     pub(crate) votes: SortedMap<i32, i32>,
+    /// The last epoch whose vote was on a disk that it has lost, -1 if none.
+    pub(crate) votes_lost_until: i32,
     /// The snapshots that this process took, installed, or found when it started. It reports those it finds before its
     /// log.
     pub(crate) snapshots: Vec<Snapshot>,
@@ -31,6 +33,7 @@ impl Default for Member {
             role: QuorumRole::Unattached,
             epoch: -1,
             votes: SortedMap::new(),
+            votes_lost_until: -1,
             snapshots: Vec::new(),
             owes_snapshot: None,
         }

@@ -209,8 +209,10 @@ fn check_followers(state: &State<'_>, replica: &Partition, is_new: bool) -> Find
                 believed - 1
             );
         }
+        // As in Kafka, an empty log that fetches from the middle of a batch begins anew at that batch.
+        let has_begun_anew = || follower.start == believed && truth.base_at(id, state.node, believed) == Some(start);
         require!(
-            follower.start <= start,
+            follower.start <= start || has_begun_anew(),
             DeletedAsAsked,
             id,
             "believes that broker {broker} has deleted its records below offset {}, but that log starts at {start}",
@@ -284,7 +286,7 @@ fn check_vote(state: &State<'_>) -> Finding {
         return Ok(());
     };
     require!(
-        own.voted == Some(candidate) || state.truth.excuses(Property::QuorumVoteSafety, Case::Disk(state.node)),
+        own.voted == Some(candidate),
         QuorumVoteSafety,
         METADATA_LOG,
         "does not know that it has voted for node {candidate} in epoch {}",

@@ -58,6 +58,20 @@ fn a_wait_for_metadata_is_an_outage() {
 }
 
 #[test]
+fn sends_that_fail_without_metadata_stall_a_consumer() {
+    let text = "name = 's'\nduration = '14s'\ntopic = [{ name = 'a', partitions = 1 }]\n\
+        cluster = { brokers = 1, dedicated_controllers = 1, defaults = 'kafka', fault_atlas = false }\n\
+        fault = [{ at = '2s', shutdown = { broker = 'broker 1' }, restart_after = '8s' }]\n\
+        workload = [\n\
+            { kind = 'producer', topic = 'a', rate = '2/s', settings = { 'max.block.ms' = 500 } },\n\
+            { kind = 'consumer', topic = 'a' },\n\
+        ]\n";
+    let run = first_run("harm-stall", text)["figures"].take();
+    let [outage, stall] = ["write_outage", "consumer_stall"].map(|wait| seconds(&run[wait]));
+    assert!(run["failed"] != 0 && outage >= 7.0 && (stall - outage).abs() <= 1.0, "{run}");
+}
+
+#[test]
 fn each_fenced_producer_counts_once() {
     let run = figures(
         "harm-fenced",

@@ -107,6 +107,9 @@ impl Faults {
     /// Replaces the disk of a stopped broker by an empty or an old one. With `metadata`, the metadata log is on it too.
     pub(crate) fn lose_disk(&self, kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
         let kept = if metadata { "" } else { METADATA };
+        if metadata && loss != DiskLoss::Kept {
+            kernel.observer_mut().checks.invariants.on_votes_lost(node);
+        }
         if metadata && !kernel.observer().hears_brokers() {
             let observer = kernel.observer_mut();
             observer.checks.invariants.on_metadata_lost(node);
