@@ -21,9 +21,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal::files;
-use tribunal::language::internal::Scenario;
+use tribunal::language::Scenario;
 use tribunal::world::KernelWorld;
-use tribunal::world::internal::{Kept, RunOptions, RunRequest, Subject, execute};
+use tribunal::world::run::{Kept, RunOptions, RunRequest, Subject, execute};
 use tribunal_common::Bug;
 
 /// Every scenario of the catalog.

@@ -7,12 +7,12 @@ use tribunal_common::BrokerConfig;
 use tribunal_contract::Span;
 use tribunal_coordinator::Tenant;
 use tribunal_groups::{Context, Groups, NO_TIMINGS, Out};
-use tribunal_language::internal::{Commit, Consumer, Group, Isolation, Plan, Producer, Scenario, Workload};
+use tribunal_language::{Commit, Consumer, Group, Isolation, Plan, Producer, Scenario, Workload};
 use tribunal_protocol::messages::group_metadata_value::MemberMetadata;
 use tribunal_protocol::messages::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
 use tribunal_protocol::{GroupRecord, Str};
 use tribunal_records::{BatchBuilder, BatchOptions, Batches};
-use tribunal_world::internal::World;
+use tribunal_world::run::World;
 
 use super::runs::{STANDARD, memory_mebibytes, parse, run};
 use super::{BenchError, Figure, Goal};

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use tribunal_language::internal::Plan;
-use tribunal_world::internal::World;
+use tribunal_language::Plan;
+use tribunal_world::run::World;
 
 use super::BenchError;
 use super::runs::{OUT, parse, run};

@@ -26,15 +26,12 @@
 //! because each candidate runs from the start.
 
 mod check;
-mod compat;
 mod figure;
 mod first_commands;
 mod groups;
 mod guards;
 mod history;
 mod instructions;
-#[doc(hidden)]
-pub mod internal;
 #[cfg(target_os = "linux")]
 mod io;
 mod kernel;
@@ -54,16 +51,16 @@ use std::num::NonZeroUsize;
 
 use tribunal_common::Bug;
 use tribunal_reports::ReportError;
+use tribunal_world::run::World;
 
-#[doc(hidden)]
-pub use compat::compare_worlds;
-pub use compat::{measure, zoo};
+pub use check::find_with_checker;
 pub use figure::{Figure, Goal};
 #[doc(hidden)]
 pub use first_commands::measure as measure_first_commands;
 #[doc(hidden)]
 pub use long::measure as measure_long_runs;
-pub use zoo::{Find, Zoo, ZooFigure};
+pub use worlds::compare_worlds;
+pub use zoo::{Find, Zoo, ZooFigure, zoo};
 
 /// The available measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +107,42 @@ pub struct BenchOptions<'b> {
     pub references: bool,
     /// The bugs that the checker looks for, without any other measurement. Empty: all bugs, and all other measurements.
     pub bugs: &'b [Bug],
+}
+
+/// Measures, and calls `tell` with each figure when it is ready.
+///
+/// # Errors
+/// If a reference cannot be built or run, or if a measured run does not hold: the speed of a wrong run is no figure.
+pub fn measure(
+    bench: Bench,
+    options: BenchOptions<'_>,
+    world: &dyn World,
+    tell: &mut dyn FnMut(&Figure),
+) -> Result<(), BenchError> {
+    let rounds = options.rounds.get();
+    match bench {
+        Bench::Check => check::measure(rounds, options.bugs, tell),
+        Bench::Dock => serve::ours(serve::DOCK_DRIVER, rounds, tell),
+        Bench::Groups => groups::measure(rounds, world, tell),
+        Bench::Guards => guards::measure(tell),
+        Bench::History => history::measure(rounds, tell),
+        #[cfg(target_os = "linux")]
+        Bench::Io => io::measure(rounds, tell),
+        #[cfg(not(target_os = "linux"))]
+        Bench::Io => Err(BenchError::Failed("`bench io` needs Linux, for its sendfile".to_owned())),
+        Bench::Kernel => kernel::measure(rounds, options.references, tell),
+        Bench::Patterns => patterns::measure(rounds, tell),
+        Bench::Scale => scale::measure(rounds, world, tell),
+        Bench::Scenario => runs::standard(rounds, world, tell),
+        Bench::Idle => {
+            kernel::idle(rounds, tell);
+            runs::idle(rounds, world, tell)
+        }
+        Bench::Serve => serve::side_by_side(&[], tell),
+        Bench::Failover => serve::side_by_side(&["failover".to_owned()], tell),
+        Bench::Start => serve::ours(serve::START_DRIVER, rounds, tell),
+        Bench::Registry => registry::measure(rounds, options.references, tell),
+    }
 }
 
 /// Why a measurement failed.

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario, Source};
 use tribunal_reports::RunFolder;
 use tribunal_sim::trace::{Trace, TraceKind};
-use tribunal_world::internal::{How, Trial, World, judge};
+use tribunal_world::run::{How, Trial, World, judge};
 
 use super::{BenchError, Figure, Goal, instructions};
 
@@ -138,7 +138,7 @@ pub(super) fn memory_mebibytes(name: &str) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tribunal_language::internal::Workload;
+    use tribunal_language::Workload;
 
     #[test]
     fn the_standard_scenario_is_what_the_figures_say() {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::charts::{self, Axis, Draw, Layer, Panel, Scene};
-use tribunal_world::internal::World;
+use tribunal_world::run::World;
 
 use super::runs::{OUT, STANDARD, parse, peak_mebibytes, run};
 use super::{BenchError, Figure, Goal};

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use tribunal_language::internal::Plan;
-use tribunal_world::internal::World;
+use tribunal_language::Plan;
+use tribunal_world::run::World;
 
 use crate::runs::{STANDARD, parse, run};
 use crate::{BenchError, Figure};

@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use tribunal_common::Bug;
 use tribunal_contract::StableSort;
-use tribunal_hunt::internal::{hunt, shrink};
-use tribunal_hunt::shrink::{MAX_RUNS, Size};
-use tribunal_hunt::{HuntOptions, HuntReporter};
+use tribunal_hunt::shrink::{MAX_RUNS, Size, shrink};
+use tribunal_hunt::{HuntOptions, HuntReporter, hunt};
 use tribunal_language::Seeds;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
-use tribunal_world::internal::{RunError, World};
+use tribunal_world::run::{RunError, World};
 
 use super::BenchError;
 

@@ -76,7 +76,6 @@ pub mod plan {
 
 #[doc(hidden)]
 pub use allocator::ExitOnFailure;
-pub use commands as cli;
 pub use tribunal_bench as bench;
 pub use tribunal_hunt::{self as hunt, shrink, sweep};
 pub use tribunal_language::{self as language, files};

@@ -11,5 +11,5 @@ use tribunal::ExitOnFailure;
 static ALLOCATOR: ExitOnFailure<heap::Heap> = ExitOnFailure(heap::Heap);
 
 fn main() -> ExitCode {
-    tribunal::commands::main(Some(&tribunal::world::KernelWorld))
+    tribunal::commands::main(tribunal::commands::Worlds::default())
 }

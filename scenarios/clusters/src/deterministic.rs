@@ -25,10 +25,10 @@ use tribunal_hosts::{
     Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Stacks, Supervisor, address_of, differences,
     local_address_of,
 };
-use tribunal_language::internal::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
+use tribunal_language::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Following, Processes, Resumable, Settings};
-use tribunal_reports::{Answer, ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::cluster::ServedCluster;
 use tribunal_service::ending::Ending;
 use tribunal_service::fixture::Fixture;
@@ -42,7 +42,7 @@ use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
+use tribunal_world::run::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
 
 pub use self::images::ImageFolder;
 pub use self::options::{Options, Replayed, Shown};
@@ -108,7 +108,6 @@ struct Ran {
     /// The broker settings of a container, for which it is void.
     wanted_settings: Vec<String>,
     trial: Trial,
-    answer: Answer,
     observed: Option<Observed>,
     /// Whether a thread has polled, printed or computed without end, which takes seconds of real time in each run.
     has_looped: bool,
@@ -243,7 +242,7 @@ impl DeterministicWorld {
     /// Runs a hunt's trial, with all output on standard output.
     pub fn trial(&self, plan: &Plan, bugs: &[Bug]) -> Observed {
         let how = How { bugs, ..How::default() };
-        let mut ran = match self.once(plan, &how, false, Echo::OneStream) {
+        let mut ran = match self.once(plan, &how, Echo::OneStream) {
             Ok(ran) => ran,
             Err(why) => return Observed::unusable(why),
         };
@@ -260,7 +259,7 @@ impl DeterministicWorld {
     }
 
     /// Runs a plan at its date. If its program fails without faults, a note says whether the default date is the cause.
-    fn once(&self, plan: &Plan, how: &How<'_>, wants_answer: bool, echo: Echo) -> Result<Ran, String> {
+    fn once(&self, plan: &Plan, how: &How<'_>, echo: Echo) -> Result<Ran, String> {
         let at = |date| {
             let mut plan = plan.clone();
             plan.live.serve.date = date;
@@ -274,7 +273,7 @@ impl DeterministicWorld {
             let follows = self.explains(how) || echo == Echo::OneStream;
             let following = if follows { record_path::following(plan) } else { Default::default() };
             let inspection = Inspection { wants_stall: self.explains(how), following, ..Inspection::default() };
-            let ran = self.run_as_it_is(&dated, (how, wants_answer), echo, &inspection, unfit.as_deref())?;
+            let ran = self.run_as_it_is(&dated, how, echo, &inspection, unfit.as_deref())?;
             if !ran.is_void {
                 break (ran, inspection.inspector);
             }
@@ -326,7 +325,7 @@ impl DeterministicWorld {
     fn run_as_it_is(
         &self,
         plan: &Plan,
-        (how, wants_answer): (&How<'_>, bool),
+        how: &How<'_>,
         echo: Echo,
         inspection: &Inspection,
         unfit_images: Option<&[u64]>,
@@ -362,13 +361,7 @@ impl DeterministicWorld {
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
-            self.simulate(
-                LiveScenario::of_plan(plan, self.capabilities())?,
-                settings,
-                (how, wants_answer),
-                echo,
-                inspection,
-            )
+            self.simulate(LiveScenario::of_plan(plan, self.capabilities())?, settings, how, echo, inspection)
         });
         let torn_down = block_on(fixture.tear_down());
         ran.and_then(|ran| torn_down.map(|()| ran))
@@ -415,7 +408,7 @@ impl DeterministicWorld {
         &self,
         scenario: LiveScenario,
         settings: Settings,
-        (how, wants_answer): (&How<'_>, bool),
+        how: &How<'_>,
         echo: Echo,
         inspection: &Inspection,
     ) -> Result<Ran, String> {
@@ -437,7 +430,7 @@ impl DeterministicWorld {
                 let access = has_program(&plan).then(|| Access::simulated(&scenario));
                 let cluster = Cluster::in_run_loop(Some(run_loop.clone()), brokers, &plan, how.bugs, access)?;
                 let program = conductor(cluster.clone()).map(Conductor::beside_processes);
-                Box::pin(cluster.answer_on_hosts(program, (how, wants_answer)))
+                Box::pin(cluster.run_on_hosts(program, how))
             }
             None => {
                 let cluster = Simulation::new(run_loop.clone(), scenario.clone())?;
@@ -445,8 +438,7 @@ impl DeterministicWorld {
                     cluster.handle.get_or_init(|| conductor.context.handle.clone());
                     Rc::new(conductor) as Rc<dyn external::Program>
                 });
-                let phases =
-                    external::run_phases(external::Attached::OnKernel(cluster), program, &plan, how, wants_answer);
+                let phases = external::run_phases(external::Attached::OnKernel(cluster), program, &plan, how);
                 Box::pin(async { phases.await.map_err(|error| error.to_string()) })
             }
         };
@@ -456,15 +448,16 @@ impl DeterministicWorld {
         if self.keep_starts(&plan, programs) || !wanted_settings.is_empty() || unfit_image.is_some() {
             return Ok(Ran { is_void: true, unfit_image, wanted_settings, ..Ran::default() });
         }
-        let (mut trial, mut answer) = ended?;
+        let mut trial = ended?;
         checkpoints::keep(programs, how, &trial);
         if self.brokers.is_none() {
             crate::processes::set_library_signatures(&plan, &mut trial);
         }
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
         explanation::print_log(&lines, &self.options.shown, how).map_err(|error| error.to_string())?;
-        answer.versions = known_bugs::versions(&plan, programs);
-        answer
+        trial.answer.versions = known_bugs::versions(&plan, programs);
+        trial
+            .answer
             .versions
             .extend(self.brokers().and_then(Brokers::java_version).map(|version| (BROKERS_JAVA.to_owned(), version)));
         outcome.error.map_or(Ok(()), Err)?;
@@ -480,7 +473,7 @@ impl DeterministicWorld {
             && trial.struck.iter().all(|struck| supervisor.zero.get() + struck.at > at)
         {
             let failure = Vec::from_iter(trial.violations.drain(..).map(|one| one.detail)).join("; ");
-            answer.findings.clear();
+            trial.answer.findings.clear();
             trial.limit =
                 Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
         }
@@ -526,7 +519,6 @@ impl DeterministicWorld {
             wanted_settings: Vec::new(),
             unfit_image,
             trial,
-            answer,
             observed,
             has_looped: processes.has_looped(),
             repeats: !processes.has_used_outside(),
@@ -557,48 +549,36 @@ impl DeterministicWorld {
         LAST.set(Some((asked, trial.trace_hash, record)));
     }
 
-    /// Like [`World::run`], but even a run without a folder shows what the options ask for.
-    pub fn run_shown(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+    /// Runs a plan, or takes the run that a hunt has kept. It shows what the options ask for.
+    fn run_shown(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         // Only a hunt asks for coverage. It would run a failure twice more: for its folder, and to begin shrinking.
         if how.coverage && self.starts_brokers() {
-            let run =
-                |own: &RunFolder| Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere)?.trial);
+            let run = |own: &RunFolder| Ok(self.once(plan, &How { folder: Some(own), ..*how }, Echo::Nowhere)?.trial);
             let recorded = self.shared.found.record((plan, how), run, |first| {
                 *lock(&self.shared.signatures).entry(first.signature.clone()).and_modify(|runs| *runs += 1).or_default()
                     < HuntScope::KEPT_FAILURES
             });
             return recorded.map_err(error_of(plan));
         }
-        match how.explain.then(|| self.shared.found.get(plan, how)).flatten() {
-            Some(kept) => kept.map_err(error_of(plan)),
-            None => self.answered(plan, how, false).map(|(trial, _)| trial),
-        }
-    }
-
-    /// The same for [`World::answer`].
-    pub fn answer_shown(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        match how.folder.and_then(|folder| Some((self.shared.found.get(plan, how)?, folder))) {
-            Some((kept, folder)) => {
-                let trial = kept.map_err(error_of(plan))?;
+        let writes_answer = how.answer && how.folder.is_some();
+        if (how.explain || writes_answer)
+            && let Some(kept) = self.shared.found.get(plan, how)
+        {
+            let trial = kept.map_err(error_of(plan))?;
+            if let Some(folder) = how.folder {
                 differences::mark_as_original(folder)?;
-                Ok((trial, folder.read_answer()?))
             }
-            None => self.answered(plan, how, true),
+            return Ok(trial);
         }
+        let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
+        let trial = self.once(plan, how, echo).map_err(error_of(plan))?.trial;
+        let is_own = matches!(&trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
+        self.shared.has_only_program_failed.store(is_own, Ordering::Relaxed);
+        Ok(trial)
     }
 
     fn checked(&self, plan: &Plan, trial: Trial) -> Trial {
         if self.options.requires_saved_faults { checked(plan, trial) } else { trial }
-    }
-
-    fn answered(&self, plan: &Plan, how: &How<'_>, wants_answer: bool) -> Result<(Trial, Answer), ReportError> {
-        let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
-        let ran = self.once(plan, how, wants_answer, echo);
-        let ran = ran.map_err(error_of(plan))?;
-        let is_own =
-            matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
-        self.shared.has_only_program_failed.store(is_own, Ordering::Relaxed);
-        Ok((ran.trial, ran.answer))
     }
 }
 
@@ -653,15 +633,8 @@ fn has_program(plan: &Plan) -> bool {
 
 impl World for DeterministicWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.for_run(how).run_shown(plan, how).map(|trial| self.checked(plan, trial))
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        self.for_run(how).answer_shown(plan, how).map(|(trial, answer)| (self.checked(plan, trial), answer))
-    }
-
-    fn probe(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.for_probes().run(plan, how)
+        let world = if how.is_probe { self.for_probes() } else { self.for_run(how) };
+        Ok(self.checked(plan, world.run_shown(plan, how)?))
     }
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {

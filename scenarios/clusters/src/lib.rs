@@ -14,7 +14,6 @@
 //! | the releases of Kafka and of libraries | `releases.rs` |
 #![doc(hidden)]
 
-mod compat;
 mod connections;
 pub mod deterministic;
 pub mod drivers;

@@ -6,7 +6,7 @@ use tribunal_contract::SortedSet;
 use tribunal_hosts::cache;
 use tribunal_hosts::cache::Maven;
 use tribunal_hosts::excerpt::quoted;
-use tribunal_language::internal::Library;
+use tribunal_language::Library;
 
 use crate::drivers::install::package;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Acks, Aspect, Scenario, Topic};
+use tribunal_language::{Acks, Aspect, Scenario, Topic};
 use tribunal_reports::Outage;
 use tribunal_reports::words::count;
 

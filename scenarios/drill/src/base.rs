@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use toml_edit::Array;
-use tribunal_language::internal::{Aspect, Cluster, Diagnostics, Scenario, Source, Topic, Workload};
+use tribunal_language::{Aspect, Cluster, Diagnostics, Scenario, Source, Topic, Workload};
 use tribunal_reports::words::list;
+use tribunal_world::remedy::Place;
 
 use crate::chosen::Chosen;
-use crate::draft::{Draft, Place, table};
+use crate::draft::{Draft, table};
 use crate::placement::Internal;
 use crate::risks::distinct;
 use crate::{key_use, load, reduce};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use tribunal_language::internal::Topic;
+use tribunal_language::Topic;
 use tribunal_reports::words::{count, list};
-use tribunal_world::internal::Remedy;
+use tribunal_world::remedy::Remedy;
 
 use crate::base::Base;
 use crate::changes::{Edit, Goal};

@@ -7,12 +7,11 @@
 use std::collections::BTreeSet;
 
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Aspect, Cluster, Commit, Scenario, Topic};
-use tribunal_world::internal::Remedy;
+use tribunal_language::{Aspect, Cluster, Commit, Scenario, Topic};
+use tribunal_world::remedy::{Place, Remedy};
 
 use crate::base::Base;
 use crate::causes::Cause;
-use crate::draft::Place;
 use crate::load::groups;
 use crate::placement::{Internal, Weakness, weak_partitions};
 use crate::settings::{BROKER_SESSION, OFFSETS_REPLICAS, Stated};

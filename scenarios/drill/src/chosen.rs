@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_language::internal::{Aspect, Scenario, Topic};
+use tribunal_language::{Aspect, Scenario, Topic};
 use tribunal_reports::words::count;
 
 use crate::base::Origin;

@@ -1,8 +1,8 @@
 //! A scenario file that is being edited.
 
 use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
-use tribunal_language::internal::{Diagnostics, Scenario, Source};
-use tribunal_world::internal;
+use tribunal_language::{Diagnostics, Scenario, Source};
+use tribunal_world::remedy::Place;
 
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
 #[derive(Clone, Debug, Default)]
@@ -99,24 +99,4 @@ pub(crate) fn set(table: &mut InlineTable, keys: InlineTable) {
 
 pub(crate) fn seconds(seconds: u64) -> String {
     format!("{seconds}s")
-}
-
-/// A table of the scenario. Topics and workloads have their index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    Cluster,
-    Topic(usize),
-    Workload(usize),
-}
-
-impl Place {
-    /// `None` for a table within `[cluster]`.
-    pub(crate) fn of(place: internal::Place) -> Option<Place> {
-        match place {
-            internal::Place::Cluster => Some(Place::Cluster),
-            internal::Place::Topic(at) => Some(Place::Topic(at)),
-            internal::Place::Workload(at) => Some(Place::Workload(at)),
-            internal::Place::BrokerSettings | internal::Place::Deployment => None,
-        }
-    }
 }

@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use tribunal_contract::StableSort;
-use tribunal_hunt::internal::reduce_fully;
-use tribunal_world::internal::{RunError, unless_interrupted};
+use tribunal_hunt::shrink::reduce_fully;
+use tribunal_world::run::{RunError, unless_interrupted};
 
 use crate::changes::{Edit, Set};
 use crate::failures::{self, Failure, Kind, Target};

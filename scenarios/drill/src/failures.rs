@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Commit, Scenario};
+use tribunal_language::{Commit, Scenario};
 
 use crate::aims::{self, Aim, Partition};
 use crate::base::Base;
@@ -27,7 +27,7 @@ pub enum Kind {
     TransactionCoordinatorCrash,
     BrokerRollingRestart,
     ConsumerRollingRestart,
-    // The other kinds keep their released numbers.
+    // The numbers are in the names of stored rows, so they do not follow this order.
     ConsumerCrash = 17,
     DiskFull = 10,
     DiskStall,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use tribunal_language::Seeds;
 use tribunal_reports::page::DrillPage;
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::{GRACE, RunError, unless_interrupted, with_grace};
+use tribunal_world::run::{GRACE, RunError, unless_interrupted, with_grace};
 
 use crate::changes::Set;
 use crate::measure::{record, save};

@@ -52,8 +52,8 @@ mod zones;
 
 use std::path::Path;
 
-use tribunal_language::internal::{Diagnostics, Scenario, Seeds, Source};
-use tribunal_world::internal::{RunError, World, is_interrupted, unless_interrupted};
+use tribunal_language::{Diagnostics, Scenario, Seeds, Source};
+use tribunal_world::run::{RunError, World, is_interrupted, unless_interrupted};
 
 use self::base::Base;
 pub use self::base::Origin;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::{Span, StableSort};
-use tribunal_language::internal::{Acks, Commit, From, Group, Producer, RecordKeys, SCHEMAS, Scenario, Workload};
+use tribunal_language::{Acks, Commit, From, Group, Producer, RecordKeys, SCHEMAS, Scenario, Workload};
 use tribunal_reports::thousands;
 use tribunal_reports::words::list;
 

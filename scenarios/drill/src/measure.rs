@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal_language::internal::{Plan, Scenario};
+use tribunal_language::{Plan, Scenario};
 use tribunal_reports::{KeyFigures, RunFolder, TopicFigures};
-use tribunal_world::internal::{
-    How, Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, World, answer_caught, execute,
+use tribunal_world::run::{
+    How, Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, World, execute, run_caught,
 };
 
 /// A run with its figures.
@@ -27,7 +27,8 @@ pub fn measure(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Pat
         return record(scenario, seed, world, out);
     }
     let plan = Plan::generate(scenario, seed);
-    let (trial, answer) = answer_caught(world, &plan, &How::default())?;
+    let mut trial = run_caught(world, &plan, &How { answer: true, ..How::default() })?;
+    let answer = std::mem::take(&mut trial.answer);
     Ok(Measured {
         run: RunOutcome::of(&plan, trial, &[]),
         figures: answer.figures.unwrap_or_default(),

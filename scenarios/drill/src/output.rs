@@ -292,7 +292,7 @@ impl Report<'_> {
         let (base, mut runs) = (&self.runner.drill.base, self.rows.tried().map(|row| &row.worst().measured.run.notes));
         let mut shared = runs.next().cloned().unwrap_or_default();
         runs.for_each(|notes| shared.retain(|note| notes.contains(note)));
-        shared.extend(tribunal_world::internal::longer_stalls_of_java(&base.scenario.workloads));
+        shared.extend(tribunal_world::longer_stalls_of_java(&base.scenario.workloads));
         let sound = match &self.sound_steps()[..] {
             [] => "note: your settings are those of the sound cluster, so it has the same figures".to_owned(),
             steps => format!("note: the sound cluster is yours with {}", steps.join("; ")),
@@ -395,7 +395,7 @@ impl Report<'_> {
         });
         let [risks, by_design] =
             [&self.risks, &self.by_design].map(|all| Vec::from_iter(all.iter().map(|risk| self.risk_json(risk))));
-        // Scripts read the released word.
+        // The manual gives this word for the JSON.
         let verdict = if self.outcome() == Outcome::Inconclusive { "NO RESULT" } else { self.verdict() };
         let whole = json!({
             "type": "drill", "name": drill.name(), "exit": code(self.outcome()), "verdict": verdict,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use toml_edit::Array;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Assignment, Cluster, Topic};
+use tribunal_language::{Assignment, Cluster, Topic};
 
 use crate::draft::Draft;
 use crate::settings::{MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};

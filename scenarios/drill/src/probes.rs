@@ -3,7 +3,7 @@
 //! The name of a group or a transactional id decides which partition stores its state. The user's own names may miss the weak one.
 
 use toml_edit::{Array, InlineTable};
-use tribunal_language::internal::{Cluster, Commit, Scenario};
+use tribunal_language::{Cluster, Commit, Scenario};
 
 use crate::draft::{Draft, seconds, set, table};
 use crate::load::{self, KEYS};

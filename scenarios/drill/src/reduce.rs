@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_language::internal::{Topic, Workload};
+use tribunal_language::{Topic, Workload};
 use tribunal_reports::words::{count, list};
 
 use crate::base::{Base, Origin};

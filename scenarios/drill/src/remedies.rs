@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_world::internal::{Remedy, RunError};
+use tribunal_world::remedy::Remedy;
+use tribunal_world::run::RunError;
 
 use crate::causes;
 use crate::changes::{Change, Edit, Set};

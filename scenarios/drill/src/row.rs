@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tribunal_contract::StableSort;
 use tribunal_reports::words::count;
-use tribunal_world::internal::{RunError, is_interrupted, unless_interrupted};
+use tribunal_world::run::{RunError, is_interrupted, unless_interrupted};
 
 use crate::aims::Partition;
 use crate::causes::Cause;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tribunal_language::internal::{Scenario, Seeds};
-use tribunal_world::internal::{RunError, World};
+use tribunal_language::{Scenario, Seeds};
+use tribunal_world::run::{RunError, World};
 
 use crate::changes::Set;
 use crate::draft::Draft;

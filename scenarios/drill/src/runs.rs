@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal_language::internal::{Scenario, Workload};
+use tribunal_language::{Scenario, Workload};
 use tribunal_reports::KeyFigures;
 use tribunal_world::run::Fate;
 

@@ -2,7 +2,7 @@
 
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Features, Scenario, Seeds};
+use tribunal_language::{Features, Scenario, Seeds};
 use tribunal_reports::Outage;
 
 use crate::aims::Partition;

@@ -6,12 +6,12 @@ use std::path::Path;
 use toml_edit::{InlineTable, Value};
 use tribunal_common::settings;
 use tribunal_common::settings::properties;
-use tribunal_language::internal::{Commit, Scenario, Workload};
 use tribunal_language::settings::{Scope, Settings};
-use tribunal_language::{files, parse_size, parse_span};
+use tribunal_language::{Commit, Scenario, Workload, files, parse_size, parse_span};
+use tribunal_world::remedy::Place;
 
 use crate::base::Base;
-use crate::draft::{Draft, Place, inner};
+use crate::draft::{Draft, inner};
 
 pub(crate) const MIN_INSYNC: &str = "min.insync.replicas";
 pub(crate) const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";

@@ -3,7 +3,7 @@
 //! An outage that lasts until its failure ends may still be a wait, as when a client tries several silent brokers in turn. So it
 //! is a stop only if it also lasts until the end of a longer failure, or if the cluster lacks what a failover needs.
 
-use tribunal_language::internal::Scenario;
+use tribunal_language::Scenario;
 use tribunal_reports::Outage;
 
 use crate::failures::{Failure, Kind, Target};

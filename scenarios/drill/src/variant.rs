@@ -5,13 +5,13 @@ mod replicas;
 use std::collections::BTreeSet;
 
 use toml_edit::{Array, Value};
-use tribunal_language::internal::{Aspect, Scenario};
 use tribunal_language::settings::Settings;
-use tribunal_world::internal::{Remedy, Setup, Shorten};
+use tribunal_language::{Aspect, Scenario};
+use tribunal_world::remedy::{Place, Remedy, Setup, Shorten};
 
 use crate::base::Base;
 use crate::changes::{Change, Edit};
-use crate::draft::{Draft, Place};
+use crate::draft::Draft;
 use crate::placement::{Internal, fewest_replicas};
 use crate::settings::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION, flush_every_write};
 
@@ -183,8 +183,7 @@ impl Editor<'_> {
     fn tune(&mut self, remedy: Remedy) -> Option<()> {
         let Scenario { cluster, topics, workloads, .. } = &self.draft.parse("").ok()?;
         for change in (Setup { cluster, topics, workloads, concerns: &|_| true }).changes(remedy, Shorten::ToUsual) {
-            let places: Vec<_> = change.places.into_iter().map(Place::of).collect::<Option<_>>()?;
-            let whose = self.set_in(places.into_iter(), change.key, change.value.parse().ok()?);
+            let whose = self.set_in(change.places.into_iter(), change.key, change.value.parse().ok()?);
             self.steps.push(match remedy {
                 Remedy::BrokerSession if !self.base.has_zookeeper() => format!("{} on the controllers", change.text),
                 _ => format!("{} {whose}", change.text.replace(BROKER_SESSION, ZOOKEEPER_SESSION)),

@@ -3,8 +3,8 @@
 //!
 //! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
 
-use tribunal_language::internal::{Cluster, Commit};
-use tribunal_world::internal::RunError;
+use tribunal_language::{Cluster, Commit};
+use tribunal_world::run::RunError;
 
 use crate::failures::{Failure, Kind, Target};
 use crate::harm::Harm;

@@ -2,7 +2,7 @@
 
 use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::NodeId;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_protocol::{Str, Uuid};
 use tribunal_world::external::{Attachment, News};
 

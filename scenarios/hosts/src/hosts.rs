@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::task::Waker;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
-use tribunal_language::internal::ProcessFault;
+use tribunal_language::ProcessFault;
 use tribunal_process::{Host, Resumable, Socket, Tree};
 use tribunal_sim::streams::{NodeAddress, StreamEnd, Streams, TcpTimeouts};
 use tribunal_sim::{Fault, Seed};

@@ -1,7 +1,6 @@
 //! What the official image of a database sets, and an installed server does not: its locale, its time zone and its defaults.
 
-use tribunal_language::internal::ImageKind;
-use tribunal_language::live::App;
+use tribunal_language::{App, ImageKind};
 use tribunal_security::TestCa;
 
 use crate::{at, cache};

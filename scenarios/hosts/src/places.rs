@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::{SortedMap, Span};
-use tribunal_language::internal::PlaceCall;
+use tribunal_language::PlaceCall;
 use tribunal_process::{Effect, PauseAt, Socket};
 
 use crate::programs::{SimulatedProcess, programs};

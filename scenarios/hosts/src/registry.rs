@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tribunal_language::internal::{Live, Plan};
-use tribunal_language::live::Server;
+use tribunal_language::{Live, Plan, Server};
 use tribunal_world::external::LoadedSchema;
 
 use crate::at;

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use regex_lite::{Captures, Regex};
 use toml_edit::visit_mut::{VisitMut, visit_table_like_kv_mut, visit_value_mut};
 use toml_edit::{Array, DocumentMut, Item, KeyMut, Value};
-use tribunal_language::internal::Live;
+use tribunal_language::Live;
 use tribunal_reports::secrets as known;
 use tribunal_reports::secrets::HIDDEN;
 use tribunal_server::settings::may_be_secret;

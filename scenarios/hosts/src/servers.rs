@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tribunal_contract::SortedMap;
-use tribunal_language::live::{App, Server};
+use tribunal_language::{App, Server};
 use tribunal_process::TEMPORARY;
 
 use crate::{Accounts, image_defaults};

@@ -6,7 +6,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, StableSort, Time};
-use tribunal_language::internal::{Plan, ProcessFault, Target};
+use tribunal_language::{Plan, ProcessFault, Target};
 use tribunal_process::{EMBEDDED_KAFKA, Event, Resumable, Socket, Tree};
 use tribunal_protocol::ApiKey;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
@@ -365,7 +365,7 @@ impl ProcessControl for Supervisor {
         if self.programs.inspector.result.get().is_some() {
             return Some("the run has been inspected".to_owned());
         }
-        if let Some(why) = tribunal_world::internal::cancellation() {
+        if let Some(why) = tribunal_world::run::cancellation() {
             self.ending.borrow_mut().limit.get_or_insert_with(|| why.to_owned());
         }
         let ending = self.ending.borrow();

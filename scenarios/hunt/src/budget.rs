@@ -1,6 +1,6 @@
 //! Divides a hunt's time among its generators. Time is counted in events, which are the same on every machine.
 
-use tribunal_world::internal::HuntScope;
+use tribunal_world::run::HuntScope;
 
 use crate::space::focus::Focus;
 use crate::space::themes::Theme;

@@ -5,8 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use tribunal_language::files;
-use tribunal_language::internal::{Plan, Scenario, Workload};
+use tribunal_language::{Plan, Scenario, Workload, files};
 use tribunal_sim::stable_hash;
 
 use crate::shrink::Size;

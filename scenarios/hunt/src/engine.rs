@@ -4,7 +4,9 @@
 //! results are taken in order. So the number of jobs decides how far a budget reaches, and changes no result.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc;
+use std::sync::mpsc::Sender;
+
+use tribunal_world::run::in_parallel;
 
 /// What the engine needs of a subject.
 pub trait Search: Sync {
@@ -64,26 +66,20 @@ fn run_round<S: Search>(
     jobs: usize,
     reporter: &mut S::Reporter,
 ) -> Vec<Option<S::Ran>> {
-    let (next, valid) = (&AtomicUsize::new(0), &AtomicUsize::new(drafts.len()));
-    let mut results = Vec::from_iter(drafts.iter().map(|_| None));
-    std::thread::scope(|scope| {
-        let (sender, received) = mpsc::channel();
-        for sender in std::iter::repeat_n(sender, jobs.clamp(1, drafts.len())) {
-            scope.spawn(move || {
-                while let index = next.fetch_add(1, Ordering::Relaxed)
-                    && let is_void = (|| index >= valid.load(Ordering::Relaxed))
-                    && !is_void()
-                    && !search.is_over()
-                {
-                    let ran = search.run(&drafts[index], &is_void);
-                    if ran.as_ref().is_some_and(|ran| search.ends_round(ran)) {
-                        valid.fetch_min(index + 1, Ordering::Relaxed);
-                    }
-                    _ = sender.send((index, ran));
-                }
-            });
+    // The number of leading trials whose results count.
+    let valid = AtomicUsize::new(drafts.len());
+    let is_void = |index: usize| index >= valid.load(Ordering::Relaxed);
+    let due = (0..drafts.len()).take_while(|index| !is_void(*index) && !search.is_over());
+    let work = |index: usize, ended: &Sender<_>| {
+        let ran = search.run(&drafts[index], &|| is_void(index));
+        if ran.as_ref().is_some_and(|ran| search.ends_round(ran)) {
+            valid.fetch_min(index + 1, Ordering::Relaxed);
         }
-        for (earlier, (index, ran)) in received.into_iter().enumerate() {
+        _ = ended.send((index, ran));
+    };
+    let mut results = Vec::from_iter(drafts.iter().map(|_| None));
+    in_parallel(jobs, due, work, |ended| {
+        for (earlier, (index, ran)) in ended.into_iter().enumerate() {
             results[index] = ran;
             search.ended(earlier + 1, drafts.len(), reporter);
         }

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{Plan, Scenario};
+use tribunal_language::{Plan, Scenario};
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{FailureRecord, FirstFailure};
-use tribunal_world::internal::{
-    EndsAt, How, RunError, RunOptions, RunOutcome, RunRequest, ScenarioOutcome, Signature, Subject, Summary, Violation,
-    World, execute, judge, run_caught,
+use tribunal_world::run::{
+    EndsAt, How, Reporter, RunError, RunOptions, RunOutcome, RunRequest, ScenarioOutcome, Signature, Subject, Summary,
+    Violation, World, execute, judge, run_caught,
 };
-use tribunal_world::run::Reporter;
 
 /// A run of a hunt that failed.
 #[derive(Clone, Debug)]

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_language::internal::{Scenario, Seeds};
+use tribunal_language::{Scenario, Seeds};
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_reports::program_hunt::Outcome;
 use tribunal_reports::{HuntExcuses, RunFolder};
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{
+use tribunal_world::run::{
     EndsAt, GRACE, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
     unless_interrupted, with_grace,
 };
@@ -69,12 +69,10 @@ pub fn hunt(
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
     // This thread only saves what the jobs have found, which an interruption must not lose.
-    with_grace(Duration::MAX, || hunt_with(true, files, options, world, stop, reporter))
+    with_grace(Duration::MAX, || hunt_in_rounds(files, options, world, stop, reporter))
 }
 
-/// The same. Without newer keys, the released form of each plan repeats its run.
-pub(crate) fn hunt_with(
-    has_newer_keys: bool,
+fn hunt_in_rounds(
     files: &[Arc<Scenario>],
     options: &HuntOptions,
     world: &dyn World,
@@ -87,11 +85,11 @@ pub(crate) fn hunt_with(
         let scope = cancellable(&|| stop.load(Ordering::Relaxed), || world.hunt_scope());
         let mut scope = scope.transpose().map_err(RunError::new)?.flatten();
         hunter.started = Instant::now();
-        let library = scope.as_mut().and_then(|scope| scope.library.as_mut()).filter(|_| has_newer_keys);
+        let library = scope.as_mut().and_then(|scope| scope.library.as_mut());
         hunter.singles = library.map(|own| std::mem::take(&mut own.single_faults)).unwrap_or_default();
         hunter.pool = Pool::new(scope);
     }
-    (hunter.pool.has_newer_keys, hunter.pool.can_branch) = (has_newer_keys, has_newer_keys && world.can_branch());
+    hunter.pool.can_branch = world.can_branch();
     search(&mut hunter, options.jobs.get(), reporter)?;
     let go_on_at = hunter.seeds_left().next();
     hunter.note_progress();
@@ -178,8 +176,7 @@ impl<'h> Search for Hunter<'h> {
         reporter: &mut Self::Reporter,
     ) -> Result<(), RunError> {
         let last_failure = round.iter().rposition(|(_, ran)| matches!(ran, Some(Ok(Ran { failure: Some(_), .. }))));
-        // The released result has no place for errors.
-        let keeps_errors = self.world.starts_programs() && self.pool.has_newer_keys;
+        let keeps_errors = self.world.starts_programs();
         for (index, ((seed, _), ran)) in round.into_iter().enumerate() {
             let unended = || {
                 (keeps_errors && Some(index) < last_failure)

@@ -19,19 +19,15 @@
 //! | when a failure became inevitable | `shrink/reruns.rs`, `shrink/explanation.rs` |
 //! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
-//! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
 //! | sweeps | `sweep/request.rs` |
 //!
 //! The crate does not know which world runs its plans.
 
 mod budget;
 mod catalog;
-mod compat;
 mod engine;
 mod failure;
 mod hunter;
-#[doc(hidden)]
-pub mod internal;
 mod mutate;
 mod pool;
 pub mod shrink;
@@ -42,8 +38,10 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use compat::{Failure, Hunted, hunt};
+pub use engine::{Search, search};
+pub use failure::Failure;
 pub(crate) use failure::explained;
+pub use hunter::{Hunted, hunt};
 use tribunal_common::Bug;
 use tribunal_language::Seeds;
 use tribunal_model::Property;

@@ -1,8 +1,8 @@
 //! Neighbours of a scenario: variations in one or two places.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Fault, Scenario, ScenarioFault, Trigger};
 use tribunal_language::plan::Stream;
+use tribunal_language::{Fault, Scenario, ScenarioFault, Trigger};
 
 use super::space::draws::Draws;
 use super::space::{self, Shape, groups};
@@ -116,7 +116,7 @@ fn swap_actions(faults: &mut [ScenarioFault], a: usize, b: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tribunal_language::internal::{Action, AlterTopic};
+    use tribunal_language::{Action, AlterTopic};
 
     #[test]
     fn no_neighbour_refuses_the_records_of_a_pipeline() {

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use tribunal_language::internal::{Branch, Plan, Scenario, Timing};
 use tribunal_language::plan::Stream;
-use tribunal_world::internal::{Activities, Activity, HuntScope, Mark, Trial};
+use tribunal_language::{Branch, Plan, Scenario, Timing};
+use tribunal_world::run::{HuntScope, Mark, Trial};
+use tribunal_world::{Activities, Activity};
 
 use crate::budget::{Budget, Generator};
 use crate::catalog::Catalog;
@@ -77,8 +78,7 @@ impl Parents {
 /// The results of earlier rounds.
 #[derive(Default)]
 pub(super) struct Pool {
-    /// Whether plans may have the keys that their released form lacks, and branches.
-    pub(super) has_newer_keys: bool,
+    /// Whether the world runs plans with branches.
     pub(super) can_branch: bool,
     /// `None` in a world that starts no programs.
     scope: Option<HuntScope>,
@@ -120,10 +120,7 @@ impl Pool {
     fn draw(&self, seed: u64, name: &str) -> Draft {
         let (generator, draws) = (self.budget.choose(seed, !self.parents.0.is_empty()), &mut Draws::new(seed, "hunt"));
         let drawn = |focus, draws: &mut Draws| {
-            let mut scenario = whole::draw_with(focus, seed, name);
-            if self.has_newer_keys {
-                whole::add_newer_keys(seed, &mut scenario);
-            }
+            let mut scenario = whole::draw_around(focus, seed, name);
             (0..draws.below(4)).for_each(|_| self.react_as_before(generator, &mut scenario, draws));
             scenario.into()
         };
@@ -143,9 +140,7 @@ impl Pool {
             // A hunt looks for bugs, not for figures, and a cluster that has just started has more races and uneven placements.
             Arc::make_mut(&mut scenario).cluster.timing = Some(Timing::Legacy);
         }
-        if self.has_newer_keys {
-            Arc::make_mut(&mut scenario).expect.protocol_rules = Some(true);
-        }
+        Arc::make_mut(&mut scenario).expect.protocol_rules = Some(true);
         Draft { generator: Some(generator), ..Draft::new(scenario, seed) }
     }
 
@@ -228,14 +223,15 @@ impl Pool {
 mod tests {
     use tribunal_language::Source;
     use tribunal_world::KernelWorld;
-    use tribunal_world::internal::{How, run_caught};
+    use tribunal_world::run::{How, run_caught};
 
     use super::*;
 
     #[test]
     fn what_is_drawn_for_programs_suits_their_world_and_driver() {
         use tribunal_world::capabilities::Capabilities;
-        use tribunal_world::internal::{Activity, HuntedLibrary, MarkClass, Occurrence};
+        use tribunal_world::run::{HuntedLibrary, MarkClass};
+        use tribunal_world::{Activity, Occurrence};
         const ALL: &str =
             "assign auto-commit consumer-protocol idempotence pipeline seek static subscribe transactions";
         for (capabilities, features) in [
@@ -249,8 +245,7 @@ mod tests {
                 features: all.split(' ').map(String::from).collect(),
                 single_faults: Vec::new(),
             });
-            let mut pool =
-                Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library, is_upgrade: true })) };
+            let mut pool = Pool::new(Some(HuntScope { capabilities, library, is_upgrade: true }));
             let (mut with_faults, mut share_groups) = (0, 0);
             for seed in 0..30 {
                 let mut draft = pool.next(seed, "drawn");
@@ -264,9 +259,9 @@ mod tests {
                 assert_eq!(driven.len(), usize::from(features.is_some()));
                 assert!(
                     features != Some("")
-                        || matches!(driven[0], tribunal_language::internal::Workload::Producer(own) if !own.is_idempotent())
+                        || matches!(driven[0], tribunal_language::Workload::Producer(own) if !own.is_idempotent())
                 );
-                if let [tribunal_language::internal::Workload::Group(own)] = driven[..] {
+                if let [tribunal_language::Workload::Group(own)] = driven[..] {
                     let mut outputs = plan.topics.iter().filter(|topic| own.to.as_ref() == Some(&topic.name));
                     assert!(outputs.all(|topic| topic.segment_bytes > Some(1_000_000)), "{seed}");
                 }
@@ -292,7 +287,7 @@ mod tests {
     #[test]
     #[ignore = "long; `.ci/run` runs it"]
     fn what_is_drawn_from_earlier_runs_is_valid_and_uses_every_generator() {
-        let mut pool = Pool { has_newer_keys: true, can_branch: true, ..Pool::default() };
+        let mut pool = Pool { can_branch: true, ..Pool::default() };
         for seed in 0..24 {
             let draft = pool.next(seed, "drawn");
             let mut trial = run_caught(&KernelWorld, &draft.plan(), &How { coverage: true, ..How::default() }).unwrap();

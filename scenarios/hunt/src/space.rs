@@ -45,16 +45,17 @@ mod zombies;
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Cluster, Fault, FaultKind, RandomFaults, SCHEMAS, Scenario, ScenarioFault, Seeds, Target, Topic,
     Trigger, Workload,
 };
 
-pub use crate::compat::{draw, scenario, unrest, written};
 use clients::workloads;
 use expect::expect;
 pub(super) use faults::{Gene, gene};
+pub use roles::roles;
 pub use shape::{Shape, TopicShape};
+pub use whole::{draw, scenario, unrest, written};
 
 /// The names of topics in the space. Most scenarios have only the first.
 const TOPICS: [&str; 2] = ["orders", "payments"];
@@ -269,7 +270,7 @@ mod tests {
     use super::whole::{draw, scenario, unrest, written};
     use super::*;
     use tribunal_common::ObsKind;
-    use tribunal_language::internal::{Condition, Plan};
+    use tribunal_language::{Condition, Plan};
 
     proptest! {
         #[test]

@@ -5,7 +5,7 @@ pub(crate) mod request;
 use tribunal_reports::compare::Comparison;
 use tribunal_world::run::Summary;
 
-pub use crate::compat::SweepRequest;
+pub use self::request::SweepRequest;
 
 /// The result of a sweep.
 #[derive(Debug)]
@@ -16,4 +16,6 @@ pub struct SweepOutcome {
     pub summary: Summary,
     /// The runs that failed: value, seed and violation.
     pub violated: Vec<(String, u64, String)>,
+    /// The notes of the runs. Of those that differ only in their figures, a point keeps the first.
+    pub notes: Vec<String>,
 }

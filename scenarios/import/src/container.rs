@@ -2,7 +2,7 @@
 
 use tribunal_common::settings;
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 
 use crate::compose::Project;
 use crate::images::{Image, Precedence, is_monitoring_name, is_tool_name, is_tool_of_kafka};

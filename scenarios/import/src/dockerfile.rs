@@ -59,7 +59,7 @@ pub(crate) fn apply(text: &str, context: &Path, service: &mut Service) {
         let [entrypoint, command] = std::mem::take(&mut built.words);
         service.words = [entrypoint, if service.words[1].is_empty() { command } else { service.words[1].clone() }];
     }
-    if Image::of(&built.image) != Image::Unknown || tribunal_language::internal::ImageKind::of(&built.image).is_some() {
+    if Image::of(&built.image) != Image::Unknown || tribunal_language::ImageKind::of(&built.image).is_some() {
         service.image = built.image;
     }
     if service.entrypoint.is_empty() && service.command.is_empty() {

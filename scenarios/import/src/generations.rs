@@ -1,7 +1,7 @@
 //! The choice between versions of a tool that read the same files differently.
 
 use tribunal_contract::StableSort;
-use tribunal_language::internal::Aspect;
+use tribunal_language::Aspect;
 use tribunal_language::settings::Scope;
 
 use crate::model::{Cluster, Racks, Role};

@@ -87,7 +87,7 @@ impl Values {
                     generation.name, CHART.flag
                 ));
                 if generation.version.major >= 24 && versions::has_old_key(values) {
-                    cluster.remarks.assumed.insert(tribunal_language::internal::Aspect::Version);
+                    cluster.remarks.assumed.insert(tribunal_language::Aspect::Version);
                 }
                 cluster
             }

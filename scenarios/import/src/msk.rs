@@ -1,7 +1,7 @@
 //! Reads what `aws kafka` prints about Amazon MSK's clusters and configurations.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use tribunal_language::internal::Aspect;
+use tribunal_language::Aspect;
 
 use crate::model::{Cluster, Deployment, Entries, Node, Racks, Role};
 use crate::properties;

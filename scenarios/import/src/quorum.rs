@@ -4,7 +4,7 @@
 
 use tribunal_common::settings::items;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::Aspect;
+use tribunal_language::Aspect;
 
 use crate::model::{Cluster, Node, Role, is_unresolved};
 use crate::remarks::{Remarks, counted};

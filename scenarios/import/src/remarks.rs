@@ -1,7 +1,7 @@
 //! What an import has assumed, changed or skipped.
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::Aspect;
+use tribunal_language::Aspect;
 
 #[derive(Clone, Default)]
 pub(crate) struct Remarks {

@@ -4,8 +4,7 @@ use std::path::Path;
 
 use toml_edit::{Array, Key, Value};
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::{FILL_IN, ImageKind};
-use tribunal_language::live::Server;
+use tribunal_language::{FILL_IN, ImageKind, Server};
 
 use crate::model::Cluster;
 use crate::remarks::{Remarks, joined, printable};

@@ -3,8 +3,8 @@
 use toml_edit::Value;
 use tribunal_common::settings;
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::{Scenario, Source};
 use tribunal_language::settings::{Scope, is_name};
+use tribunal_language::{Scenario, Source};
 
 use crate::input::is_in;
 use crate::model::{Cluster, Deployment, Entries, Entry, Node, Role, is_unresolved};

@@ -5,8 +5,7 @@ mod repeated;
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::MAX_BROKERS;
-use tribunal_language::internal::Aspect;
+use tribunal_language::{Aspect, MAX_BROKERS};
 
 use crate::affinity;
 use crate::generations::{Generation, Tool};

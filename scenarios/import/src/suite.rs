@@ -1,8 +1,7 @@
 //! What a test suite expects of its compose project: the brokers' names, the databases, and what set-up containers put into them.
 
 use toml_edit::{Array, Key, Value};
-use tribunal_language::internal::ImageKind;
-use tribunal_language::live::Server;
+use tribunal_language::{ImageKind, Server};
 
 use crate::input::is_in;
 use crate::model::Cluster;

@@ -12,7 +12,7 @@ mod output;
 mod production;
 mod strimzi;
 
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::{Scenario, Source};
 
 use crate::Versions;
 

@@ -1,8 +1,7 @@
 //! Counts a cluster's brokers and controllers, and finds their racks.
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
-use tribunal_language::MAX_BROKERS;
-use tribunal_language::internal::{Aspect, MAX_VOTERS};
+use tribunal_language::{Aspect, MAX_BROKERS, MAX_VOTERS};
 
 use crate::brokers::{self, Broker};
 use crate::model::{Cluster, Deployment, Node, Racks, Role, is_unresolved};

@@ -1,9 +1,8 @@
 //! Writes the scenario and the summary for one cluster of a deployment.
 
 use tribunal_contract::{SortedSet, StableSort};
-use tribunal_language::MAX_BROKERS;
-use tribunal_language::internal::{self, Aspect, Scenario, Source};
 use tribunal_language::settings::Scope;
+use tribunal_language::{self, Aspect, MAX_BROKERS, Scenario, Source};
 
 use crate::assignment::Assignment;
 use crate::librdkafka;
@@ -204,7 +203,7 @@ impl Writer {
             [settings::NOT_SIMULATED, settings::UNRESOLVED].map(|heading| remarks.listed(heading)).concat();
         lacking.extend(self.filter.unusable.iter().cloned());
         lacking.truncate(MAX_NOT_SIMULATED);
-        let facts = internal::Deployment {
+        let facts = tribunal_language::Deployment {
             release: self.release.map(|release| release.to_string()),
             ephemeral_brokers: self.topology.ephemeral_brokers.clone(),
             assumed: remarks.assumed.iter().copied().collect(),
@@ -213,7 +212,7 @@ impl Writer {
             risks: Some(remarks.risks()).filter(|all| !all.is_empty()),
             not_simulated: Some(lacking).filter(|all| !all.is_empty()),
         };
-        if facts == internal::Deployment::default() {
+        if facts == tribunal_language::Deployment::default() {
             return String::new();
         }
         format!(

@@ -124,11 +124,11 @@ pub struct Cluster {
     /// The number of the first controllers that `controller.quorum.bootstrap.servers` has; none is all.
     pub bootstrap_controllers: Option<u32>,
     /// The feature levels with which the storage is formatted.
-    pub features: Option<crate::internal::Features>,
+    pub features: Option<crate::Features>,
     /// How the run starts and its clients wait; none is settled.
     pub timing: Option<Timing>,
     /// The replica lists of topics; none leaves them to the controller.
-    pub assignment: Option<crate::internal::Assignment>,
+    pub assignment: Option<crate::Assignment>,
 }
 
 impl Default for Cluster {
@@ -206,7 +206,7 @@ impl Cluster {
 
     /// Whether its feature levels leave eligible leader replicas (KIP-966) on, as a new cluster of Kafka 4.1 has them.
     pub fn has_eligible_leaders(&self) -> bool {
-        self.features.as_ref().is_none_or(crate::internal::Features::has_eligible_leaders)
+        self.features.as_ref().is_none_or(crate::Features::has_eligible_leaders)
     }
 
     /// Whether any client fuzzes the APIs.

@@ -38,7 +38,7 @@ pub struct Expect {
     /// The service objectives.
     pub objectives: Objectives,
     /// The bounds that grow with the timeouts of libraries.
-    pub unwritten: crate::internal::Unwritten,
+    pub unwritten: crate::Unwritten,
 }
 
 /// `{ topic = "audit", properties = ["lost-write"] }`

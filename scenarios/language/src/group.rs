@@ -41,7 +41,7 @@ pub struct Group {
     /// `kind = "group"`.
     pub listener: Option<Listener>,
     /// What members do with their records, with `kind = "share-group"`.
-    pub share: Option<crate::internal::Sharing>,
+    pub share: Option<crate::Sharing>,
     /// The topic to which members write a record for each that they read; none if they write nothing.
     pub to: Option<String>,
     /// `isolation.level`. Without it, members read only committed records if they commit by transactions.
@@ -77,7 +77,7 @@ pub struct Group {
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
     /// The keys for which a library keeps its own defaults.
-    pub unwritten: crate::internal::Unwritten,
+    pub unwritten: crate::Unwritten,
     /// `client.rack`.
     pub rack: Option<String>,
 }

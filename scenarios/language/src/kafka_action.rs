@@ -131,7 +131,7 @@ impl KafkaAction {
     }
 }
 
-impl crate::internal::Action {
+impl crate::Action {
     /// The names and values of the broker settings that it changes.
     pub fn broker_settings(&self) -> impl Iterator<Item = (&String, &String)> {
         let settings = match self {

@@ -16,7 +16,7 @@ pub(crate) fn set(table: &mut impl Keys, key: &str, text: &str) -> Result<(), St
 
 macro_rules! settable {
     ($($type:ident),*) => {$(
-        impl crate::internal::$type {
+        impl crate::$type {
             /// Sets an optional key to a value in TOML. An error says what is wrong with the value.
             pub fn set_key(&mut self, key: &str, text: &str) -> Result<(), String> {
                 set(self, key, text)

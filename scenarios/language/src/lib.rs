@@ -13,7 +13,6 @@
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
 //! | the tables of live clusters | `live_tables.rs` |
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
-//! | the types that our crates work on, and their released forms | `internal.rs`, `compat/mod.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |
@@ -31,7 +30,6 @@ mod calibration;
 pub(crate) mod check;
 mod cluster;
 pub mod command;
-mod compat;
 mod deployment;
 mod diagnostic;
 mod disk_action;
@@ -42,8 +40,6 @@ pub mod files;
 mod filter;
 mod group;
 mod images;
-#[doc(hidden)]
-pub mod internal;
 mod kafka_action;
 mod key_by_name;
 pub(crate) mod keys;
@@ -82,39 +78,65 @@ mod trigger;
 pub(crate) mod units;
 mod workload;
 
-pub use action::{Election, Power, Stop};
-pub use cluster::MAX_BROKERS;
-#[doc(hidden)]
-pub use compat::annex;
-pub use compat::{
-    ACTIONS, Action, AlterTopic, AtMost, Clock, Cluster, Condition, Consumer, Corrupt, Crash, Cut, Decommission,
-    DiskFault, Elect, Expect, Fault, FaultKind, FullDisk, Group, Join, Pause, Places, Producer, RandomFaults, Reassign,
-    RequestFault, Reset, RestartLoop, RollingRestart, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowDisk, SlowLink,
-    StallDisk, Target, Topic, Trigger, Unregister, Workload, live, parse_target,
+pub use action::{
+    Action, Clock, Crash, Elect, Election, Pause, Power, RestartLoop, RollingRestart, Shutdown, SlowCpu, Stop,
 };
+pub use api::{Api, KafkaApi};
+pub use assignment::Assignment;
+pub use calibration::Calibration;
+pub use cluster::{Cluster, MAX_BROKERS, Topic};
+pub use deployment::{Aspect, Deployment};
 pub use diagnostic::{Diagnostic, DiagnosticRecord, Diagnostics};
-pub use disk_action::{Corruption, DiskErrorKind, DiskLoss, DiskOperation};
-pub use expect::{AllowOn, Eventually, Milestone};
-pub use group::{Assignor, Commit, Protocol};
+pub use disk_action::{
+    Corrupt, Corruption, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, SlowDisk, StallDisk,
+};
+pub use expect::{AllowOn, AtMost, CountedError, CountedRecords, Eventually, Expect, Milestone};
+pub use fault::{ACTIONS, Fault, ScenarioFault};
+pub use features::Features;
+pub use filter::Filter;
+pub use group::{Assignor, Commit, Group, Protocol};
+pub use images::{Containers, FILL_IN, Image, ImageKind};
+pub use kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, VoterChange};
 pub use listener::{Failures, Listener};
-pub use names::{OBSERVATIONS, Observation, parse_bug};
-pub use network_action::{Direction, Shape};
-pub use records::{FileRecord, MAX_RECORDS, checksum, parse_records};
+pub use live_tables::{
+    App, Delivery, Guarantee, Identity, Live, RegistryOutage, Serve, Server, TopicSchema, variable_name,
+};
+pub use member_action::{Decommission, Join, Reassign, Unregister};
+pub use names::parse_bug;
+pub use network_action::{Cut, Direction, Reset, Shape, SlowLink};
+pub use objectives::{Objectives, Percentiles, Share};
+pub use plan::{Branch, Plan};
+pub use process_action::ProcessFault;
+pub use random::{FaultKind, RandomFaults};
+pub use records::{Columns, FileRecord, MAX_RECORDS, StartDate, checksum, parse_records};
 pub use recovery::{ErrorHandler, Recovery, RetryTopics};
 pub use reference::{faults, reference};
 pub use registry::{Registries, SCHEMAS};
+pub use request_action::{RequestEvent, RequestFault};
 pub use retries::Retries;
+pub use scenario::{Places, Scenario, is_world_name};
+pub use service_action::{
+    Circumstance, ExtraInstance, Input, InputKind, PlaceCall, PlaceEvent, PlaceFault, ServiceAction,
+};
+pub use settings::Defaults;
+pub use settings::libraries::Unwritten;
+pub use share_group::Sharing;
 pub use source::{Position, Source};
 pub use sweep::{Sweep, SweepPoint};
-pub use target::{ClientKind, Partition, parse_partition};
+pub use target::{ClientKind, Partition, Target, parse_partition, parse_target};
 pub use template::template;
-pub use topic_action::{Before, DeleteRecords, RecreateTopic};
-pub use tribunal_common::ObsKind as ObservationName;
-pub use tribunal_model::Property as PropertyName;
+pub use timing::Timing;
+pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
+pub use topology::MAX_VOTERS;
+pub use tribunal_records::Compression;
+pub use trigger::{Condition, Trigger};
 pub use units::{
     After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_rate, parse_seed, parse_seeds, parse_size, parse_span,
     parse_span_range,
 };
-pub use workload::{Acks, From, Isolation, Outbox, Partitioner, Partitions, RecordKeys, Serializer, Store};
+pub use workload::{
+    Acks, Client, Consumer, From, Isolation, Library, Outbox, Partitioner, Partitions, Producer, RecordKeys,
+    Serializer, Store, Workload,
+};
 
 pub(crate) use scenario::{parse_file, resolve_producer};

@@ -7,9 +7,9 @@ use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
 
+use crate::Workload;
 use crate::action::defaults;
 use crate::filter::Filter;
-use crate::internal::Workload;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
 use crate::records::StartDate;
 use crate::service_action::Circumstance;
@@ -533,7 +533,7 @@ impl Keys for Delivery {
         v.key("filter", "Which inputs must arrive, such as `json:amount >= 100`. Others must not.", &mut self.filter);
         v.key("dead_letters", "A topic in which a record also counts as delivered.", &mut self.dead_letters);
         v.key("guarantee", "\"at-least-once\", \"at-most-once\" or \"exactly-once\".", &mut self.guarantee);
-        // A plan without this key stays readable for earlier releases.
+        // The key is written only if it is set, because it rules out `guarantee`.
         let mut last_value = self.last_value.then_some(true);
         v.key(
             "last_value",

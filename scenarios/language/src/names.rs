@@ -1,6 +1,6 @@
 //! Names of planted bugs and observations in command lines and files.
 
-use tribunal_common::{Bug, ObsKind};
+use tribunal_common::Bug;
 
 use super::nearest::nearest;
 
@@ -17,22 +17,3 @@ pub fn parse_bug(id: &str) -> Result<Bug, String> {
         None => "unknown bug; `tribunal list bugs` lists them".into(),
     })
 }
-
-/// A row of [`OBSERVATIONS`].
-#[derive(Clone, Copy, Debug)]
-pub struct Observation {
-    /// The name in files.
-    pub name: &'static str,
-    /// What happened.
-    pub about: &'static str,
-}
-
-/// [`ObsKind::ALL`] as a table.
-pub const OBSERVATIONS: &[Observation] = &{
-    let (mut rows, mut row) = ([Observation { name: "", about: "" }; ObsKind::ALL.len()], 0);
-    while row < rows.len() {
-        rows[row] = Observation { name: ObsKind::ALL[row].name(), about: ObsKind::ALL[row].about() };
-        row += 1;
-    }
-    rows
-};

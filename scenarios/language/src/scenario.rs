@@ -113,6 +113,11 @@ impl Keys for ScenarioKeys {
 }
 
 impl Scenario {
+    /// The text of the key `about`.
+    pub fn description(&self) -> &str {
+        &self.about
+    }
+
     /// Parses a scenario. Files that it names are relative to it.
     pub fn parse(source: Source) -> Result<Scenario, Diagnostics> {
         Scenario::read(&mut Context::new(source, false), true)

@@ -23,10 +23,9 @@ use tribunal_contract::Span;
 pub use self::brokers::Overrides;
 use self::names::Meaning;
 pub use self::names::{Scope, is_name, of_topics};
-use crate::internal::{Cluster, Commit, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload};
-use crate::key_by_name;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
 use crate::units::{quote, read_str, word_value};
+use crate::{Cluster, Commit, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload, key_by_name};
 
 /// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
 pub(crate) const MAX_LENGTH: usize = 1 << 10;
@@ -98,7 +97,7 @@ impl Value for Settings {
     }
 }
 
-impl crate::internal::Plan {
+impl crate::Plan {
     /// The names of the given settings without an effect. `has` says whether the brokers have one that the simulator lacks.
     pub fn settings_without_effect(&self, has: impl Fn(&Setting) -> bool) -> Vec<String> {
         let mut names = BTreeSet::from_iter(&self.cluster.ignored_settings);

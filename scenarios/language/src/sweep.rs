@@ -217,7 +217,7 @@ fn replaced(source: &Source, places: &[(Range<usize>, usize)], texts: &[String])
 
 #[cfg(test)]
 mod tests {
-    use crate::internal::{Scenario, Source};
+    use crate::{Scenario, Source};
 
     const FILE: &str = r#"
 name = "swept"

@@ -57,7 +57,7 @@ impl Workload {
     }
 
     /// The group and what its members do, if it is a share group.
-    pub fn share_group(&self) -> Option<(&Group, crate::internal::Sharing)> {
+    pub fn share_group(&self) -> Option<(&Group, crate::Sharing)> {
         let Workload::Group(group) = self else { return None };
         Some((group, group.share?))
     }
@@ -208,7 +208,7 @@ word_value! {
 
 impl Workload {
     /// A compacted topic that the records of `topic` reach: that topic itself, or one to which pipelines pass their keys on.
-    pub fn compacted_end<'a>(all: &[Workload], topics: &'a [crate::internal::Topic], topic: &str) -> Option<&'a str> {
+    pub fn compacted_end<'a>(all: &[Workload], topics: &'a [crate::Topic], topic: &str) -> Option<&'a str> {
         let mut reached = vec![topic];
         while let Some(next) = all.iter().find_map(|workload| match workload {
             Workload::Group(group) if group.topics.iter().any(|from| reached.contains(&from.as_str())) => {

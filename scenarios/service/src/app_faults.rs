@@ -1,9 +1,8 @@
 //! Which processes a fault of an app means, and what it needs of the service.
 
-use tribunal_language::internal::{
-    Action, Diagnostic, Fault, InputKind, PlaceCall, Places, Plan, ServiceAction, Trigger, Workload,
+use tribunal_language::{
+    Action, App, Diagnostic, Fault, Identity, InputKind, PlaceCall, Places, Plan, ServiceAction, Trigger, Workload,
 };
-use tribunal_language::live::{App, Identity};
 
 use crate::copies::identity_of_copies;
 

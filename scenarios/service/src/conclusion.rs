@@ -4,14 +4,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tribunal_hosts::files::copy_tree;
+use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::Plan;
 use tribunal_model::{ProgramProperty, Property};
 use tribunal_reports::{Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{How, RunOutcome, Trial, findings_text};
 use tribunal_world::run;
-use tribunal_world::run::Violation;
+use tribunal_world::run::{How, RunOutcome, Trial, Violation, findings_text};
 
 use crate::regression::untested;
 use crate::run::context::Context;
@@ -118,7 +117,7 @@ impl Conclusion {
                 .map(|figures| figures.line()),
         );
         self.summary.extend(tribunal_reports::ExcuseRecord::line(&answer.excused));
-        let timeouts = answer.figures.as_ref().and_then(|figures| tribunal_world::internal::waits_note(plan, figures));
+        let timeouts = answer.figures.as_ref().and_then(|figures| tribunal_world::waits_note(plan, figures));
         self.summary.extend(timeouts.map(|note| format!("note: {note}")));
         run.notes.push(VIEWPOINT.to_owned());
         run.wall = tribunal_hosts::clock::duration(run.simulated);

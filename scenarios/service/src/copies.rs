@@ -3,8 +3,7 @@
 use serde_json::Value;
 use tribunal_client::ProducerRecord;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Plan, Producer};
-use tribunal_language::live::{Delivery, Identity};
+use tribunal_language::{Delivery, Identity, Plan, Producer};
 
 /// New identities count from here: above those of a test file, and within a 32-bit column.
 const FIRST_ID: u64 = 1_000_000_000;

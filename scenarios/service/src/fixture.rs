@@ -6,7 +6,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tribunal_hosts::process::{Watchdog, scratch};
 use tribunal_hosts::secrets::secrets_in;
-use tribunal_language::internal::Live;
+use tribunal_language::Live;
 
 use crate::commands::{Environment, FIXED, Finished, Prints, command, run};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::process::Process;
 use tribunal_hosts::{Launch, Role, clock};
-use tribunal_language::internal::{Containers, Live, PlaceFault};
+use tribunal_language::{Containers, Live, PlaceFault};
 
 use crate::checks::verify::Settled;
 use crate::checks::{Service, command};

@@ -13,9 +13,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tribunal_common::Bug;
 use tribunal_hosts::clock::block_on;
 use tribunal_hosts::process::scratch;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::RunFolder;
-use tribunal_world::internal::{How, Trial};
+use tribunal_world::run::{How, Trial};
 
 use crate::checks::Service;
 use crate::cluster::ServedCluster;

@@ -7,10 +7,10 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Plan, ServiceAction, Trigger};
+use tribunal_language::{Action, Plan, ServiceAction, Trigger};
 use tribunal_reports::ReportError;
 use tribunal_sim::Seed;
-use tribunal_world::internal::{How, Trial, World, judge, probe_caught};
+use tribunal_world::run::{How, Trial, World, judge, run_caught};
 
 /// How a saved finding begins, in every release.
 pub const HEADING: &str = "# Found by tribunal";
@@ -105,7 +105,7 @@ impl<'p> Variations<'p> {
     ) -> Result<Option<(u32, Plan)>, ReportError> {
         for number in from..self.count() {
             let plan = self.get(number);
-            let trial = probe_caught(world, &plan, how)?;
+            let trial = run_caught(world, &plan, &How { is_probe: true, ..*how })?;
             let [violations, ..] = judge(&plan.expect, trial.violations);
             // A verdict has the name of a program's property, and a plan's signature has `own-property`.
             let mut names = violations.iter().flat_map(|violation| [violation.name(), violation.property.name()]);

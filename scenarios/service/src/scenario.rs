@@ -5,13 +5,12 @@ use std::path::Path;
 
 use tribunal_common::{BrokerConfig, Bug, ObsKind};
 use tribunal_contract::Span;
-use tribunal_language::files;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::{
-    Action, Clock, Condition, Diagnostic, Diagnostics, Live, Places, Plan, Scenario, ScenarioFault, Source, Stop,
-    Target, Trigger, Workload,
-};
 use tribunal_language::settings::Overrides;
+use tribunal_language::{
+    Action, Clock, Condition, Diagnostic, Diagnostics, Live, Places, Plan, Scenario, ScenarioFault, Source, Stop,
+    Target, Trigger, Workload, files,
+};
 use tribunal_model::Property;
 use tribunal_protocol::Str;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
@@ -19,7 +18,7 @@ use tribunal_server::admin::NewTopic;
 use tribunal_server::{ClusterConfig, Member, settings};
 use tribunal_world::capabilities::{Capabilities, Feature, Unsupported};
 use tribunal_world::external::{Serving, aimed_at_app, creatable_topics, place, placement};
-use tribunal_world::internal::{apply_settings, broker_config, consumer_sessions};
+use tribunal_world::{apply_settings, broker_config, consumer_sessions};
 
 use crate::app_faults::is_declared;
 

@@ -9,7 +9,7 @@ use tribunal_contract::Time;
 use tribunal_hosts::clock::{Tasks, duration};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
 use tribunal_hosts::{Mark, Role, Supervisor, clock, registry_requests};
-use tribunal_language::internal::{After, RequestFault};
+use tribunal_language::{After, RequestFault};
 use tribunal_process::TEMPORARY;
 use tribunal_world::external;
 use tribunal_world::external::{Control, Serving, Signal};

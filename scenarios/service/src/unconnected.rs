@@ -1,7 +1,7 @@
 //! Decides what a run means whose program has succeeded without connecting to a broker, as a cached `go test` does.
 
-use tribunal_language::internal::Plan;
-use tribunal_world::internal::Trial;
+use tribunal_language::Plan;
+use tribunal_world::run::Trial;
 
 /// The path of a scenario that has no file.
 pub const FLAGS: &str = "the cluster flags";

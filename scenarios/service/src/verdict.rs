@@ -1,6 +1,6 @@
 //! What a live run has shown, against what its file expects.
 
-use tribunal_language::internal::Expect;
+use tribunal_language::Expect;
 use tribunal_model::{ProgramProperty, Property};
 use tribunal_reports::REAL_BROKERS;
 use tribunal_reports::words::spell_brokers;

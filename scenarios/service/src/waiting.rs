@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 use tribunal_contract::{SortedMap, Span};
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::duration;
-use tribunal_language::internal::{Action, After, Live, Plan, Trigger};
-use tribunal_language::live::Delivery;
+use tribunal_language::{Action, After, Delivery, Live, Plan, Trigger};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::{Logged, RequestLog};
 

@@ -13,9 +13,6 @@
 //! command that repeats it. For a test with its own applications or properties, that is the test itself with
 //! `TRIBUNAL_SEED`.
 
-mod compat;
-mod entry;
-
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::ops::Range;
@@ -23,18 +20,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_app::{Application, Context, Outcome};
-use tribunal_common::{Bug, Obs};
 use tribunal_contract::{Machine, Span};
 use tribunal_language::command::CommandLine;
-use tribunal_language::files;
-use tribunal_language::internal::{Plan, Scenario, Seeds, Source};
+use tribunal_language::{Plan, Scenario, Seeds, Source, files};
 use tribunal_protocol::Message;
 use tribunal_reports::Answer;
-use tribunal_world::internal::{How, Violation, World, answer_caught, findings_text, judge, run_caught};
-use tribunal_world::{App, AppSpec, Extras, KernelWorld, Watch, WatchSpec};
+use tribunal_world::run::{How, Violation, findings_text, judge, run_caught};
+use tribunal_world::{App, AppSpec, Extras, KernelWithExtras, WatchSpec};
 
 /// What an application may use, for tests of applications that are async functions.
 pub use tribunal_app as app;
+pub use tribunal_common::{Bug, Obs};
+pub use tribunal_contract::{NodeId, Time};
+pub use tribunal_world::Watch;
 /// The node ids of the brokers, ascending. Clients in an application use them to find the cluster.
 pub use tribunal_world::broker_nodes;
 
@@ -122,14 +120,7 @@ impl Trials {
     ///     })
     ///     .run();
     /// ```
-    ///
-    /// It also takes the constructor of a state machine, as [`Trials::machine`] does. A closure must then state its parameter's
-    /// type: `|starts: u32|`.
-    pub fn app<T: entry::Form>(self, name: &str, main: impl entry::Entry<T::Argument, T::Result, Form = T>) -> Trials {
-        main.add_to(self, name)
-    }
-
-    fn function<T>(mut self, name: &str, main: impl Fn(Context) -> T + Send + Sync + 'static) -> Trials
+    pub fn app<T>(mut self, name: &str, main: impl Fn(Context) -> T + Send + Sync + 'static) -> Trials
     where
         T: Future<Output: Outcome> + 'static,
     {
@@ -223,7 +214,7 @@ impl Trials {
         let idle = self.scenario.workloads.is_empty() && self.extras.apps.is_empty();
         assert!(!idle, "{}: there is no [[workload]] and no application; add one with `.app`", self.scenario.name);
         let seeds = chosen(self.seeds);
-        let world = TestWorld(&self.extras);
+        let world = KernelWithExtras(&self.extras);
         let (mut shown, mut reached) = (BTreeSet::new(), BTreeSet::new());
         for seed in seeds.iter() {
             let plan = Plan::generate(&self.scenario, seed);
@@ -242,9 +233,9 @@ impl Trials {
             reached.extend(trial.reached);
             let Some(first) = violations.into_iter().next() else { continue };
             // The run is repeated to find out what led to the violation. The same plan gives the same run.
-            let (again, answer) = answer_caught(&world, &plan, &How { explain: true, ..how }).unwrap_or_default();
+            let again = run_caught(&world, &plan, &How { explain: true, answer: true, ..how }).unwrap_or_default();
             let explained = judge(&plan.expect, again.violations)[0].first().cloned();
-            return Err(Box::new(self.failed(seed, explained.unwrap_or(first), &answer)));
+            return Err(Box::new(self.failed(seed, explained.unwrap_or(first), &again.answer)));
         }
         let own = self.scenario.seeds;
         if seeds.start > own.start || seeds.end < own.end {
@@ -281,27 +272,6 @@ impl Trials {
 fn chosen(own: Seeds) -> Seeds {
     let seeds = tribunal_world::run::seeds(own.start..own.end);
     Seeds { start: seeds.start, end: seeds.end }
-}
-
-/// The kernel with the extras of a test.
-struct TestWorld<'t>(&'t Extras);
-
-impl World for TestWorld<'_> {
-    fn run(
-        &self,
-        plan: &Plan,
-        how: &How<'_>,
-    ) -> Result<tribunal_world::internal::Trial, tribunal_reports::ReportError> {
-        KernelWorld.trial_with(plan, how, self.0)
-    }
-
-    fn answer(
-        &self,
-        plan: &Plan,
-        how: &How<'_>,
-    ) -> Result<(tribunal_world::internal::Trial, Answer), tribunal_reports::ReportError> {
-        KernelWorld.answer_with(plan, how, self.0)
-    }
 }
 
 #[cfg(test)]

@@ -49,11 +49,6 @@ impl App {
         App(Kind::Machine { machine: Box::new(machine), incarnation })
     }
 
-    /// Another name for [`App::machine`].
-    pub fn new<M: Machine<Msg = Message, Input = (), Obs = Obs> + 'static>(machine: M, incarnation: u32) -> App {
-        App::machine(machine, incarnation)
-    }
-
     /// Wraps an async function.
     pub fn function(application: Application) -> App {
         App(Kind::Function(Box::new(application)))

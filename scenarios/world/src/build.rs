@@ -9,7 +9,7 @@ mod settings;
 use tribunal_common::{Bug, Bugs, CleanupPolicy, FlushPolicy};
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::BrokerConfig;
-use tribunal_language::internal::{Action, After, Cluster, Commit, Plan, Protocol, SpanRange, Topic, Workload};
+use tribunal_language::{Action, After, Cluster, Commit, Plan, Protocol, SpanRange, Topic, Workload};
 use tribunal_patterns::NodeConfig;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use tribunal_protocol::{Str, Uuid};

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, Api, Condition, DiskLoss, Fault, Features, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger,
     Workload,
 };
@@ -369,7 +369,7 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
         Action::Kafka { what: KafkaAction::UpgradeFeatures(_), .. } => vec![(FeatureLevels, None, true)],
         Action::Kafka { what: KafkaAction::Voters(..), .. } => vec![(DynamicQuorum, None, true)],
         Action::Reassign(reassign) => vec![(KafkaRequests, Some("throttle"), reassign.throttle.is_some())],
-        Action::Service { what: tribunal_language::internal::ServiceAction::Input(_), .. } => Vec::new(),
+        Action::Service { what: tribunal_language::ServiceAction::Input(_), .. } => Vec::new(),
         Action::Process { .. } | Action::Service { .. } => vec![(ProcessFaults, None, true)],
         Action::Request(request) => {
             let is_of_quorum =

@@ -29,14 +29,13 @@ use std::rc::Rc;
 
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_language::internal::Plan;
-use tribunal_language::{After, Partition, Stop};
+use tribunal_language::{After, Partition, Plan, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
 use super::node::Node;
-use super::real::{Program, Signal};
 use crate::checks::observer::Observer;
+use crate::external::{Program, Signal};
 use crate::faults::atlas::{Atlas, Damage};
 use crate::faults::fault_log::FaultLog;
 

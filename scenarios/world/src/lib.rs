@@ -31,7 +31,6 @@
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
 //! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `phases/real.rs` |
 //! | runs whose clients are a user's program | `phases/served.rs`, `checks/reported.rs` |
-//! | the API of our own crates, and its released form | `internal.rs`, `compat/mod.rs` |
 //! | request faults | `requests/mod.rs` |
 //! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
 //! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
@@ -45,15 +44,12 @@ mod build;
 pub mod capabilities;
 mod checks;
 mod cluster;
-mod compat;
 #[doc(hidden)]
 pub mod external;
 mod faults;
 mod findings;
 mod fuzz;
 pub mod hosted;
-#[doc(hidden)]
-pub mod internal;
 mod node;
 mod phases;
 mod recording;
@@ -63,30 +59,29 @@ pub mod requests;
 pub mod run;
 mod stand_in;
 
-use std::cell::Cell;
 use std::pin::pin;
-use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
-#[doc(hidden)]
-pub use compat::real;
-pub use compat::{StandIn, broker_config, creatable_topic, producers};
-#[doc(hidden)]
-pub use compat::{apply_settings, broker_settings, conditions, consumer_sessions};
+pub use build::{
+    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic,
+    note_on_changed_defaults, note_on_own_brokers, producers,
+};
+pub use checks::activities::{Activities, Activity, Occurrence};
 pub use faults::cuts::shaped;
 pub use faults::triggers::{Fired, Scene, Triggers};
+pub use findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
+pub use findings::remedy;
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
-/// The released names of [`ObservationLog`] and [`RunDetails`].
-pub use recording::observation_log::{ObservationLog as Footage, RunDetails as Filmed};
+pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};
 pub use recording::observation_log::{ObservationLog, RunDetails, tell};
 pub use replay::counterexample::Script;
 pub use replay::script::{Followed, follow, follow_into};
-pub use stand_in::{Duty, Part};
-use tribunal_language::internal::Plan;
-use tribunal_reports::{Answer, ReportError};
+pub use stand_in::{Duty, Part, StandIn};
+use tribunal_language::Plan;
+use tribunal_reports::ReportError;
 
-use crate::internal::{How, Trial, World};
+use crate::run::{How, Trial, World};
 
 /// Runs plans on the kernel.
 #[derive(Clone, Copy, Debug, Default)]
@@ -98,56 +93,34 @@ impl World for KernelWorld {
     }
 
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.trial_with(plan, how, &Extras::default())
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        self.answer_with(plan, how, &Extras::default())
+        KernelWithExtras(&Extras::default()).run(plan, how)
     }
 }
 
-impl KernelWorld {
-    /// Runs a plan with the extras of a test.
-    ///
-    /// # Errors
-    /// If writing into the folder fails.
-    #[doc(hidden)]
-    pub fn trial_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
-        run_plan(plan, how, extras, how.folder.map(|_| Rc::default()).as_ref())
-    }
+/// Runs plans on the kernel, with the applications and properties that a test adds.
+#[derive(Clone, Copy, Debug)]
+pub struct KernelWithExtras<'e>(pub &'e Extras);
 
-    /// The same, with the run's answer.
-    #[doc(hidden)]
-    pub fn answer_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<(Trial, Answer), ReportError> {
-        let answer = Rc::default();
-        Ok((run_plan(plan, how, extras, Some(&answer))?, answer.take()))
-    }
-}
-
-fn run_plan(
-    plan: &Plan,
-    how: &How<'_>,
-    extras: &Extras,
-    answer: Option<&Rc<Cell<Answer>>>,
-) -> Result<Trial, ReportError> {
-    if plan.workloads.iter().any(|workload| workload.driver().is_some())
-        || !capabilities::Capabilities::left_to_kafka(plan).is_empty()
-    {
-        capabilities::Capabilities::SIMULATOR.error("sim", plan).map_or(Ok(()), Err)?;
-    }
-    let mut run = phases::Run::new(plan, how, extras, None);
-    answer.into_iter().for_each(|cell| run.answer_into(cell));
-    let is_explainable = run.output.is_explainable.clone();
-    let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
-    if let Some(folder) = how.folder.filter(|_| is_explainable.get() && !trial.violations.is_empty()) {
-        let (again, explained) = KernelWorld.answer_with(plan, &How { folder: None, explain: true, ..*how }, extras)?;
-        if again.trace_hash == trial.trace_hash {
-            trial.violations = again.violations;
-            folder.write_answer(&explained)?;
-            answer.into_iter().for_each(|cell| cell.set(explained.clone()));
+impl World for KernelWithExtras<'_> {
+    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        if plan.workloads.iter().any(|workload| workload.driver().is_some())
+            || !capabilities::Capabilities::left_to_kafka(plan).is_empty()
+        {
+            capabilities::Capabilities::SIMULATOR.error("sim", plan).map_or(Ok(()), Err)?;
         }
+        let run = phases::Run::new(plan, how, self.0, None);
+        let is_explainable = run.output.is_explainable.clone();
+        let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
+        // A long run has written its trace to the disk, so only a second run has it in memory for the causal chains.
+        if let Some(folder) = how.folder.filter(|_| is_explainable.get() && !trial.violations.is_empty()) {
+            let again = self.run(plan, &How { folder: None, explain: true, answer: true, ..*how })?;
+            if again.trace_hash == trial.trace_hash {
+                (trial.violations, trial.answer) = (again.violations, again.answer);
+                folder.write_answer(&trial.answer)?;
+            }
+        }
+        Ok(trial)
     }
-    Ok(trial)
 }
 
 /// Runs phases on the kernel alone, where they never wait.

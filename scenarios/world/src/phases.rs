@@ -30,7 +30,7 @@ mod warm_up;
 use std::rc::Rc;
 
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Action, Condition, Plan, Target, Trigger};
+use tribunal_language::{Action, Condition, Plan, Target, Trigger};
 use tribunal_model::{Names, Property};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::Ran;
@@ -45,8 +45,7 @@ use crate::checks::images;
 use crate::checks::service::{LOOK, World};
 use crate::external::{Attachment, Processes, Program};
 use crate::hosted::{Hub, Lent};
-use crate::internal::{Trial, Violation};
-use crate::run::Monitor;
+use crate::run::{Monitor, Trial, Violation};
 use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.

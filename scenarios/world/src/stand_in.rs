@@ -6,17 +6,25 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::rc::Rc;
 
-use tribunal_app::TopicPartition;
+use tribunal_app::{Application, TopicPartition};
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::SortedMap;
+use tribunal_language::Plan;
 use tribunal_protocol::{Str, Uuid};
 
 use crate::apps::{MemberAppConfig, ProducerAppConfig};
 
 /// The ids of a run's topics, by name. They are known before any client starts.
 pub(crate) type TopicIds = Rc<RefCell<BTreeMap<Str, Uuid>>>;
+
+/// Makes the processes that stand in.
+pub trait StandIn: Debug + Send + Sync {
+    /// A process that performs this duty. None leaves it to our own machine. It is asked at each start of the process.
+    fn process(&self, plan: &Plan, duty: Rc<Duty>) -> Option<Application>;
+}
 
 /// A client of a workload.
 #[derive(Clone, Debug)]

@@ -7,5 +7,6 @@ compile_error!("this program needs madsim's simulator: run it as `cargo madsim`"
 static ALLOCATOR: tribunal::ExitOnFailure<std::alloc::System> = tribunal::ExitOnFailure(std::alloc::System);
 
 fn main() -> std::process::ExitCode {
-    tribunal::commands::main_with_madsim(&tribunal_madsim::Madsim)
+    let worlds = tribunal::commands::Worlds { madsim: Some(&tribunal_madsim::Madsim), ..Default::default() };
+    tribunal::commands::main(worlds)
 }

@@ -10,10 +10,10 @@ use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId;
 use madsim::time::TimeHandle;
 use send_wrapper::SendWrapper;
-use tribunal_language::internal::Plan;
-use tribunal_reports::{Answer, ReportError};
+use tribunal_language::Plan;
+use tribunal_reports::ReportError;
 use tribunal_world::hosted::{Hosts, Listener, Local, PORT, Simulator, Socket};
-use tribunal_world::internal::{How, Trial, World};
+use tribunal_world::run::{How, Trial, World};
 
 /// Our nodes have consecutive addresses from here, in a range that tests seldom choose (RFC 2544).
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
@@ -24,10 +24,6 @@ pub struct Madsim;
 
 impl World for Madsim {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.answer(plan, how).map(|(trial, _)| trial)
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
         let (hosts, result) = Hosts::running(&Madsim, plan, how)?;
         let (mut config, latency) = (madsim::Config::default(), plan.cluster.latency);
         config.net.send_latency =
@@ -37,7 +33,7 @@ impl World for Madsim {
             let result = wait_for(|| result.take()).await;
             // A runtime does not free the tasks that are alive when it ends.
             hosts.names().iter().for_each(|name| Handle::current().kill(node(name)));
-            Ok((result?, hosts.take_answer()))
+            result
         })
     }
 }

@@ -5,10 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use tribunal_language::internal::Plan;
-use tribunal_reports::{Answer, ReportError};
+use tribunal_language::Plan;
+use tribunal_reports::ReportError;
 use tribunal_world::hosted::{CONTROL_HOST, Hosts, Listener, Local, PORT, Simulator, Socket};
-use tribunal_world::internal::{How, Trial, World};
+use tribunal_world::run::{How, Trial, World};
 use turmoil::Sim;
 use turmoil::net::{TcpListener, TcpStream};
 
@@ -18,10 +18,6 @@ pub struct Turmoil;
 
 impl World for Turmoil {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.answer(plan, how).map(|(trial, _)| trial)
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
         let (hosts, result) = Hosts::running(&Turmoil, plan, how)?;
         let mut sim = crate::simulation(plan.seed)
             .min_message_latency(Duration::from_nanos(plan.cluster.latency.min.as_nanos()))
@@ -31,7 +27,7 @@ impl World for Turmoil {
         loop {
             sim.step().unwrap_or_else(|error| panic!("{error}"));
             if let Some(result) = result.take() {
-                return Ok((result?, hosts.take_answer()));
+                return result;
             }
         }
     }

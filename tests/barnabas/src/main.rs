@@ -24,7 +24,7 @@ use barnabas_core::Disposition;
 use tribunal::language::Action;
 use tribunal::plan::Plan;
 use tribunal::run::{How, Trial, World};
-use tribunal::world::{Duty, Extras, KernelWorld, Part, StandIn};
+use tribunal::world::{Duty, Extras, KernelWithExtras, Part, StandIn};
 use tribunal_app::{Application, Context, Span};
 use tribunal_model::Property;
 use tribunal_reports::ReportError;
@@ -84,7 +84,7 @@ impl World for Usage {
         // The client waits longer than ours: 30 s for an answer.
         let mut plan = plan.clone();
         plan.expect.eventually.group_within = plan.expect.eventually.group_within + Span::from_secs(60);
-        let mut trial = hashes::with_fixed_keys(|| KernelWorld.run_with(&plan, how, &extras))?;
+        let mut trial = hashes::with_fixed_keys(|| KernelWithExtras(&extras).run(&plan, how))?;
         trial.violations.retain(|violation| match violation.property {
             // The bound follows from a timeout of the plan, which the client cannot be told: its transactions have 30 s.
             Property::TransactionTimesOut => false,
@@ -105,5 +105,5 @@ fn main() -> ExitCode {
             return tribunal::commands::Exit::Usage.into();
         }
     };
-    tribunal::commands::main(Some(&usage))
+    tribunal::commands::main(tribunal::commands::Worlds { sim: &usage, madsim: None })
 }

@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tribunal::language::Source;
-use tribunal::language::internal::Plan;
+use tribunal::language::{Plan, Source};
 use tribunal::world::KernelWorld;
-use tribunal::world::internal::{How, Trial, World};
+use tribunal::world::run::{How, Trial, World};
 use tribunal_reports::RunFolder;
 use tribunal_tests::{run, scenario};
 

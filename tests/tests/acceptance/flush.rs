@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal::language::internal::{Scenario, Source};
+use tribunal::language::{Scenario, Source};
 use tribunal_tests::run;
 
 /// One broker leads two of the three partitions, so that one request of the producer may be for both.

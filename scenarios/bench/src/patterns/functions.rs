@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use tribunal_app::{Application, Context, Error, Span};
 use tribunal_common::{ClientObs, Obs};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::ReportError;
 use tribunal_world::apps::{MemberAppConfig, ProducerAppConfig};
-use tribunal_world::internal::{How, Trial, World};
+use tribunal_world::run::{How, Trial, World};
 use tribunal_world::{Duty, Extras, KernelWorld, Part, StandIn, broker_nodes};
 
 use crate::runs::{parse, run};
@@ -42,7 +42,8 @@ struct Functions;
 
 impl World for Functions {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        KernelWorld.trial_with(plan, how, &Extras { stand_in: Some(Arc::new(Functions)), ..Extras::default() })
+        let extras = Extras { stand_in: Some(Arc::new(Functions)), ..Extras::default() };
+        tribunal_world::KernelWithExtras(&extras).run(plan, how)
     }
 }
 

@@ -8,7 +8,7 @@ use tribunal_checker::PlantedBug;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
-use tribunal_world::internal::LoggedBroker;
+use tribunal_world::LoggedBroker;
 use tribunal_world::run::RunOptions;
 
 use super::clients::ClientArgs;
@@ -297,7 +297,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "STATES", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Checking")]
     pub(crate) limit: Option<u64>,
     /// Time limit for each search, such as 5m; each variant of a configuration then gets this time, instead of a short search
-    #[arg(long = "budget", visible_alias = "time", value_name = "TIME", value_parser = parse_seconds, help_heading = "Checking")]
+    #[arg(long = "budget", value_name = "TIME", value_parser = parse_seconds, help_heading = "Checking")]
     pub(crate) time: Option<u64>,
     /// Stop at the first configuration that fails
     #[arg(long, conflicts_with = "explore", help_heading = "Checking")]
@@ -427,7 +427,7 @@ pub(crate) struct SweepArgs {
     pub(crate) world: WorldArgs,
     /// Compare client libraries, as `run --client` names them; repeat it for each. The files must have no [sweep]. With --values, one library runs them all
     #[arg(long = "client", value_name = "NAME", requires = "paths", help_heading = "World")]
-    pub(crate) clients: Vec<tribunal_language::internal::Client>,
+    pub(crate) clients: Vec<tribunal_language::Client>,
 }
 
 #[derive(Debug, Args)]

@@ -3,11 +3,12 @@
 use std::io::IsTerminal;
 
 use serde::Serialize;
-use tribunal_bench::internal::{compare_worlds, measure, zoo};
-use tribunal_bench::{Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure};
+use tribunal_bench::{
+    Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure, compare_worlds, measure, zoo,
+};
 use tribunal_common::Bug;
 use tribunal_hunt::shrink::Size;
-use tribunal_world::internal::World;
+use tribunal_world::run::World;
 
 use super::args::{BenchArgs, Benched, MessageFormat, distinct};
 use super::worlds::Worlds;
@@ -31,10 +32,7 @@ struct FigureRecord<'f> {
 
 /// Measures and prints. Only the JSON has goals, because they hold only for the machine that they were set on.
 pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
-    let Some(world) = worlds.sim else {
-        say_error("this build has no world to run plans in", args.output);
-        return Exit::Failed;
-    };
+    let world = worlds.sim;
     let bugs = distinct(&args.bugs);
     if !bugs.is_empty() && !matches!(args.what, Benched::Check | Benched::Zoo) {
         say_error("--bug goes with `bench check` and `bench zoo`: the others plant nothing", args.output);
@@ -58,7 +56,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
         Benched::Check if !bugs.is_empty() => {
-            return tribunal_bench::internal::find_with_checker(&bugs, tell).map_or_else(failed, |()| Exit::AllHeld);
+            return tribunal_bench::find_with_checker(&bugs, tell).map_or_else(failed, |()| Exit::AllHeld);
         }
         Benched::Check => &[Bench::Check],
         Benched::Groups => &[Bench::Groups],

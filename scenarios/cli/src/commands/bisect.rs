@@ -8,10 +8,9 @@ use tribunal_clusters::deterministic::DeterministicWorld;
 use tribunal_clusters::processes::Brokers;
 use tribunal_clusters::releases::Version;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{Client, Library};
-use tribunal_language::{Seeds, parse_seeds};
+use tribunal_language::{Client, Library, Seeds, parse_seeds};
 use tribunal_reports::words::count;
-use tribunal_world::internal::{How, RunRequest, Subject, answer_caught, judge, unless_interrupted};
+use tribunal_world::run::{How, RunRequest, Subject, judge, run_caught, unless_interrupted};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::clients::ClientArgs;
@@ -134,11 +133,12 @@ impl Search<'_> {
             })
             .clone();
             plan.seed = seed;
-            let (trial, answer) = answer_caught(&world, &plan, &How::default()).map_err(|error| error.to_string())?;
+            let trial = run_caught(&world, &plan, &How { answer: true, ..How::default() })
+                .map_err(|error| error.to_string())?;
             trial.limit.map_or(Ok(()), Err)?;
             let [violated, expected, _] = judge(&plan.expect, trial.violations);
             others.extend(violated.iter().chain(&expected).map(|one| one.name()));
-            let worst = answer.findings.first().and_then(|finding| finding.properties.first().cloned());
+            let worst = trial.answer.findings.first().and_then(|finding| finding.properties.first().cloned());
             self.property = self.property.take().or(worst).or(others.first().map(|name| (*name).to_owned()));
             if let Some(property) = self.property.as_deref().filter(|name| others.contains(name)) {
                 print_line(format!("{name} violates {property} at seed {seed:#x}"));

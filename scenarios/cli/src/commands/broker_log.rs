@@ -1,7 +1,7 @@
 //! Prints the log of `replay --log`.
 
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::{LogSource, LoggedBroker, broker_log};
+use tribunal_world::{LogSource, LoggedBroker, broker_log};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::json;

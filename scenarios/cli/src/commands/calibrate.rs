@@ -9,15 +9,14 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal_common::FlushPolicy;
 use tribunal_contract::{Span, StableSort};
-use tribunal_language::files;
-use tribunal_language::internal::{
+use tribunal_language::{
     Acks, Action, After, Calibration, Expect, Fault, Partition, Plan, Producer, Rate, Scenario, Shutdown, Source,
-    SpanRange, Target, Topic, Trigger, Workload,
+    SpanRange, Target, Topic, Trigger, Workload, files,
 };
 use tribunal_reports::RunFolder;
 use tribunal_reports::operations::{Operations, Outcome};
 use tribunal_world::KernelWorld;
-use tribunal_world::internal::{How, World, counts, run_caught};
+use tribunal_world::run::{How, World, counts, run_caught};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::output::print_line;
@@ -47,13 +46,14 @@ const SIMULATION_LASTS: Span = Span::from_secs(10);
 
 pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
     let human = OutputArgs { message_format: MessageFormat::Human };
-    let Some(world) = chosen.world().filter(|world| world.runs_in_real_time()) else {
+    let world = chosen.world();
+    if !world.runs_in_real_time() {
         say_error(
             "calibrate measures brokers in real time: give --world kafka:VERSION, processes or adapter:FILE",
             human,
         );
         return Exit::Usage;
-    };
+    }
     let scenario = match args
         .scenario
         .as_deref()

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use tribunal_language::internal::{Client, Workload};
-use tribunal_world::internal::{RunRequest, Subject};
+use tribunal_language::{Client, Workload};
+use tribunal_world::run::{RunRequest, Subject};
 
 use super::args::Command;
 use super::select;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use tribunal_drill::key_use::{self, Command};
-use tribunal_hunt::internal::SweepRequest;
+use tribunal_hunt::sweep::SweepRequest;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::{Scenario, Seeds, Sweep, SweepPoint};
+use tribunal_language::{Scenario, Seeds, Sweep, SweepPoint};
 use tribunal_reports::compare::{Comparison, Group};
 use tribunal_reports::words::{merged_notes, shown_note};
 use tribunal_reports::{ReportError, ReportOptions};
-use tribunal_world::internal::World;
+use tribunal_world::run::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
 use super::output::{line_of, note, print_line};
@@ -164,11 +164,11 @@ fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<
     let (bar, mut groups) =
         (progress::bar(sweeps.iter().map(|(_, runs, _)| runs).sum(), "runs"), Vec::<(Group, _)>::new());
     for ((sweep, _, of_keys), path) in sweeps.into_iter().zip(request.paths) {
-        let (outcome, own) = sweep.run_with_notes(request.world, &|| bar.inc(1)).map_err(|error| {
+        let outcome = sweep.run(request.world, &|| bar.inc(1)).map_err(|error| {
             say_error(error, request.output);
             Exit::Failed
         })?;
-        notes.push((path.display().to_string(), [of_keys, own].concat()));
+        notes.push((path.display().to_string(), [of_keys, outcome.notes].concat()));
         groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
     }
     bar.finish_and_clear();

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tribunal_clusters::deterministic::DeterministicWorld;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
-use tribunal_world::internal::{How, RunError, World, run_caught};
+use tribunal_world::run::{How, RunError, World, run_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt_args::DiffArgs;
@@ -14,7 +14,7 @@ use super::output::line_of;
 use super::{Exit, complain, json, print, say_error, select};
 
 /// Shows the first event at which two runs differ.
-pub(super) fn diff(args: &DiffArgs, world: Option<&dyn World>) -> Exit {
+pub(super) fn diff(args: &DiffArgs, world: &dyn World) -> Exit {
     let (mut traces, mut folders) = (Vec::new(), Vec::new());
     for (n, what) in [&args.a, &args.b].into_iter().enumerate() {
         let what = match super::recording::as_run(what, args.output) {
@@ -114,14 +114,11 @@ fn folder_of_plan(nth: usize) -> PathBuf {
 }
 
 /// The trace in a run's folder, or the trace of a plan's run.
-fn trace(what: &Path, nth: usize, world: Option<&dyn World>) -> Result<Trace, Unread> {
+fn trace(what: &Path, nth: usize, world: &dyn World) -> Result<Trace, Unread> {
     if what.is_dir() {
         return read(&what.join("trace.bin"));
     }
     let (request, bugs) = select::replay(what, None).map_err(Unread::Wrong)?;
-    let Some(world) = world else {
-        return Err(Unread::Failed(RunError::new("this build has no world to run plans in".into())));
-    };
     let path = folder_of_plan(nth);
     let failed = |error: ReportError| Unread::Failed(error.into());
     let folder = RunFolder::claim(&path).map_err(failed)?;

@@ -11,7 +11,7 @@ use tribunal_language::{Seeds, Source, parse_seeds};
 use tribunal_reports::ReportError;
 use tribunal_reports::cases::{Case, Suite};
 use tribunal_reports::words::count;
-use tribunal_world::internal::{RunError, RunRequest, Subject};
+use tribunal_world::run::{RunError, RunRequest, Subject};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, parse_count};
 use super::hunt_args::MachineArgs;
@@ -117,8 +117,7 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
     let bar = progress::spinner();
     let show = |stage: &str| bar.set_message(stage.to_owned());
     let mut options = Options::new(seeds, &out);
-    options.world =
-        chosen.world().ok_or_else(|| RunError::new("this build has no world to run plans in".to_owned()))?;
+    options.world = chosen.world();
     options.jobs = args.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
     (options.world_name, options.tries_remedies, options.fail_on_stop) =
         (chosen.name(), !args.no_remedies, args.fail_on_stop);

@@ -6,16 +6,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use indicatif::ProgressBar;
-use tribunal_hunt::internal::{Hunted, cancellable};
-use tribunal_hunt::shrink;
-use tribunal_hunt::{HuntOptions, HuntReporter};
+use tribunal_hunt::{HuntOptions, HuntReporter, Hunted, shrink};
 use tribunal_language::command::CommandLine;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::{Scenario, Seeds};
+use tribunal_language::{Scenario, Seeds};
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_reports::page::write_interrupted_hunt_page;
 use tribunal_reports::{ReportOptions, machine, write_hunt_page};
-use tribunal_world::internal::{Refined, RunError, World, unless_interrupted};
+use tribunal_world::run::{Refined, RunError, World, cancellable, unless_interrupted};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
@@ -39,10 +37,7 @@ const SHOWN_ERRORS: usize = 5;
 /// Hunts, shrinks the finds, and reports the result.
 pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) -> Exit {
     let output = args.how.output;
-    let Some(world) = chosen.world() else {
-        say_error("this build has no world to run plans in", output);
-        return Exit::Failed;
-    };
+    let world = chosen.world();
     let mut files = match scenarios(&args.paths) {
         Ok(files) => files,
         Err(wrong) => return complain(&wrong, output),
@@ -76,7 +71,7 @@ fn done(
     let options = options(args, folder);
     std::fs::create_dir_all(folder).map_err(|error| RunError::new(format!("{}: {error}", folder.display())))?;
     let mut progress = Progress { task, ..Progress::new(output, &options, !args.how.no_report) };
-    let mut hunted = tribunal_hunt::internal::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
+    let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
     hunted.record.write_with(&hunted.excuses, file)?;
@@ -159,15 +154,8 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
                 && !world.runs_in_real_time()
                 && interrupted.get_or_init(Instant::now).elapsed() > SAVES_WITHIN
         };
-        let shrinking = || {
-            with_progress(
-                &failure.plan,
-                &options.bugs,
-                tribunal_world::internal::EndsAt::First,
-                shrink::MAX_RUNS,
-                world,
-            )
-        };
+        let shrinking =
+            || with_progress(&failure.plan, &options.bugs, tribunal_world::run::EndsAt::First, shrink::MAX_RUNS, world);
         let Some(shrunk) = unless_interrupted(cancellable(&must_end, shrinking).transpose())?.flatten() else { break };
         let Some((shrunk, replacements)) = shrunk else {
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);

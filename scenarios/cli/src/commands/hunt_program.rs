@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -10,9 +11,8 @@ use clap::Args;
 use tribunal_clusters::processes::Brokers;
 use tribunal_hosts::process::Reaper;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::Seeds;
-use tribunal_language::{Source, files};
-use tribunal_program_hunt::{Accepted, ClusterFlags, MoreOptions, Options, Problem, Template};
+use tribunal_language::{Seeds, Source, files};
+use tribunal_program_hunt::{Accepted, ClusterFlags, Options, Problem, Template};
 use tribunal_reports::program_hunt::{FRAGILE_TEST, Finding, Outcome, PASSED_ON, ProgramHunt};
 use tribunal_server::admin::NewTopic;
 
@@ -62,12 +62,12 @@ pub(crate) struct ProgramArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, requires = "live")]
     listen: Option<SocketAddr>,
     /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
-    #[arg(long, value_name = "NAME", value_parser = tribunal_language::internal::variable_name, requires = "live")]
+    #[arg(long, value_name = "NAME", value_parser = tribunal_language::variable_name, requires = "live")]
     bootstrap_env: Vec<String>,
     /// Who answers Testcontainers: `stand-in` for the run's brokers and installed servers, or `docker` [default: docker if this
     /// computer has an engine]
     #[arg(long, value_name = "WHO", requires = "live")]
-    containers: Option<tribunal_language::internal::Containers>,
+    containers: Option<tribunal_language::Containers>,
     /// With --deterministic: give the command the brokers, topics and databases of this Compose file; may be given several times
     /// [default: that of the working folder, for a command that fails without it]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["scenario", "brokers", "racks"], requires = "live")]
@@ -134,8 +134,7 @@ fn parse_topic(text: &str) -> Result<String, String> {
 
 pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) -> Exit {
     let (output, brokers) = (args.how.output, chosen.brokers());
-    let options = options(args, brokers, chosen.deterministic().is_some());
-    let (mut more, options) = match options.and_then(|options| Ok((more_options(args, &options)?, options))) {
+    let mut options = match options(args, brokers, chosen.deterministic().is_some()) {
         Ok(options) => options,
         Err(wrong) => return args.machines.refuse("hunt", &wrong, output),
     };
@@ -145,10 +144,10 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         && program.brokers.is_none()
         && program.racks.is_empty();
     if is_open && chosen.deterministic().is_some() {
-        more.project = compose_project::nearby().and_then(|(source, told)| {
+        options.project = compose_project::nearby().and_then(|(source, told)| {
             let unusable =
                 |_| super::output::note("the Compose project in this folder cannot be used; --compose FILE says why");
-            Some((options_with(args, Some(source), brokers, true).map_err(unusable).ok()?.template, told))
+            Some((options_for_scenario(args, Some(source), brokers, true).map_err(unusable).ok()?.template, told))
         });
     }
     if let Some(Err(why)) = interrupt::preparing(|| brokers.map(Brokers::install)) {
@@ -183,7 +182,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
                 record.write(file)
             };
             let signatures = task.share(record.findings.len(), save).into_iter().flat_map(|others| others.signatures);
-            tribunal_host::lock(&more.found_elsewhere).extend(signatures);
+            tribunal_host::lock(&options.found_elsewhere).extend(signatures);
         }
         bar.set_length((record.attempts.len() + waiting) as u64);
         bar.set_position(record.attempts.len() as u64);
@@ -212,7 +211,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         new.filter(|found| !must_wait(found)).for_each(|found| bar.suspend(|| show(found)));
     };
     let began = std::time::SystemTime::now();
-    let (mut record, problem) = tribunal_program_hunt::hunt_with(&options, &more, &INTERRUPTED, &progress);
+    let (mut record, problem) = tribunal_program_hunt::hunt_program(&options, &INTERRUPTED, &progress);
     if interrupt::has_come() {
         // The next start of a task does what this one could not.
         record.problem = task.is_none().then(|| record.problem.take().unwrap_or("the hunt was interrupted".to_owned()));
@@ -283,10 +282,17 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
             Some(source)
         }
     };
-    options_with(args, scenario, brokers, is_simulated)
+    let mut options = options_for_scenario(args, scenario, brokers, is_simulated)?;
+    let accepted = program.accept.as_deref().map(Accepted::read).transpose().map_err(Wrong::Usage)?;
+    options.accepted = accepted.unwrap_or_default().allowing(program.allow.clone());
+    if let Some(path) = &program.earlier {
+        options.earlier = record_to_continue(path, &options)?.map(Arc::new);
+    }
+    Ok(options)
 }
 
-fn options_with(
+/// The options without those that `--accept` and `--continue` read from files.
+fn options_for_scenario(
     args: &HuntArgs,
     scenario: Option<Source>,
     brokers: Option<&Brokers>,
@@ -296,7 +302,7 @@ fn options_with(
         std::thread::available_parallelism().ok().filter(|_| is_simulated).map_or(1, |cores| cores.get().min(MAX_JOBS));
     let (program, jobs) = (&args.program, args.jobs.map_or(cores, usize::from));
     let target = broker_settings::Target::new(brokers, &program.security, program.allow_remote);
-    let parsed = scenario.clone().and_then(|source| tribunal_language::internal::Scenario::parse_live(source).ok());
+    let parsed = scenario.clone().and_then(|source| tribunal_language::Scenario::parse_live(source).ok());
     let of_serve = parsed.and_then(|(scenario, _)| scenario.live.serve.config).unwrap_or_default();
     let flags = ClusterFlags {
         brokers: program.brokers,
@@ -368,33 +374,32 @@ fn options_with(
         all_faults: program.all_faults,
         skipped_clients: program.skip_client.clone(),
         regressions: args.regressions.clone().unwrap_or_else(|| super::regressions::DEFAULT.into()),
+        single_faults: program.single_faults,
+        requests_only: program.requests_only,
+        min_coverage: program.min_coverage.unwrap_or(0),
+        accepted: Accepted::default(),
+        earlier: None,
+        found_elsewhere: Arc::default(),
+        has_default_jobs: args.jobs.is_none(),
+        has_default_budget: args.budget.is_none() && args.seeds.is_none(),
+        // Shards and later nights divide the faults of one command.
+        by_test: !program.whole_suite && program.earlier.is_none() && args.partition.is_none(),
+        logs: Some(places(args.how.out.as_deref()).1.with_file_name("logs")),
+        project: None,
     })
 }
 
-fn more_options(args: &HuntArgs, options: &Options) -> Result<MoreOptions, Wrong> {
-    let (program, mut more) = (&args.program, MoreOptions::default());
-    more.has_default_jobs = args.jobs.is_none();
-    more.has_default_budget = args.budget.is_none() && args.seeds.is_none();
-    // Shards and later nights divide the faults of one command.
-    more.by_test = !program.whole_suite && program.earlier.is_none() && args.partition.is_none();
-    more.requests_only = program.requests_only;
-    (more.single_faults, more.min_coverage) = (program.single_faults, program.min_coverage.unwrap_or(0));
-    let accepted = program.accept.as_deref().map(Accepted::read).transpose().map_err(Wrong::Usage)?;
-    more.accepted = accepted.unwrap_or_default().allowing(program.allow.clone());
-    more.logs = Some(places(args.how.out.as_deref()).1.with_file_name("logs"));
-    match &program.earlier {
-        Some(path) if path.is_file() || path.join("hunt.json").exists() => {
-            let unknown = || Err(format!("{} is no record of a hunt in a program", path.display()));
-            let record = ProgramHunt::read(path)
-                .unwrap_or_else(unknown)
-                .and_then(|record| options.can_continue(&record).map(|()| record));
-            more.earlier =
-                Some(record.map_err(|why| Wrong::Usage(format!("{why}; check --continue, or remove the file")))?);
-        }
-        Some(path) => super::output::note(format!("there is no record at {}, so a new hunt begins", path.display())),
-        None => {}
+/// Reads the record of `--continue`. `None` if there is none yet.
+fn record_to_continue(path: &Path, options: &Options) -> Result<Option<ProgramHunt>, Wrong> {
+    if !path.is_file() && !path.join("hunt.json").exists() {
+        super::output::note(format!("there is no record at {}, so a new hunt begins", path.display()));
+        return Ok(None);
     }
-    Ok(more)
+    let unusable = |why| Wrong::Usage(format!("{why}; check --continue, or remove the file"));
+    let unknown = || Err(format!("{} is no record of a hunt in a program", path.display()));
+    let record = ProgramHunt::read(path).unwrap_or_else(unknown).map_err(unusable)?;
+    options.can_continue(&record).map_err(unusable)?;
+    Ok(Some(record))
 }
 
 fn print_finding(found: &Finding) {

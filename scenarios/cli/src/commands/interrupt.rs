@@ -107,7 +107,7 @@ fn respond(response: Response, files: Option<(&'static str, MachineArgs)>, outpu
         }
         end_process(Exit::Inconclusive as i32)
     } else if response == Response::EndRuns {
-        tribunal_world::internal::interrupt();
+        tribunal_world::run::interrupt();
     }
 }
 

@@ -109,15 +109,12 @@ impl<W: Write> Reporter for JsonReporter<W> {
         self.line(&Started { r#type: "started", runs });
     }
 
-    fn run(&mut self, run: &RunOutcome) {
-        self.answered(run, &Answer::default());
-    }
-
     fn wants_answers(&self) -> bool {
         true
     }
 
-    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
+    fn run(&mut self, run: &RunOutcome) {
+        let answer = &run.answer;
         if let Some(figures) = &answer.figures {
             self.figures.entry(run.path.clone()).or_default().add(run.seed, figures);
         }

@@ -3,8 +3,7 @@
 use serde::Serialize;
 use tribunal_common::{Bug, CheckerBug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions};
-use tribunal_language::internal::{Plan, Scenario};
-use tribunal_language::{faults, reference};
+use tribunal_language::{Plan, Scenario, faults, reference};
 use tribunal_model::{ProgramProperty, Property, PropertyKind};
 
 use super::args::MessageFormat;

@@ -11,7 +11,6 @@ mod ci;
 mod clients;
 mod compare;
 mod comparison;
-mod compat;
 mod compose_project;
 mod configurations;
 mod demo;
@@ -76,7 +75,6 @@ use std::process::ExitCode;
 use args::{Cli, Command, MessageFormat, OutputArgs, ValidateArgs};
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches};
-pub use compat::{main, main_with_madsim};
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
 use output::{note, one_line, print, print_line};
@@ -90,9 +88,10 @@ use tribunal_language::plan::is_plan;
 use tribunal_reports::whole_file::write_new;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
-use worlds::Worlds;
+pub use worlds::Worlds;
 
-fn dispatch(worlds: Worlds<'_>) -> ExitCode {
+/// Runs the command of the process's arguments.
+pub fn main(worlds: Worlds<'_>) -> ExitCode {
     tribunal_host::raise_file_limit();
     tribunal_language::build::set_id(crate::BUILD);
     tribunal_server::build::set_id(crate::BUILD);

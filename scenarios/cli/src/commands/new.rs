@@ -30,7 +30,7 @@ pub(super) fn new(args: &NewArgs) -> Exit {
     let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let text = template(&name);
     let source = tribunal_language::Source::new(path.to_string_lossy(), text.clone());
-    if tribunal_language::internal::Scenario::parse(source).is_err() {
+    if tribunal_language::Scenario::parse(source).is_err() {
         say_error(format!("`{name}` cannot be a scenario's name: lower case letters, digits and dashes only"), human);
         return Exit::Usage;
     }
@@ -78,7 +78,7 @@ fn write_service(of_cluster: &Path, text: &str, remarks: &str) {
     }
     print_line(format!(
         "after replacing each {}: {}",
-        tribunal_language::internal::FILL_IN,
+        tribunal_language::FILL_IN,
         CommandLine::new("hunt").path(&path).finish()
     ));
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::regression::Variations;
-use tribunal_world::internal::{How, RunRequest, World, judge, run_caught};
+use tribunal_world::run::{How, RunRequest, World, judge, run_caught};
 
 use super::args::{MessageFormat, OutputArgs, ReplayArgs};
 use super::output::print_line;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::ArgMatches;
 use tribunal_clusters::processes::Brokers;
-use tribunal_language::internal::{Plan, Scenario, Source, is_world_name};
 use tribunal_language::plan::is_plan;
+use tribunal_language::{Plan, Scenario, Source, is_world_name};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 

@@ -16,7 +16,7 @@ use tribunal_service::broker_reports::Reports;
 use tribunal_service::run::recording::FAULTS;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_service::transcript::{Origin, ReplayChecks};
-use tribunal_world::internal::{LogSource, LoggedBroker};
+use tribunal_world::{LogSource, LoggedBroker};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::{line_of, note, print_line};

@@ -9,8 +9,7 @@ use tribunal_checker::config::{KEYS, MODE_KEYS};
 use tribunal_checker::world::Budget;
 use tribunal_clusters::processes::Brokers;
 use tribunal_drill::key_use::{self, Reason, Use};
-use tribunal_language::internal::Expect;
-use tribunal_language::{faults, reference};
+use tribunal_language::{Expect, faults, reference};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_world::capabilities::{Capabilities, Feature};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tribunal_drill::measure::save;
 use tribunal_language::files::LoadError;
 use tribunal_reports::words::list;
-use tribunal_world::internal::{RunRequest, Subject};
+use tribunal_world::run::{RunRequest, Subject};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::init;

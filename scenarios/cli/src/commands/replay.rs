@@ -5,7 +5,8 @@ use std::path::Path;
 use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
-use tribunal_world::internal::{How, LogSource, RunError, RunOptions, RunRequest, World, probe_caught};
+use tribunal_world::LogSource;
+use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
 use super::output::print_line;
@@ -63,9 +64,8 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         Err(wrong) => return complain(&wrong, output),
     };
     let mut options = args.options(bugs);
-    let compared = world.map(|world| other_build::compare(args, &mut request, &options.bugs, world));
-    let compared = match compared.transpose() {
-        Ok(compared) => compared.flatten(),
+    let compared = match other_build::compare(args, &mut request, &options.bugs, world) {
+        Ok(compared) => compared,
         Err(error) => {
             say_error(error, output);
             return Exit::Failed;
@@ -78,17 +78,17 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
             options.shown.logs = of_processes.map(|_| args.logs.iter().map(|log| log.id).collect()).unwrap_or_default();
         })
     });
-    let world = showing.as_ref().map(|own| own as &dyn World).or(world);
-    let exit = match (world, args.until.is_some() || !args.logs.is_empty()) {
+    let world = showing.as_ref().map_or(world, |own| own as &dyn World);
+    let exit = match args.until.is_some() || !args.logs.is_empty() {
         // Such a run takes too long to make it twice without need.
-        (_, true) if let Some(own) = of_processes.filter(|_| !matches!(args.until, Some(Until::Event(_)))) => {
+        true if let Some(own) = of_processes.filter(|_| !matches!(args.until, Some(Until::Event(_)))) => {
             if let Some(Until::After(span)) = args.until {
                 (request.recorded, options.until) = (None, Some(span.max(Span(1))));
             }
             inspect(args, &request, &options, own)
-                .unwrap_or_else(|| super::until::replay(args, request, &options, world.unwrap_or(own)))
+                .unwrap_or_else(|| super::until::replay(args, request, &options, world))
         }
-        (Some(world), true) => match in_part(args, request, options, (world, chosen.deterministic())) {
+        true => match in_part(args, request, options, (world, chosen.deterministic())) {
             Ok(exit) => exit,
             Err(Unseen::Wrong(wrong)) => complain(&wrong, output),
             Err(Unseen::Failed(error)) => {
@@ -96,8 +96,8 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
                 Exit::Failed
             }
         },
-        _ if args.first_try => collect_as_given(&[request], &options, world, output, &mut Default::default()),
-        _ => all(&[request], &options, world, output),
+        false if args.first_try => collect_as_given(&[request], &options, world, output, &mut Default::default()),
+        false => all(&[request], &options, world, output),
     };
     compared.map_or(exit, |compared| compared.conclude(exit, output))
 }
@@ -132,8 +132,8 @@ fn in_part(
     let path = Path::new(DEFAULT_OUT).join("replay").join("log");
     let folder = RunFolder::claim(&path)?;
     let plan = request.subject.plan();
-    let how = How { bugs: &options.bugs, folder: Some(&folder), ..How::default() };
-    probe_caught(world, &plan, &how)?;
+    let how = How { bugs: &options.bugs, folder: Some(&folder), is_probe: true, ..How::default() };
+    run_caught(world, &plan, &how)?;
     let trace = folder.read_trace()?;
     let zero = folder.read_run()?.zero_ns;
     let until = match args.until {

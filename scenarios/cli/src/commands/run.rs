@@ -3,8 +3,7 @@
 use std::io::IsTerminal;
 
 use tribunal_language::command::CommandLine;
-use tribunal_world::internal::{RunError, RunOptions, RunRequest, Subject, World, execute};
-use tribunal_world::run::Reporter;
+use tribunal_world::run::{Reporter, RunError, RunOptions, RunRequest, Subject, World, execute};
 
 use super::args::{MessageFormat, OutputArgs, RunArgs};
 use super::output::{note, print};
@@ -38,12 +37,7 @@ pub(super) fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
     results.finish(&args.machines, exit, output)
 }
 
-pub(super) fn all(
-    requests: &[RunRequest],
-    options: &RunOptions,
-    world: Option<&dyn World>,
-    output: OutputArgs,
-) -> Exit {
+pub(super) fn all(requests: &[RunRequest], options: &RunOptions, world: &dyn World, output: OutputArgs) -> Exit {
     collect(requests, options, world, output, &mut RunResults::default())
 }
 
@@ -51,11 +45,11 @@ pub(super) fn all(
 pub(super) fn collect(
     requests: &[RunRequest],
     options: &RunOptions,
-    world: Option<&dyn World>,
+    world: &dyn World,
     output: OutputArgs,
     results: &mut RunResults,
 ) -> Exit {
-    match world.map_or(Ok(requests.into()), |world| variations::of_saved_findings(requests, options, world)) {
+    match variations::of_saved_findings(requests, options, world) {
         Ok(varied) => {
             results.expect(requests, &varied);
             collect_as_given(&varied, options, world, output, results)
@@ -71,14 +65,10 @@ pub(super) fn collect(
 pub(super) fn collect_as_given(
     requests: &[RunRequest],
     options: &RunOptions,
-    world: Option<&dyn World>,
+    world: &dyn World,
     output: OutputArgs,
     results: &mut RunResults,
 ) -> Exit {
-    let Some(world) = world else {
-        say_error("this build has no world to run plans in", output);
-        return Exit::Failed;
-    };
     let inner: Box<dyn Reporter> = match output.message_format {
         MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),

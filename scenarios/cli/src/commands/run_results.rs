@@ -8,9 +8,8 @@ use tribunal_contract::{SortedSet, StableSort};
 use tribunal_reports::cases::{Case, Failure, Suite};
 use tribunal_reports::overview::{Cell, Grade, Overview, Row};
 use tribunal_reports::words::{count, duration, list};
-use tribunal_reports::{Answer, SeedFigures, thousands};
-use tribunal_world::internal::{RunRequest, Severity, Subject};
-use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
+use tribunal_reports::{SeedFigures, thousands};
+use tribunal_world::run::{Reporter, RunOutcome, RunRequest, ScenarioOutcome, Severity, Subject, Summary, Verdict};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::hunt_args::MachineArgs;
@@ -288,10 +287,6 @@ impl Reporter for Collector<'_> {
         self.inner.started(runs);
     }
 
-    fn run(&mut self, run: &RunOutcome) {
-        self.answered(run, &Answer::default());
-    }
-
     fn wants_answers(&self) -> bool {
         true
     }
@@ -300,9 +295,10 @@ impl Reporter for Collector<'_> {
         self.inner.is_ahead_of_pages()
     }
 
-    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
-        self.inner.answered(run, answer);
-        let (own, severity) = (self.results.of(&run.path, &run.scenario), Severity::of(run, answer));
+    fn run(&mut self, run: &RunOutcome) {
+        let answer = &run.answer;
+        self.inner.run(run);
+        let (own, severity) = (self.results.of(&run.path, &run.scenario), Severity::of(run));
         *own.case.time.get_or_insert_default() += run.wall;
         answer.figures.iter().for_each(|figures| own.figures.add(run.seed, figures));
         own.notes.add(run);

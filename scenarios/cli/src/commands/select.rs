@@ -7,16 +7,15 @@ use std::sync::Arc;
 
 use tribunal_common::Bug;
 use tribunal_contract::StableSort;
-use tribunal_language::files;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::{Diagnostics, Plan, Scenario, Seeds, Source, parse_seed};
 use tribunal_language::nearest::nearest;
 use tribunal_language::plan::is_plan;
+use tribunal_language::{Diagnostics, Plan, Scenario, Seeds, Source, files, parse_seed};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_sim::trace::Trace;
 use tribunal_world::Script;
-use tribunal_world::internal::{RunRequest, Subject};
+use tribunal_world::run::{RunRequest, Subject};
 
 use super::args::{LATEST_RUN, SeedArgs};
 use super::worlds;

@@ -182,7 +182,7 @@ fn in_process(
     });
     if let Some(script) = &mut script {
         script.adopt(&config.settings);
-        let changed = tribunal_world::internal::note_on_own_brokers(&script.plan, &config.settings);
+        let changed = tribunal_world::note_on_own_brokers(&script.plan, &config.settings);
         changed.iter().for_each(|changed| note(format!("note: {changed}")));
     }
     if let Some(script) = script.as_mut().filter(|_| args.scenario.is_some() && args.record_values != RecordValues::All)

@@ -100,12 +100,12 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) config_file: Option<PathBuf>,
     /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
-    #[arg(long, value_name = "NAME", value_parser = tribunal_language::internal::variable_name)]
+    #[arg(long, value_name = "NAME", value_parser = tribunal_language::variable_name)]
     pub(crate) bootstrap_env: Vec<String>,
     /// Who answers Testcontainers: `stand-in` for the run's brokers and installed servers, or `docker` [default: docker if this
     /// computer has an engine]
     #[arg(long, value_name = "WHO")]
-    pub(crate) containers: Option<tribunal_language::internal::Containers>,
+    pub(crate) containers: Option<tribunal_language::Containers>,
     /// What to log to standard error: error, warn, info, debug, trace, or a filter as for RUST_LOG
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,

@@ -6,13 +6,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_clusters::deterministic::DeterministicWorld;
-use tribunal_language::files;
 use tribunal_language::files::LoadError;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario, Source, files};
 use tribunal_program_hunt::{ClusterFlags, Simulated, Template};
 use tribunal_server::admin::NewTopic;
 use tribunal_service::run::observed::NextTrial;
-use tribunal_world::internal::{RunOptions, RunRequest, Subject};
+use tribunal_world::run::{RunOptions, RunRequest, Subject};
 
 use super::args::{DEFAULT_OUT, distinct};
 use super::run::collect;
@@ -44,7 +43,7 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
     let request = RunRequest { subject: Subject::Plan(Arc::new(plan), String::new()), recorded: None, required: true };
     let mut results = RunResults::default();
     let world = world.with(|options| options.shown.has_output = true);
-    let exit = match collect(&[request], &options, Some(&world), HUMAN, &mut results) {
+    let exit = match collect(&[request], &options, &world, HUMAN, &mut results) {
         Exit::Violation if world.has_only_program_failed() => Exit::CommandFailed,
         exit => exit,
     };

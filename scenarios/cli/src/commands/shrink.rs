@@ -6,14 +6,13 @@ use std::path::Path;
 use serde::Serialize;
 use tribunal_clusters::deterministic::{DeterministicWorld, ImageFolder};
 use tribunal_common::Bug;
-use tribunal_hunt::internal::{Shrunk, headline_failure, shrink_failure};
-use tribunal_hunt::shrink::Size;
+use tribunal_hunt::shrink::{Shrunk, Size, headline_failure, shrink_failure};
+use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::Plan;
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_service::regression::Variations;
-use tribunal_world::internal::{EndsAt, GRACE, How, RunError, World, answer_caught, findings_text, with_grace};
+use tribunal_world::run::{EndsAt, GRACE, How, RunError, World, findings_text, run_caught, with_grace};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::ShrinkArgs;
@@ -53,9 +52,9 @@ pub(super) fn with_progress(
 
 /// The findings of a shrunk plan.
 pub(super) fn findings(shrunk: &Shrunk, bugs: &[Bug], world: &dyn World) -> String {
-    let (_, answer) =
-        answer_caught(world, &shrunk.plan, &How { bugs, explain: true, ..How::default() }).unwrap_or_default();
-    findings_text(&answer, std::slice::from_ref(&shrunk.violation), "")
+    let how = How { bugs, explain: true, answer: true, ..How::default() };
+    let trial = run_caught(world, &shrunk.plan, &how).unwrap_or_default();
+    findings_text(&trial.answer, std::slice::from_ref(&shrunk.violation), "")
 }
 
 /// Reruns a shrunk failure, writes its report into `shrunk` below `out`, and prints when it became inevitable.
@@ -93,10 +92,7 @@ pub(super) fn explain(
 /// Shrinks a failing run, and saves it as a regression.
 pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     let output = args.output;
-    let Some(world) = chosen.world() else {
-        say_error("this build has no world to run plans in", output);
-        return Exit::Failed;
-    };
+    let world = chosen.world();
     let (mut request, recorded) = match select::replay(&args.what, args.seed)
         .and_then(|(request, bugs)| chosen.admit(args.client.applied_to(request), bugs, &args.what))
     {

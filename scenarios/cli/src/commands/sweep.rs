@@ -4,13 +4,11 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use tribunal_hunt::internal::SweepRequest;
-use tribunal_hunt::sweep::SweepOutcome;
-use tribunal_language::files;
-use tribunal_language::internal::{Client, Scenario, Seeds, Source, Sweep, SweepPoint, Workload};
+use tribunal_hunt::sweep::{SweepOutcome, SweepRequest};
+use tribunal_language::{Client, Scenario, Seeds, Source, Sweep, SweepPoint, Workload, files};
 use tribunal_reports::ReportOptions;
 use tribunal_reports::compare::Group;
-use tribunal_world::internal::World;
+use tribunal_world::run::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, SweepArgs};
 use super::output::line_of;
@@ -45,11 +43,7 @@ struct SweepRecord<'s> {
     result: comparison::Conclusion,
 }
 
-pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
-    let Some(world) = world else {
-        say_error("this build has no world to run plans in", args.output);
-        return Exit::Failed;
-    };
+pub(super) fn sweep(args: &SweepArgs, world: &dyn World) -> Exit {
     let scenarios = match scenarios(args) {
         Ok(scenarios) => scenarios,
         Err(wrong) => return complain(&wrong, args.output),
@@ -136,16 +130,19 @@ fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
 
 fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Exit, Box<dyn std::error::Error>> {
     let bar = super::progress::bar(request.runs()?, "runs");
-    let (outcome, notes) = request.run_with_notes(world, &|| bar.inc(1))?;
+    let outcome = request.run(world, &|| bar.inc(1))?;
     bar.finish_and_clear();
     let page = outcome.comparison.write(&request.out, ReportOptions { png: args.png })?;
     match args.output.message_format {
-        MessageFormat::Human => print(&(shown(&outcome) + &super::terminal::PrintedNotes::default().fold(&notes))),
+        MessageFormat::Human => {
+            print(&(shown(&outcome) + &super::terminal::PrintedNotes::default().fold(&outcome.notes)))
+        }
         MessageFormat::Json => {
             outcome.comparison.groups.iter().for_each(|group| record(&outcome, group));
             let (sweep, result) = (&outcome.comparison.title, comparison::Conclusion::of(&outcome.comparison));
             json::print(&json::Tagged { r#type: "sweep", value: SweepRecord { sweep, result } });
-            notes
+            outcome
+                .notes
                 .iter()
                 .for_each(|note| super::output::note(format!("note: {}", tribunal_reports::words::shown_note(note))));
         }

@@ -1,7 +1,7 @@
 //! `sweep --knob` and `--values`: a scenario at values that its file does not list.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
-use tribunal_language::internal::{Scenario, Source, Sweep, SweepPoint};
+use tribunal_language::{Scenario, Source, Sweep, SweepPoint};
 
 use super::select::Wrong;
 

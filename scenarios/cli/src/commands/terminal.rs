@@ -90,10 +90,6 @@ impl Reporter for TerminalReporter {
         self.bar = super::progress::bar(runs, "runs");
     }
 
-    fn run(&mut self, run: &RunOutcome) {
-        self.answered(run, &Answer::default());
-    }
-
     fn wants_answers(&self) -> bool {
         true
     }
@@ -102,9 +98,9 @@ impl Reporter for TerminalReporter {
         true
     }
 
-    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
+    fn run(&mut self, run: &RunOutcome) {
         self.bar.inc(1);
-        let (own, mut answer) = (self.scenarios.entry(run.path.clone()).or_default(), answer.clone());
+        let (own, mut answer) = (self.scenarios.entry(run.path.clone()).or_default(), run.answer.clone());
         answer.figures.iter().for_each(|figures| own.figures.add(run.seed, figures));
         answer.cautions.retain(|caution| own.cautions.insert(caution.clone()) || run.verdict != Verdict::Held);
         own.is_inconclusive |= run.verdict == Verdict::Inconclusive;

@@ -4,9 +4,10 @@ use std::io::IsTerminal;
 
 use tribunal_contract::Span;
 use tribunal_reports::cluster::ClusterState;
-use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
-use tribunal_world::internal::{RunError, RunOptions, RunRequest, World, execute};
-use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict};
+use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_world::run::{
+    Reporter, RunError, RunOptions, RunOutcome, RunRequest, ScenarioOutcome, Summary, Verdict, World, execute,
+};
 
 use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::print_line;
@@ -18,7 +19,7 @@ const REST_OF_MILLISECOND: u64 = 999_980;
 /// Replays a run as far as `options.until`, or to its end without that.
 pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
     let output = args.how.output;
-    let Some(until) = options.until else { return super::all(&[request], options, Some(world), output) };
+    let Some(until) = options.until else { return super::all(&[request], options, world, output) };
     // Findings and the page cut times to the millisecond, so a time includes the steps that are shown with it.
     let until = match args.until {
         Some(Until::After(span)) if span.0.is_multiple_of(Span::from_millis(1).0) => {
@@ -86,14 +87,14 @@ impl PartReporter {
         self.output.message_format == MessageFormat::Json
     }
 
-    fn show(&mut self, run: &RunOutcome, answer: &Answer) -> Result<(), ReportError> {
+    fn show(&mut self, run: &RunOutcome) -> Result<(), ReportError> {
         let Some(folder) = run.folder.as_deref().map(RunFolder::open).transpose()? else { return Ok(()) };
         mark_as_part(&folder)?;
         let report = self.wants_page.then(|| write_report(&folder, ReportOptions::default())).transpose()?;
         let is_reported = self.is_json() || run.verdict != Verdict::Held;
         if is_reported {
             let verdict = if run.verdict == Verdict::Held { Verdict::Inconclusive } else { run.verdict };
-            self.inner.answered(&RunOutcome { verdict, report: report.clone(), ..run.clone() }, answer);
+            self.inner.run(&RunOutcome { verdict, report: report.clone(), ..run.clone() });
         }
         let time_s = print_state(&folder, Some(self.until), self.output)?;
         if !is_reported {
@@ -111,16 +112,12 @@ impl Reporter for PartReporter {
         }
     }
 
-    fn run(&mut self, run: &RunOutcome) {
-        self.answered(run, &Answer::default());
-    }
-
     fn wants_answers(&self) -> bool {
         true
     }
 
-    fn answered(&mut self, run: &RunOutcome, answer: &Answer) {
-        self.shown = self.show(run, answer);
+    fn run(&mut self, run: &RunOutcome) {
+        self.shown = self.show(run);
     }
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {

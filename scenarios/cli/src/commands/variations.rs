@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tribunal_reports::ReportError;
 use tribunal_service::regression::Variations;
-use tribunal_world::internal::{How, RunOptions, RunRequest, Subject, World};
+use tribunal_world::run::{How, RunOptions, RunRequest, Subject, World};
 
 use super::output::note;
 

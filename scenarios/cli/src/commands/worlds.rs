@@ -12,13 +12,12 @@ use tribunal_clusters::deterministic::{DeterministicWorld, Options};
 use tribunal_clusters::processes::{Brokers, RealWorld};
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
-use tribunal_language::files;
-use tribunal_language::internal::{Client, Plan, Scenario, ScenarioFault, Source};
+use tribunal_language::{Client, Plan, Scenario, ScenarioFault, Source, files};
 use tribunal_reports::ReportError;
 use tribunal_reports::words::{describe_brokers, describe_world};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{RunRequest, Subject, World};
+use tribunal_world::run::{RunRequest, Subject, World};
 
 use super::args::Command;
 use super::output::note;
@@ -82,14 +81,22 @@ impl WorldArgs {
 
 /// The simulators of this build.
 #[derive(Clone, Copy)]
-pub(super) struct Worlds<'w> {
-    pub(super) sim: Option<&'w dyn World>,
-    pub(super) madsim: Option<&'w dyn World>,
+pub struct Worlds<'w> {
+    /// The world of `--world sim`.
+    pub sim: &'w dyn World,
+    /// The world of `--world madsim`, which only the build of `cargo madsim` has.
+    pub madsim: Option<&'w dyn World>,
+}
+
+impl Default for Worlds<'_> {
+    fn default() -> Self {
+        Worlds { sim: &tribunal_world::KernelWorld, madsim: None }
+    }
 }
 
 /// The world of a command.
 pub(super) enum Chosen<'w> {
-    Simulator(&'static str, Option<&'w dyn World>),
+    Simulator(&'static str, &'w dyn World),
     Real(Box<RealWorld>),
     Deterministic(Box<DeterministicWorld>),
 }
@@ -97,7 +104,7 @@ pub(super) enum Chosen<'w> {
 impl<'w> Worlds<'w> {
     fn get(self, name: &str) -> Option<&'w dyn World> {
         match name {
-            SIM => self.sim,
+            SIM => Some(self.sim),
             #[cfg(feature = "turmoil")]
             "turmoil" => Some(&tribunal_turmoil::Turmoil),
             "madsim" => self.madsim,
@@ -190,7 +197,7 @@ impl<'w> Worlds<'w> {
             )
         };
         let name = SIMULATORS.into_iter().find(|known| *known == name).ok_or_else(unknown)?;
-        match (name, self.get(name)) {
+        match name {
             _ if repeats.is_some() => {
                 return Err("a run in simulated time always repeats: leave out --repeats".to_owned());
             }
@@ -201,19 +208,22 @@ impl<'w> Worlds<'w> {
                         .to_owned(),
                 );
             }
-            (SIM, _) if client.is_some() => CommandLine::set_world("tribunal", of_client.collect()),
-            (SIM, _) => {}
+            SIM if client.is_some() => CommandLine::set_world("tribunal", of_client.collect()),
+            SIM => {}
             _ if matches!(command, Command::Hunt(_) | Command::Demo(_) | Command::Serve(_)) => {
                 return Err(format!("this command does not run in {name}: use `tribunal` without that world"));
             }
-            ("turmoil", Some(_)) => CommandLine::set_world("tribunal", vec!["--world".into(), name.into()]),
-            (_, Some(_)) => CommandLine::set_world("cargo madsim", Vec::new()),
-            ("turmoil", None) => return Err("this build lacks the feature `turmoil`".to_owned()),
-            (_, None) => {
-                return Err("madsim needs its own build: in a checkout, type `cargo madsim` for `tribunal`".to_owned());
-            }
+            "turmoil" => CommandLine::set_world("tribunal", vec!["--world".into(), name.into()]),
+            _ => CommandLine::set_world("cargo madsim", Vec::new()),
         }
-        Ok(Chosen::Simulator(name, self.get(name)))
+        let Some(world) = self.get(name) else {
+            let why = match name {
+                "turmoil" => "this build lacks the feature `turmoil`",
+                _ => "madsim needs its own build: in a checkout, type `cargo madsim` for `tribunal`",
+            };
+            return Err(why.to_owned());
+        };
+        Ok(Chosen::Simulator(name, world))
     }
 }
 
@@ -339,11 +349,11 @@ pub(super) fn refuse(flags: &[(&str, bool)], brokers: &Brokers) -> Result<(), St
 }
 
 impl Chosen<'_> {
-    pub(super) fn world(&self) -> Option<&dyn World> {
+    pub(super) fn world(&self) -> &dyn World {
         match self {
             Chosen::Simulator(_, world) => *world,
-            Chosen::Real(world) => Some(&**world),
-            Chosen::Deterministic(world) => Some(&**world),
+            Chosen::Real(world) => &**world,
+            Chosen::Deterministic(world) => &**world,
         }
     }
 
@@ -374,7 +384,10 @@ impl Chosen<'_> {
     }
 
     fn download(&self, scenarios: &[Arc<Scenario>]) -> Result<(), String> {
-        let Some(world) = self.world().filter(|world| world.starts_programs()) else { return Ok(()) };
+        let world = self.world();
+        if !world.starts_programs() {
+            return Ok(());
+        }
         self.deterministic()
             .map_or_else(|| self.brokers().map_or(Ok(()), Brokers::install), DeterministicWorld::install)?;
         // Both calls install drivers. The run reports a driver that does not start.

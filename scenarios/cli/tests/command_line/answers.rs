@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 
 use crate::support::{err, lines, out, scratch, tribunal};
 
@@ -148,13 +148,13 @@ fn a_project_keeps_its_folder_and_a_hunt_writes_its_page() {
 fn an_interrupted_shrinking_returns_its_best_plan() {
     use std::ops::ControlFlow::{Break, Continue};
     let plan = Plan::generate(
-        &tribunal_language::internal::Scenario::parse(tribunal_language::Source::new("s.toml", ORDERS)).unwrap(),
+        &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", ORDERS)).unwrap(),
         0,
     );
     let shrink = |until: u64| {
         let progress =
             |_, size: tribunal_hunt::shrink::Size| if size.operations < until { Break(()) } else { Continue(()) };
-        tribunal_hunt::internal::shrink_while(&plan, &[], 1_000, &tribunal_world::KernelWorld, &progress)
+        tribunal_hunt::shrink::shrink_while(&plan, &[], 1_000, &tribunal_world::KernelWorld, &progress)
             .unwrap()
             .unwrap()
     };

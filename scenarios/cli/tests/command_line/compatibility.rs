@@ -3,20 +3,6 @@
 
 mod deterministic;
 mod findings;
-#[path = "../../../../tests/compatibility/148cc45/program.rs"]
-mod program_148cc45;
-#[path = "../../../../tests/compatibility/29bac800/program.rs"]
-mod program_29bac800;
-#[path = "../../../../tests/compatibility/846490e0/program.rs"]
-mod program_846490e0;
-#[path = "../../../../tests/compatibility/8e6612b9/program.rs"]
-mod program_8e6612b9;
-#[path = "../../../../tests/compatibility/9e9b0839/program.rs"]
-mod program_9e9b0839;
-#[path = "../../../../tests/compatibility/c53790ad/program.rs"]
-mod program_c53790ad;
-#[path = "../../../../tests/compatibility/fef26c1a/program.rs"]
-mod program_fef26c1a;
 mod recordings;
 
 use std::collections::BTreeSet;
@@ -30,7 +16,6 @@ use serde_json::Value;
 use tribunal::BUILD;
 use tribunal_contract::{DiskError, SyncOp};
 use tribunal_host::{Job, Syncer};
-use tribunal_language::internal;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use tribunal_protocol::messages::{FetchRequest, ListTransactionsRequest, OffsetFetchRequest};
 use tribunal_protocol::{ResponseBody, Str};
@@ -215,7 +200,7 @@ fn a_plan_keeps_its_branches() {
         };
         let written = branches(&read(path.clone()));
         assert!(!written.is_empty());
-        assert_eq!(branches(&internal::Plan::load(&path).unwrap().to_toml()), written);
+        assert_eq!(branches(&tribunal_language::Plan::load(&path).unwrap().to_toml()), written);
         // The hunt had a planted bug, and the replay has none.
         assert!(err(&exits(&folder, "replay branched-plan.toml --no-report", &[0])).contains("another build"));
     }
@@ -230,7 +215,7 @@ fn drill_rows_run_with_their_faults_and_remedies() {
         for row in rows {
             let faults = read(row.clone()).matches("[[fault]]").count();
             assert!(faults > 0, "{row:?}");
-            assert_eq!(internal::Scenario::load(&row).unwrap().faults.len(), faults, "{row:?}");
+            assert_eq!(tribunal_language::Scenario::load(&row).unwrap().faults.len(), faults, "{row:?}");
         }
         assert!(out(&exits(&folder, "run drill/broker-isolated.toml --no-report", &[100])).contains("lost-write"));
         exits(&folder, "run drill/broker-isolated-remedy.toml --no-report", &[0]);
@@ -247,7 +232,7 @@ fn a_run_through_a_driver_opens() {
         for format in ["csv", "edn", "jsonl"] {
             exits(&folder, &format!("export driver-run --as {format}"), &[0]);
         }
-        let plan = internal::Plan::load(&folder.join("driver-run/plan.toml")).unwrap();
+        let plan = tribunal_language::Plan::load(&folder.join("driver-run/plan.toml")).unwrap();
         assert!(plan.to_toml().contains("client = \"librdkafka"));
     }
 }

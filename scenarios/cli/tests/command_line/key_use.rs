@@ -8,8 +8,7 @@ use std::sync::Mutex;
 use serde_json::Value;
 use tribunal_drill::key_use::{self, Command, ROWS, Use};
 use tribunal_drill::{Drill, Kind, Origin};
-use tribunal_language::internal::{Scenario, Seeds, Source};
-use tribunal_language::{files, reference};
+use tribunal_language::{Scenario, Seeds, Source, files, reference};
 
 use crate::support::{err, lines, out, repository, scratch, tribunal};
 

@@ -191,7 +191,7 @@ fn settings_have_an_order_and_stay_with_their_table() {
     );
     assert_eq!(tribunal::world::producers(&plan)[0].client.net.retry_backoff_max.as_millis(), 300);
     assert_eq!((plan.description(), plan.topics[0].retention_ms), ("A", Some(120_000)));
-    assert_eq!(plan.annex().ignored, ["p.properties:6", "ssl.key.password"]);
+    assert_eq!(plan.settings_without_effect(|_| false), ["p.properties:6", "ssl.key.password"]);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn calibration_is_written_into_the_scenario() {
     expect(&folder, &["calibrate", "s.toml", "--world", "processes", "--write"], 0);
     let text = fs::read_to_string(folder.join("s.toml")).unwrap();
     assert!(text.starts_with("# mine") && text.contains("start_time = "), "{text}");
-    assert!(Plan::generate(&Scenario::load(&folder.join("s.toml")).unwrap(), 0).annex().calibration.is_some());
+    assert!(Plan::generate(&Scenario::load(&folder.join("s.toml")).unwrap(), 0).cluster.calibration.is_some());
 }
 
 #[test]

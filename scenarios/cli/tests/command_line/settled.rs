@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::Value;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario, Source};
 
 use crate::answers::{first_run, with_scenario, words};
 use crate::support::{lines, out};

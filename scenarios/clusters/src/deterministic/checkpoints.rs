@@ -3,9 +3,9 @@
 use std::cell::{Cell, RefCell};
 
 use tribunal_hosts::Programs;
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::{Plan, Workload};
 use tribunal_process::{EarlierRuns, NO_IMAGES, Processes, Resumable};
-use tribunal_world::internal::{EndsAt, How, Trial};
+use tribunal_world::run::{EndsAt, How, Trial};
 
 use super::{DeterministicWorld, has_program};
 

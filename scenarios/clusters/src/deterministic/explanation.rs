@@ -8,11 +8,12 @@ use std::rc::Rc;
 use tribunal_common::Bug;
 use tribunal_contract::{NodeId, SortedSet, Span, StableSort};
 use tribunal_hosts::{Echo, Inspector, Mark, Moment, Role, Stacks, stacks};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_language::text::one_line;
 use tribunal_model::PropertyKind;
 use tribunal_reports::{Finding, OutputLine, ReportError};
-use tribunal_world::internal::{How, LogLine, LogSource, LoggedBroker, Trial, broker_log};
+use tribunal_world::run::{How, Trial};
+use tribunal_world::{LogLine, LogSource, LoggedBroker, broker_log};
 
 use super::{DeterministicWorld, Inspection, Ran, Shown, date_of_input, known_bugs};
 
@@ -114,7 +115,7 @@ impl DeterministicWorld {
         inspection: &Inspection,
     ) -> Result<Ran, String> {
         let how = How { bugs, until, ..How::default() };
-        let run = || self.for_probes().run_as_it_is(plan, (&how, false), Echo::Nowhere, inspection, None);
+        let run = || self.for_probes().run_as_it_is(plan, &how, Echo::Nowhere, inspection, None);
         match run()? {
             // Its checkpoint has not worked, and is gone now.
             Ran { is_void: true, .. } if self.options.shares_starts => run(),
@@ -136,30 +137,36 @@ impl DeterministicWorld {
     ) -> Result<(), ReportError> {
         let folder = how.folder.filter(|_| self.explains(how) && ran.repeats);
         let periods = Vec::from_iter(
-            ran.answer.findings.iter().chain(&ran.answer.outage).map(|finding| period(finding, &ran.trial)),
+            ran.trial.answer.findings.iter().chain(&ran.trial.answer.outage).map(|finding| period(finding, &ran.trial)),
         );
         if let Some(end) = periods.iter().map(|period| *period.end()).reduce(f64::max) {
             // A run that has passed is not worth a second one.
-            let usual =
-                self.usual_complaints(plan, how.bugs, ran, folder.filter(|_| ran.answer.outage.is_none()).map(|_| end));
+            let usual = self.usual_complaints(
+                plan,
+                how.bugs,
+                ran,
+                folder.filter(|_| ran.trial.answer.outage.is_none()).map(|_| end),
+            );
             let mut told = SortedSet::new();
             let paths = self.add_path(plan, how, ran, &usual).filter(|paths| !paths.is_empty());
             if let Some((folder, paths)) = how.folder.zip(paths) {
                 let lines = paths.iter().filter_map(|path| serde_json::to_string(path).ok()).map(|line| line + "\n");
                 folder.write_text(PATHS, &String::from_iter(lines))?;
             }
-            for (finding, period) in ran.answer.findings.iter_mut().chain(&mut ran.answer.outage).zip(&periods) {
+            for (finding, period) in
+                ran.trial.answer.findings.iter_mut().chain(&mut ran.trial.answer.outage).zip(&periods)
+            {
                 ran.events.add_steps(finding, period, &usual, &mut told);
             }
         }
-        if let Some(folder) = folder.filter(|_| !ran.answer.findings.is_empty())
+        if let Some(folder) = folder.filter(|_| !ran.trial.answer.findings.is_empty())
             && let text = self.add_stacks(plan, how.bugs, ran, inspector)
             && !text.is_empty()
         {
             folder.write_text(STACKS, &text)?;
         }
-        known_bugs::name(&mut ran.answer);
-        how.folder.map_or(Ok(()), |folder| folder.write_answer(&ran.answer))
+        known_bugs::name(&mut ran.trial.answer);
+        how.folder.map_or(Ok(()), |folder| folder.write_answer(&ran.trial.answer))
     }
 
     /// What the hosts have complained of before the first fault, and in a run without faults up to a time.
@@ -193,6 +200,7 @@ impl DeterministicWorld {
             .iter()
             .any(|one| matches!(one.property.kind(), PropertyKind::Liveness | PropertyKind::Service));
         let blocked = ran
+            .trial
             .answer
             .figures
             .as_ref()
@@ -212,7 +220,7 @@ impl DeterministicWorld {
             };
             match taken.map_or_else(|| self.inspected(plan, bugs, until, inspector), Ok) {
                 Ok(all) => {
-                    ran.answer.findings[0].stacks.extend(stacks::summary(&all, &when));
+                    ran.trial.answer.findings[0].stacks.extend(stacks::summary(&all, &when));
                     text += &format!("# Stacks {when}\n\n{}", stacks::full_text(&all));
                 }
                 Err(_) => ran.trial.notes.push(format!(

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use tribunal_contract::SortedSet;
 use tribunal_hosts::Programs;
-use tribunal_language::internal::{Client, Library, Plan};
+use tribunal_language::{Client, Library, Plan};
 use tribunal_reports::Answer;
 
 struct KnownBug {

@@ -4,12 +4,12 @@ use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::Role;
 use tribunal_hosts::process::scratch;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Following, ProcessStacks};
 use tribunal_reports::RecordPath;
 use tribunal_service::path::Explanation;
-use tribunal_world::internal::How;
+use tribunal_world::run::How;
 
 use super::explanation::{first_fault, span};
 use super::{DeterministicWorld, Inspection, Ran};
@@ -55,7 +55,7 @@ impl DeterministicWorld {
             );
             return None;
         }
-        let libraries = ran.answer.versions.iter().filter(|(name, _)| name != super::BROKERS_JAVA);
+        let libraries = ran.trial.answer.versions.iter().filter(|(name, _)| name != super::BROKERS_JAVA);
         let libraries = Vec::from_iter(
             libraries.map(|(name, version)| format!("{} {version}", name.replace("kafkajs", "KafkaJS"))),
         );
@@ -69,7 +69,7 @@ impl DeterministicWorld {
         )?;
         let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, how.bugs, &explanation)).flatten();
         let is_of_program = |name: &String| ProgramProperty::from_name(name).is_some();
-        let finding = ran.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;
+        let finding = ran.trial.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;
         finding
             .details
             .retain(|detail| !detail.strip_prefix("remedy: ").is_some_and(|one| explanation.contradicts(one)));

@@ -4,7 +4,7 @@
 
 use tribunal_client::group::Assignor;
 use tribunal_common::TopicIdPartition;
-use tribunal_language::internal::{Action, RollingRestart, Stop};
+use tribunal_language::{Action, RollingRestart, Stop};
 use tribunal_model::Property;
 use tribunal_model::libraries::AutoCommits;
 use tribunal_world::external::Work;

@@ -5,7 +5,7 @@ use std::time::Instant;
 use tribunal_client::ProducerConfig;
 use tribunal_contract::Span;
 use tribunal_hosts::clock;
-use tribunal_language::internal::{Client, Library};
+use tribunal_language::{Client, Library};
 use tribunal_model::AppCall;
 use tribunal_model::libraries::{GivenUp, Incident, LibraryError};
 use tribunal_protocol::{ApiKey, ErrorCode};

@@ -13,7 +13,7 @@ use tribunal_host::lock;
 use tribunal_hosts::cache::Maven;
 use tribunal_hosts::excerpt::quoted;
 use tribunal_hosts::{at, cache};
-use tribunal_language::internal::{Client, Library};
+use tribunal_language::{Client, Library};
 
 use super::pipe::Pipe;
 use super::protocol::Hello;

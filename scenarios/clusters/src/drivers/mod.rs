@@ -42,7 +42,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time, TimerId};
 pub(crate) use tribunal_hosts::DrivenCluster;
 use tribunal_hosts::Role;
-use tribunal_language::internal::{Action, Client, Fault, Plan};
+use tribunal_language::{Action, Client, Fault, Plan};
 use tribunal_model::Property;
 use tribunal_model::libraries::{Handovers, OutageProgress};
 use tribunal_protocol::Str;
@@ -50,7 +50,7 @@ use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external::{ClientCall, DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
-use tribunal_world::internal::{HuntScope, HuntedLibrary};
+use tribunal_world::run::{HuntScope, HuntedLibrary};
 
 use self::install::{Installed, installed};
 use self::pipe::Pipe;

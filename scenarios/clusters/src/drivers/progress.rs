@@ -3,7 +3,7 @@
 use tribunal_client::{ConsumerConfig, Isolation, NetConfig};
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::{Plan, Workload};
 use tribunal_model::Property;
 use tribunal_model::libraries::{Outage, Timeouts};
 use tribunal_world::external::Work;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tribunal_client::group::{Assignor, GroupProtocol};
 use tribunal_client::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig};
-use tribunal_language::internal::{Client, Defaults, Plan, Workload};
+use tribunal_language::{Client, Defaults, Plan, Workload};
 use tribunal_world::apps::{CommitMode, MemberAppConfig};
 use tribunal_world::external::{DrivenClient, Work};
 

@@ -5,7 +5,7 @@ use std::rc::{Rc, Weak};
 use serde_json::{Value, json};
 use tribunal_common::{DynFx, TopicIdPartition};
 use tribunal_contract::Effects;
-use tribunal_language::internal::Sharing;
+use tribunal_language::Sharing;
 use tribunal_model::share_groups::Acknowledgement;
 use tribunal_model::share_groups::Acknowledgement::{Accept, Reject, Release};
 use tribunal_protocol::Str;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tribunal_common::{Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, StableSort, Time};
-use tribunal_language::internal::{Plan, Trigger};
+use tribunal_language::{Plan, Trigger};
 use tribunal_protocol::{RequestBody, Str, Uuid};
 use tribunal_reports::REAL_BROKERS;
 use tribunal_security::Connector;
@@ -271,8 +271,8 @@ impl StartedCluster for InProcess {
             if program.scenario.serving.is_checked {
                 self.await_replicas().await;
             }
-            let phases = external::run_phases(external::Attached::Real(self), Some(program), plan, how, false);
-            tokio::task::unconstrained(phases).await.map(|(trial, _)| trial).map_err(|error| error.to_string())
+            let phases = external::run_phases(external::Attached::Real(self), Some(program), plan, how);
+            tokio::task::unconstrained(phases).await.map_err(|error| error.to_string())
         })
     }
 }

@@ -185,7 +185,7 @@ impl Cluster {
                 .cluster
                 .features
                 .as_ref()
-                .is_some_and(|features| features.0.contains_key(tribunal_language::internal::Features::SHARE))
+                .is_some_and(|features| features.0.contains_key(tribunal_language::Features::SHARE))
             || self.program.is_some() && self.release().is_some_and(|release| release.number >= (4, 2))
     }
 

@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_hosts::caller::Caller;
 use tribunal_hosts::clock;
-use tribunal_language::internal::{Features, VoterChange};
+use tribunal_language::{Features, VoterChange};
 use tribunal_model::Property;
 use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use tribunal_protocol::messages::update_features_request::FeatureUpdate;

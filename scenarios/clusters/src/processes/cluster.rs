@@ -16,16 +16,16 @@ use tribunal_common::{Bug, SaferPath};
 use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_hosts::process::{Process, Watchdog, scratch};
 use tribunal_hosts::{Programs, RunLoop, Supervisor, at, clock};
-use tribunal_language::internal::{Plan, Trigger};
+use tribunal_language::{Plan, Trigger};
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str};
-use tribunal_reports::{Answer, REAL_BROKERS};
+use tribunal_reports::REAL_BROKERS;
 use tribunal_sim::{Fault, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external::{Facts, News, Order, ProcessControl};
 use tribunal_world::hosted::{Local, Socket};
-use tribunal_world::internal::{How, Trial};
 use tribunal_world::requests::Armed;
+use tribunal_world::run::{How, Trial};
 use tribunal_world::{App, Duty, external};
 
 use super::brokers::{Brokers, Kind};
@@ -155,30 +155,19 @@ impl Cluster {
     }
 
     /// Runs the plan.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         self: &Rc<Self>,
         program: Option<Rc<dyn external::Program>>,
         how: &How<'_>,
     ) -> Result<Trial, String> {
-        self.answer(program, how, false).await.map(|(trial, _)| trial)
-    }
-
-    /// The same, with the run's key figures and findings if it has a folder or somebody `wants_answer`.
-    pub(crate) async fn answer(
-        self: &Rc<Self>,
-        program: Option<Rc<dyn external::Program>>,
-        how: &How<'_>,
-        wants_answer: bool,
-    ) -> Result<(Trial, Answer), String> {
         // The run polls every client's sockets, and tokio's budget would starve the last ones.
         let run = tokio::task::unconstrained(external::run_phases(
             external::Attached::Real(self.clone()),
             program,
             &self.plan,
             how,
-            wants_answer,
         ));
-        let (mut trial, answer) = tokio::select! {
+        let mut trial = tokio::select! {
             biased;
             ended = run => ended.map_err(|error| error.to_string())?,
             why = self.supervise() => return Err(why),
@@ -218,7 +207,7 @@ impl Cluster {
             fs::copy(&path, folder.path().join(path.file_name().unwrap_or_default())).map_err(at(&path))?;
         }
         self.release().iter().for_each(|release| release.archive_classes(&self.nodes[0]));
-        Ok((trial, answer))
+        Ok(trial)
     }
 
     /// Until then, a broker that does not come up shows a wrong setting, and no bug.

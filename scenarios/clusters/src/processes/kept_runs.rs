@@ -8,9 +8,9 @@ use tribunal_host::lock;
 use tribunal_hosts::at;
 use tribunal_hosts::files::copy_tree;
 use tribunal_hosts::process::{Watchdog, scratch};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::RunFolder;
-use tribunal_world::internal::{How, Trial, Violation, counts};
+use tribunal_world::run::{How, Trial, Violation, counts};
 
 /// By the planted bugs and the text of their plans.
 #[derive(Default)]

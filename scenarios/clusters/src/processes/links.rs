@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_hosts::clock::duration;
-use tribunal_language::internal::{Cluster, Plan, SpanRange};
+use tribunal_language::{Cluster, Plan, SpanRange};
 use tribunal_sim::{Fault, Seed};
 
 /// One direction between two nodes.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{DiskLoss, FailLogDir};
+use tribunal_language::{DiskLoss, FailLogDir};
 use tribunal_reports::words::{count, list};
 
 use super::logs::entries;

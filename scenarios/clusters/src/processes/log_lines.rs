@@ -9,7 +9,7 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_hosts::{parts_of_log_line, statement_of_log_line as statement};
 use tribunal_model::Property;
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{Mark, MarkClass, Trial};
+use tribunal_world::run::{Mark, MarkClass, Trial};
 
 use super::cluster::Cluster;
 use super::node::Node;

@@ -9,7 +9,7 @@ use std::{fs, io};
 use tribunal_common::FlushPolicy;
 use tribunal_contract::{SortedMap, StableSort, Time};
 use tribunal_hosts::{at, clock};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::Property;
 use tribunal_model::final_logs::{Log, difference, lacks};
 use tribunal_records::{Batch, BatchHeader};

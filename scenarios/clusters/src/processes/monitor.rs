@@ -9,7 +9,7 @@ use tribunal_host::Versions;
 use tribunal_hosts::caller::Caller;
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::sleep;
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::Property;
 use tribunal_model::processes::ReplacedLeader;
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};

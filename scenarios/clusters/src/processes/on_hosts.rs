@@ -10,11 +10,10 @@ use std::rc::Rc;
 use tribunal_contract::{NodeId, StableSort};
 use tribunal_hosts::{Notice, RunLoop, at, clock};
 use tribunal_process::{Host, Resumable};
-use tribunal_reports::Answer;
 use tribunal_reports::words::count;
 use tribunal_sim::Config;
 use tribunal_world::external::Program;
-use tribunal_world::internal::{How, Trial};
+use tribunal_world::run::{How, Trial};
 
 use super::cluster::Cluster;
 use super::node::Node;
@@ -68,15 +67,15 @@ impl Hosts {
 
 impl Cluster {
     /// Runs the plan.
-    pub(crate) async fn answer_on_hosts(
+    pub(crate) async fn run_on_hosts(
         self: Rc<Self>,
         program: Option<Rc<dyn Program>>,
-        (how, wants_answer): (&How<'_>, bool),
-    ) -> Result<(Trial, Answer), String> {
-        let (mut trial, answer) = self.answer(program, how, wants_answer).await?;
+        how: &How<'_>,
+    ) -> Result<Trial, String> {
+        let mut trial = self.run(program, how).await?;
         super::world::set_signatures(&self.plan, &mut trial);
         self.name_exceptions(&mut trial);
-        Ok((trial, answer))
+        Ok(trial)
     }
 
     /// Acts on what the processes do.

@@ -17,7 +17,7 @@ use tribunal_faults::{Instead, Request, Session};
 use tribunal_hosts::caller::{Caller, read, write};
 use tribunal_hosts::clock::{sleep, timeout};
 use tribunal_hosts::{Retries, clock};
-use tribunal_language::internal::KafkaApi;
+use tribunal_language::KafkaApi;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::{ApiVersionsRequest, RequestHeader};
 use tribunal_protocol::{

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tribunal_common::Bug;
 use tribunal_contract::SortedMap;
 use tribunal_hosts::clock;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_security::Acceptor;
 use tribunal_server::faults::{Logged, RequestLog};
 use tribunal_server::{Answered, Traffic};

@@ -2,8 +2,7 @@
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::After;
-use tribunal_language::internal::{Defaults, Workload};
+use tribunal_language::{After, Defaults, Workload};
 use tribunal_service::scenario::MIN_SEGMENT;
 
 use super::cluster::Cluster;
@@ -47,7 +46,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     texts.extend(cluster.racks.get(node.id.index() - 1).map(|rack| ("broker.rack", rack.clone())));
     // As in the simulator, a workload is never refused for its timeouts or timestamps. A user's program gets Kafka's defaults.
     if all.program.as_ref().is_none_or(|program| program.serving.probes) {
-        let (session, heartbeat) = tribunal_world::internal::consumer_sessions(&all.plan);
+        let (session, heartbeat) = tribunal_world::consumer_sessions(&all.plan);
         let sessions = all
             .plan
             .workloads
@@ -103,10 +102,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     let unasked = settings
         .iter()
         .filter(|(name, _)| written(all, name).is_none() && !altered.contains_key(**name) && **name != "broker.rack");
-    let note = tribunal_world::internal::note_on_changed_defaults(
-        &all.plan,
-        unasked.map(|(name, value)| (*name, value.clone())),
-    );
+    let note = tribunal_world::note_on_changed_defaults(&all.plan, unasked.map(|(name, value)| (*name, value.clone())));
     let notes = &mut all.facts.borrow_mut().notes;
     notes.extend(note.filter(|note| node.id.0 == 1 && !notes.contains(note)));
     settings.into_iter().map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()

@@ -2,7 +2,7 @@
 
 use bytes::BytesMut;
 use tribunal_common::TopicIdPartition;
-use tribunal_language::internal::KafkaApi;
+use tribunal_language::KafkaApi;
 use tribunal_model::share_groups::Acknowledgement;
 use tribunal_protocol::messages::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse, RequestHeader, ResponseHeader, ShareAcknowledgeRequest,

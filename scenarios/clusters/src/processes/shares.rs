@@ -6,7 +6,7 @@ use std::time::Instant;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, StableSort, Time};
 use tribunal_hosts::clock;
-use tribunal_language::internal::{Api, From, Group, Isolation, KafkaApi, Workload};
+use tribunal_language::{Api, From, Group, Isolation, KafkaApi, Workload};
 use tribunal_model::Property;
 use tribunal_model::libraries::Incident;
 use tribunal_model::share_groups::{Acknowledgement, Broken, Delivery, Load, SharePartition};

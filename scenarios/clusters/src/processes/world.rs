@@ -8,14 +8,13 @@ use std::sync::{Mutex, OnceLock};
 use tribunal_contract::SortedSet;
 use tribunal_host::lock;
 use tribunal_hosts::clock::block_on;
-use tribunal_hosts::process::scratch;
-use tribunal_language::internal::{Action, Client, Plan, Workload};
+use tribunal_language::{Action, Client, Plan, Workload};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_protocol::ApiKey;
-use tribunal_reports::{Answer, ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{
+use tribunal_world::run::{
     EndsAt, How, HuntScope, Signature, Trial, World, counts, failed_check, first_words, is_interrupted,
 };
 
@@ -109,9 +108,8 @@ impl RealWorld {
             }
             let how_often = format!("; failed in {} of {} runs", again + 1, repeats + 1);
             first.detail += &how_often;
-            let mut answer = own.read_answer().map_err(|error| error.to_string())?;
-            answer.findings.iter_mut().take(1).for_each(|finding| finding.harm += &how_often);
-            own.write_answer(&answer).map_err(|error| error.to_string())?;
+            trial.answer.findings.iter_mut().take(1).for_each(|finding| finding.harm += &how_often);
+            own.write_answer(&trial.answer).map_err(|error| error.to_string())?;
         }
         Ok(trial)
     }
@@ -200,12 +198,6 @@ impl World for RealWorld {
             .refusal(self.brokers.name(), plan)
             .map_or_else(|| self.recorded(plan, how).map_err(|why| (self.brokers.name().to_owned(), why)), Err);
         result.map_err(|(place, why)| ReportError::Corrupt { path: place.into(), why })
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        let own = scratch().map_err(|why| ReportError::Corrupt { path: self.brokers.name().into(), why })?;
-        let folder = how.folder.cloned().map_or_else(|| RunFolder::create(own.0.path()), Ok)?;
-        Ok((self.run(plan, &How { folder: Some(&folder), ..*how })?, folder.read_answer()?))
     }
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {

@@ -8,7 +8,7 @@ mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_language::internal::{Features, Plan, Scenario, Source};
+use tribunal_language::{Features, Plan, Scenario, Source};
 
 pub use self::table::ROWS;
 use self::written::Table;

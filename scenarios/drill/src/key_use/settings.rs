@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tribunal_common::settings::{self, properties};
-use tribunal_language::files;
-use tribunal_language::internal::{Commit, Scenario, Source, Workload};
 use tribunal_language::settings::{Scope, Settings, of_topics};
+use tribunal_language::{Commit, Scenario, Source, Workload, files};
 
 use super::table::{CHECK_FLUSHES, CHECK_LACKS, ROWS};
 use super::written::{self, Table};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use toml_edit::{DocumentMut, InlineTable, Value};
-use tribunal_language::internal::Source;
+use tribunal_language::Source;
 
 /// One table of a file.
 pub(super) struct Table {

@@ -1,6 +1,6 @@
 //! Changes that may let a topic tolerate more faults. Whether they do is for a search to say.
 
-use tribunal_language::internal::{Acks, Aspect, Assignment, Commit};
+use tribunal_language::{Acks, Aspect, Assignment, Commit};
 use tribunal_reports::words::{count, list};
 
 use super::subject::{Stored, Subject, Writer};

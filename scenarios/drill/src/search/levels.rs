@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Instant;
 
-use tribunal_world::internal::{RunError, is_interrupted, unless_interrupted};
+use tribunal_world::run::{RunError, is_interrupted, unless_interrupted};
 
 use super::faults::{self, Action, Unit};
 use super::harm::Harm;

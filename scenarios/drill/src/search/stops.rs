@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_language::internal::{Acks, Cluster, Scenario, Topic};
+use tribunal_language::{Acks, Cluster, Scenario, Topic};
 use tribunal_reports::words::count;
 
 use super::changes::Whose;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{FlushPolicy, TruncationMode};
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     self, Acks, Aspect, Assignment, Client, Cluster, Commit, Defaults, Features, Group, Isolation, Producer, Protocol,
     Scenario, Workload,
 };
@@ -205,7 +205,7 @@ impl Reader {
         let in_transactions = group.commit == Commit::Transaction;
         Reader {
             commit: if in_transactions { Commit::After } else { group.commit },
-            resets_to_earliest: group.from == internal::From::Earliest,
+            resets_to_earliest: group.from == tribunal_language::From::Earliest,
             has_consumer_protocol: group.protocol != Protocol::Classic,
             is_static: group.fixed,
             has_transactions: in_transactions,
@@ -503,7 +503,7 @@ fn topics(scenario: &Scenario, release: Option<(u32, u32)>, notes: &mut Vec<Stri
     all_writers.0.extend(all_writers.0.is_empty().then_some(Writer::USUAL));
     all_groups.0.extend(all_groups.0.is_empty().then_some(Reader::USUAL));
     let of_cluster = stops::of_cluster(scenario, release);
-    let topic = |topic: &internal::Topic| {
+    let topic = |topic: &tribunal_language::Topic| {
         let Clients(writers, writing_clients) = writers.get(&*topic.name).unwrap_or(&all_writers).clone();
         let Clients(readers, reading_clients) = readers.get(&*topic.name).unwrap_or(&all_groups).clone();
         let flushes = topic.flush.unwrap_or(scenario.cluster.flush) == FlushPolicy::EveryWrite;

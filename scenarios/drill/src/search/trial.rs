@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tribunal_language::internal::{Acks, Assignment, Commit, Features, Scenario, Source};
-use tribunal_world::internal::{RunError, World};
+use tribunal_language::{Acks, Assignment, Commit, Features, Scenario, Source};
+use tribunal_world::run::{RunError, World};
 
 use super::faults::{Action, Fault, Target};
 use super::harm::Harm;

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::Array;
-use tribunal_language::internal::{Aspect, Cluster, Scenario};
+use tribunal_language::{Aspect, Cluster, Scenario};
+use tribunal_world::remedy::Place;
 
 use super::Editor;
 use crate::causes;
 use crate::changes::{Edit, Goal};
 use crate::chosen::DEFAULT_REPLICAS;
-use crate::draft::Place;
 use crate::placement::{Flaw, Internal, assign, longest, refit, weak_partitions};
 use crate::settings::MIN_INSYNC;
 

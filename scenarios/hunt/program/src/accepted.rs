@@ -1,5 +1,7 @@
 //! The file of `--accept`: known findings that do not fail a hunt, each with a reason.
 
+pub(crate) mod by_fault;
+
 use std::path::Path;
 
 use serde::Deserialize;

@@ -4,8 +4,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::quoted;
-use tribunal_language::internal::{Circumstance, PlaceFault};
-use tribunal_language::live::App;
+use tribunal_language::{App, Circumstance, PlaceFault};
 use tribunal_model::ProgramProperty::Verify;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::Observed;

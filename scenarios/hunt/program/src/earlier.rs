@@ -76,7 +76,7 @@ pub(crate) fn continue_from(
     if earlier.tribunal != tribunal_language::build::id() {
         change = Some(format!("the record is of tribunal {}, another build", earlier.tribunal));
     }
-    for found in earlier.findings.iter().filter(|found| runner.more.accepted.entry(&found.signature).is_none()) {
+    for found in earlier.findings.iter().filter(|found| runner.options.accepted.entry(&found.signature).is_none()) {
         let (signature, mut has_failed) = (&found.signature, retry(found, runner, queue, failures)?);
         if has_failed != Some(true)
             && has_same_scenario

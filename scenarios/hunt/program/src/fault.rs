@@ -1,7 +1,7 @@
 //! What a hunt injects. A trial has one or more episodes, each with one fault or many.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Action, Circumstance, PlaceEvent, ServiceAction};
+use tribunal_language::{Action, Circumstance, PlaceEvent, ServiceAction};
 use tribunal_reports::program_hunt::{Attempt, FaultCoverage, Outcome};
 use tribunal_service::run::places::SeenPlace;
 

@@ -10,7 +10,7 @@ use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_sim::stable_hash;
 
 use crate::baseline::Baseline;
-use crate::options::{MoreOptions, Options, Problem, Progress};
+use crate::options::{Options, Problem, Progress};
 use crate::program_files::ProgramFiles;
 use crate::record::{Record, shortfall};
 use crate::rounds::Hunter;
@@ -54,12 +54,11 @@ pub(crate) struct Turn {
 /// with the Compose project too.
 pub(crate) fn hunt(
     options: &Options,
-    more: &MoreOptions,
     mut turn: Option<&mut Turn>,
     interrupted: &AtomicBool,
     progress: Progress<'_>,
 ) -> (ProgramHunt, Option<Problem>) {
-    let Some((project, told)) = &more.project else { return hunt_in(options, more, turn, interrupted, progress) };
+    let Some((project, told)) = &options.project else { return hunt_in(options, turn, interrupted, progress) };
     let command = options.template.scenario.live().serve.command.as_deref().unwrap_or_default();
     let with_project = Options { template: project.with_command(command), ..options.clone() };
     let needs_project = turn.as_ref().is_some_and(|turn| turn.needs_project);
@@ -73,7 +72,7 @@ pub(crate) fn hunt(
             progress(&record, waiting, activity);
         };
         let options = if has_project { &with_project } else { options };
-        let (mut record, problem) = hunt_in(options, more, turn.as_deref_mut(), interrupted, &shown);
+        let (mut record, problem) = hunt_in(options, turn.as_deref_mut(), interrupted, &shown);
         with_warning(&mut record);
         // A test that passes without Kafka, or starts its own containers, needs no project.
         let is_settled = !record.traffic.is_empty()
@@ -99,7 +98,6 @@ pub(crate) fn hunt(
 
 fn hunt_in(
     options: &Options,
-    more: &MoreOptions,
     mut turn: Option<&mut Turn>,
     interrupted: &AtomicBool,
     progress: Progress<'_>,
@@ -110,11 +108,11 @@ fn hunt_in(
     let (record, files) = (&Record::new(empty, progress), &ProgramFiles::of(options));
     record.report("running without faults");
     let starts = &if options.is_simulated() {
-        Starts::shared(options.jobs > 1 && !more.has_default_jobs)
+        Starts::shared(options.jobs > 1 && !options.has_default_jobs)
     } else {
         Starts::default()
     };
-    let may_grow = more.has_default_budget && options.is_simulated() && options.has_command();
+    let may_grow = options.has_default_budget && options.is_simulated() && options.has_command();
     let limit = if may_grow { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
     let is_cut_by_finding = || options.fail_fast && !record.lock().findings.is_empty();
     let why_ended = |problem: &Option<Problem>| match () {
@@ -140,7 +138,7 @@ fn hunt_in(
             let options =
                 baseline.records.as_ref().map_or_else(|| options.clone(), |healthy| options.comparing(&healthy.counts));
             let (options, baseline, saving) = (&Options { budget, ..options }, &baseline, Mutex::default());
-            let runner = Runner { options, more, baseline, record, files, starts, started, interrupted, saving };
+            let runner = Runner { options, baseline, record, files, starts, started, interrupted, saving };
             let mut hunter = Hunter::new(&runner);
             problem = hunter.search().err();
             (has_tried_all, accepted) = hunter.finish(why_ended(&problem));
@@ -153,7 +151,7 @@ fn hunt_in(
     let failure = failed.map(|trial| {
         let said =
             String::from_iter(headline(&trial.output).into_iter().flat_map(|line| ["; its output says: ", line]));
-        (trial.failure().unwrap_or_default().1 + &said, keep_log(options, more, name, &trial.log))
+        (trial.failure().unwrap_or_default().1 + &said, keep_log(options, name, &trial.log))
     });
     if let (Some((_, log)), Some(Problem::NoTraffic(why) | Problem::Unhealthy(why))) = (&failure, &mut problem) {
         why.extend(["\n", log]);
@@ -181,14 +179,14 @@ fn hunt_in(
     }
     // A part, or a hunt that has ended early, has had no chance to meet every cause.
     if problem.is_none() && options.part.1 == 1 && !is_stopped_early {
-        record.warnings.extend(more.accepted.absent(&accepted));
+        record.warnings.extend(options.accepted.absent(&accepted));
     }
     if problem.is_none() && record.findings.is_empty() {
-        problem = shortfall(&record, more.min_coverage).map(Problem::Unhealthy);
+        problem = shortfall(&record, options.min_coverage).map(Problem::Unhealthy);
     }
     record.problem = problem.as_ref().map(|why| options.template.hide(why.text()));
     // A night on which the program does not even start must not erase the results of earlier ones.
-    if let Some(earlier) = more.earlier.clone().filter(|_| record.traffic.is_empty()) {
+    if let Some(earlier) = options.earlier.as_deref().cloned().filter(|_| record.traffic.is_empty()) {
         (record.attempts, record.coverage) = (earlier.attempts, earlier.coverage);
         (record.findings, record.program_hash) = (earlier.findings, earlier.program_hash);
         (record.tribunal, record.program_files) = (earlier.tribunal, earlier.program_files);
@@ -199,8 +197,8 @@ fn hunt_in(
 }
 
 /// Writes the output of a run that has failed without faults. Returns the words that say where it is.
-pub(crate) fn keep_log(options: &Options, more: &MoreOptions, name: &str, output: &str) -> String {
-    let folder = more.logs.clone().unwrap_or_else(std::env::temp_dir);
+pub(crate) fn keep_log(options: &Options, name: &str, output: &str) -> String {
+    let folder = options.logs.clone().unwrap_or_else(std::env::temp_dir);
     let plain = name.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"_-".contains(letter), ".");
     // The names of two tests may differ only in what is left out here.
     let hash = if plain == name { String::new() } else { format!("-{:04x}", stable_hash(&name) as u16) };

@@ -19,7 +19,7 @@
 //! | running a trial, and the time limits | `runner.rs`, `trial/mod.rs` |
 //! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs` |
 //! | from a failed trial to a finding | `failures/mod.rs`, `mistake.rs` |
-//! | `--accept` and `--continue` | `accepted.rs`, `compat/causes.rs`, `earlier.rs` |
+//! | `--accept` and `--continue` | `accepted.rs`, `accepted/by_fault.rs`, `earlier.rs` |
 //! | the request faults of client libraries | `library.rs` |
 //!
 //! The API is for Tribunal's own crates.
@@ -27,7 +27,6 @@
 
 mod accepted;
 mod baseline;
-mod compat;
 mod earlier;
 mod excuses;
 mod failures;
@@ -52,6 +51,6 @@ mod trial;
 
 pub use self::accepted::Accepted;
 pub use self::library::add_single_faults;
-pub use self::options::{MoreOptions, Options, Problem, Progress};
-pub use self::suites::hunt_with;
+pub use self::options::{Options, Problem, Progress};
+pub use self::suites::hunt_program;
 pub use self::template::{ClusterFlags, Simulated, Template};

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use tribunal_clusters::drivers::request_log::requests_during;
 use tribunal_contract::{SortedMap, Span, StableSort};
 use tribunal_faults::can_throttle;
-use tribunal_hunt::internal::roles;
-use tribunal_language::internal::{Plan, RequestFault, Scenario};
+use tribunal_hunt::space::roles;
+use tribunal_language::{Plan, RequestFault, Scenario};
 use tribunal_protocol::ErrorCode;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::{Observed, Request};
-use tribunal_world::internal::{How, HuntScope, SingleFault, World, cancellable};
+use tribunal_world::run::{How, HuntScope, SingleFault, World, cancellable};
 
 use crate::requests::{Effect, Injection, RequestClass as Class, Scope, Selector, StableNames, suited};
 
@@ -62,7 +62,7 @@ pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World, within: Optio
 
 /// The requests of its first client. If the role fails even without faults, the runs of its faults report that.
 fn classes(role: &Scenario, world: &dyn World) -> Result<Vec<Class>, String> {
-    let written = tribunal_hunt::internal::written(&Scenario { name: "role".to_owned(), ..role.clone() }, &role.name);
+    let written = tribunal_hunt::space::written(&Scenario { name: "role".to_owned(), ..role.clone() }, &role.name);
     let (plan, began) = (Plan::generate(&written.map_err(|wrong| wrong.to_string())?, 0), Instant::now());
     let log = requests_during(|| cancellable(&|| began.elapsed() > ENDS_WITHIN, || world.run(&plan, &How::default())));
     let mut run = Observed::of(&log, began, Ending::Passed, Vec::new());

@@ -3,11 +3,11 @@
 use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Circumstance, Workload};
+use tribunal_language::{Circumstance, Workload};
 use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_service::copies::replaceable;
 use tribunal_sim::stable_hash;
@@ -49,6 +49,28 @@ pub struct Options {
     pub skipped_clients: Vec<String>,
     /// The folder for the scenarios of findings.
     pub regressions: PathBuf,
+    /// Whether the hunt ends after the single faults.
+    pub single_faults: bool,
+    /// Whether a service gets no faults but those at its Kafka requests.
+    pub requests_only: bool,
+    /// The percentage of single faults that a hunt without findings must inject to have a verdict.
+    pub min_coverage: u8,
+    /// The causes that are no findings.
+    pub accepted: Accepted,
+    /// The record of the hunt that this one continues.
+    pub earlier: Option<Arc<ProgramHunt>>,
+    /// The signatures of the findings that other shards have saved so far. Such a failure is not shrunk and saved again.
+    pub found_elsewhere: Arc<Mutex<std::collections::BTreeSet<String>>>,
+    /// Whether the user has left the number of jobs open.
+    pub has_default_jobs: bool,
+    /// Whether the user has left the budget open.
+    pub has_default_budget: bool,
+    /// Whether a suite is hunted test by test, if its runner allows that.
+    pub by_test: bool,
+    /// The folder for the output of runs that fail without faults.
+    pub logs: Option<PathBuf>,
+    /// The template with the Compose project of the working folder, for a command that fails without it, and the words that say so.
+    pub project: Option<(Template, String)>,
 }
 
 impl Options {
@@ -60,35 +82,6 @@ impl Options {
             self.template.hide(&words.join(" "))
         }
     }
-}
-
-/// The options that came after [`Options`] was released.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct MoreOptions {
-    /// Whether the hunt ends after the single faults.
-    pub single_faults: bool,
-    /// Whether a service gets no faults but those at its Kafka requests.
-    pub requests_only: bool,
-    /// The percentage of single faults that a hunt without findings must inject to have a verdict.
-    pub min_coverage: u8,
-    /// The causes that are no findings.
-    pub accepted: Accepted,
-    /// The record of the hunt that this one continues.
-    pub earlier: Option<ProgramHunt>,
-    /// The signatures of the findings that other shards have saved so far. Such a failure is not shrunk and saved again.
-    pub found_elsewhere: std::sync::Arc<Mutex<std::collections::BTreeSet<String>>>,
-    /// Whether the user has left the number of jobs open.
-    pub has_default_jobs: bool,
-    /// The same for the budget.
-    pub has_default_budget: bool,
-    /// Whether a suite is hunted test by test, if its runner allows that.
-    pub by_test: bool,
-    /// The folder for the output of runs that fail without faults.
-    pub logs: Option<PathBuf>,
-    /// The template with the Compose project of the working folder, for a command that fails without it, and the words that say so.
-    pub project: Option<(Template, String)>,
 }
 
 /// Why a hunt cannot go on. None of these is a finding.

@@ -11,7 +11,7 @@ use std::time::SystemTime;
 
 use tribunal_contract::StableSort;
 use tribunal_host::lock;
-use tribunal_language::internal::Workload;
+use tribunal_language::Workload;
 use tribunal_sim::stable_hash;
 
 use crate::accepted::Accepted;

@@ -1,7 +1,7 @@
 //! The rounds of a hunt in a program: which kind of trial comes next.
 
 use tribunal_contract::{SortedSet, StableSort};
-use tribunal_hunt::internal::Search;
+use tribunal_hunt::Search;
 use tribunal_reports::program_hunt::Outcome;
 
 use crate::earlier::continue_from;
@@ -71,13 +71,13 @@ impl<'h> Hunter<'h> {
 
     pub(crate) fn search(&mut self) -> Result<(), Problem> {
         self.report();
-        if let Some(earlier) = &self.runner.more.earlier {
+        if let Some(earlier) = &self.runner.options.earlier {
             continue_from(earlier, self.runner, &mut self.queue, &mut self.failures)?;
         }
         self.queue.move_requests_to_episodes();
         self.report();
         let jobs = self.jobs();
-        tribunal_hunt::internal::search(self, jobs, &mut ())
+        tribunal_hunt::search(self, jobs, &mut ())
     }
 
     /// Records the single faults that were not tried, and the time that they would need. Returns whether there were none, and the
@@ -97,14 +97,14 @@ impl<'h> Hunter<'h> {
 
     /// Trials that share something would disturb each other, so they run at once only if the user says so.
     fn jobs(&self) -> usize {
-        let Runner { options, more, baseline, record, .. } = self.runner;
+        let Runner { options, baseline, record, .. } = self.runner;
         // Each job has checkpoints of its own, and must build and start the program for them.
-        if more.has_default_jobs && more.has_default_budget && baseline.has_slow_start {
+        if options.has_default_jobs && options.has_default_budget && baseline.has_slow_start {
             return 1;
         }
         let shared = baseline.run.shared_file.as_ref().map(|file| format!("writes {file}"));
         let shared = shared.or((!baseline.run.is_repeatable).then(|| "uses a server outside the run".to_owned()));
-        let Some(shared) = shared.filter(|_| more.has_default_jobs && options.jobs > 1) else { return options.jobs };
+        let Some(shared) = shared.filter(|_| options.has_default_jobs && options.jobs > 1) else { return options.jobs };
         record.warn(format!(
             "the program {shared}, so one trial runs at a time; give -j if trials cannot disturb each other"
         ));
@@ -113,10 +113,10 @@ impl<'h> Hunter<'h> {
 
     /// The kind of trial that is furthest behind its share. `dense` is the number of dense trials before it.
     fn draw_one(&mut self, costs: Costs, dense: u64, may_combine: bool) -> Option<Draft> {
-        let (Runner { more, baseline, record, .. }, queue) = (self.runner, &mut self.queue);
+        let (Runner { options, baseline, record, .. }, queue) = (self.runner, &mut self.queue);
         // `--min-coverage` counts request faults, so they come first until it is met.
         let is_short =
-            record.lock().coverage.of_requests().0 * 100 < queue.of_requests * usize::from(more.min_coverage);
+            record.lock().coverage.of_requests().0 * 100 < queue.of_requests * usize::from(options.min_coverage);
         if !is_short && let Some(opening) = queue.opening() {
             return Some(opening);
         }
@@ -150,14 +150,14 @@ impl Search for Hunter<'_> {
     }
 
     fn draw(&mut self) -> Vec<Draft> {
-        let Runner { options, more, record, .. } = self.runner;
+        let Runner { options, record, .. } = self.runner;
         let size = if options.is_simulated() { (self.taken / 2).clamp(TRIALS.0, TRIALS.1) } else { options.jobs };
         self.trials_before = record.lock().trials;
         // A failure that harms no record must not hide a loss, so `--fail-fast` lets the single faults go on.
         if options.fail_fast && self.queue.is_empty() && !record.lock().findings.is_empty() {
             return Vec::new();
         }
-        let may_combine = !more.single_faults && self.queue.is_empty();
+        let may_combine = !options.single_faults && self.queue.is_empty();
         if may_combine {
             // Combinations must not make up for the time in which they were not due.
             self.costs.fixed = self.costs.fixed.max(self.costs.dense / SHARES.dense);

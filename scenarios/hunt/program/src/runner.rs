@@ -9,7 +9,7 @@ use tribunal_host::lock;
 use crate::baseline::Baseline;
 use crate::excuses::{SLOW_RECOVERY, has_recovered};
 use crate::fault::Episode;
-use crate::options::{MoreOptions, Options};
+use crate::options::Options;
 use crate::program_files::ProgramFiles;
 use crate::record::Record;
 use crate::trial::{Course, Starts, Trial, Tried, scenario};
@@ -23,7 +23,6 @@ const ENDS_WITHIN: Duration = Duration::from_secs(20);
 
 pub(crate) struct Runner<'r> {
     pub(crate) options: &'r Options,
-    pub(crate) more: &'r MoreOptions,
     pub(crate) baseline: &'r Baseline,
     pub(crate) record: &'r Record<'r>,
     pub(crate) files: &'r ProgramFiles,
@@ -71,7 +70,7 @@ impl Runner<'_> {
 
     /// An accepted cause can be recognised only in a shrunk failure.
     pub(crate) fn shrinks(&self) -> bool {
-        self.options.shrink || !self.more.accepted.is_empty()
+        self.options.shrink || !self.options.accepted.is_empty()
     }
 
     pub(crate) fn is_slow(&self, trial: &Trial) -> bool {
@@ -116,7 +115,7 @@ impl Runner<'_> {
     }
 
     pub(crate) fn confirms_until(&self) -> Option<Instant> {
-        let is_patient = self.more.has_default_budget && self.options.is_simulated();
+        let is_patient = self.options.has_default_budget && self.options.is_simulated();
         let within = if is_patient { CONFIRMS_BY_DEFAULT_WITHIN } else { CONFIRMS_WITHIN };
         self.started.checked_add(self.options.budget?.saturating_add(within))
     }

@@ -10,7 +10,7 @@ use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_reports::words::count;
 
 use crate::hunt::{LONGEST_DEFAULT_BUDGET, Turn, hunt, keep_log};
-use crate::options::{MoreOptions, Options, Problem, Progress};
+use crate::options::{Options, Problem, Progress};
 use crate::record::shortfall;
 use crate::test_runners::{Runner, Test};
 use crate::trial::{Course, Starts, Trial, scenario};
@@ -27,14 +27,13 @@ fn plain_run(options: &Options, command: Vec<String>, is_cancelled: &dyn Fn() ->
 }
 
 /// Hunts until the budget ends or `interrupted` is set. Returns the record, and the problem that has ended it early.
-pub fn hunt_with(
+pub fn hunt_program(
     options: &Options,
-    more: &MoreOptions,
     interrupted: &AtomicBool,
     progress: Progress<'_>,
 ) -> (ProgramHunt, Option<Problem>) {
-    let (mut record, problem) = by_test(options, more, interrupted, progress)
-        .unwrap_or_else(|| hunt(options, more, None, interrupted, progress));
+    let (mut record, problem) =
+        by_test(options, interrupted, progress).unwrap_or_else(|| hunt(options, None, interrupted, progress));
     record.findings.stable_sort_by_key(|found| (!found.is_silent_loss(), found.is_summary_line()));
     (record, problem)
 }
@@ -42,7 +41,6 @@ pub fn hunt_with(
 /// `None` if the command is to be hunted as a whole.
 fn by_test(
     options: &Options,
-    more: &MoreOptions,
     interrupted: &AtomicBool,
     progress: Progress<'_>,
 ) -> Option<(ProgramHunt, Option<Problem>)> {
@@ -50,13 +48,12 @@ fn by_test(
     // The checks and the faults of a scenario are written for its whole command.
     let is_plain = !live.has_checks() && options.template.scenario.plan.faults.is_empty();
     let runner =
-        Runner::of(live.serve.command.as_ref().filter(|_| more.by_test && is_plain && options.is_simulated())?)?;
+        Runner::of(live.serve.command.as_ref().filter(|_| options.by_test && is_plain && options.is_simulated())?)?;
     let mut record = ProgramHunt::new(tribunal_language::build::id(), options.subject(), options.part);
     record.program_hash = options.program_hash();
     let (turn, waiting, silent, set_aside) = Default::default();
     let mut suite = Suite {
         options,
-        more,
         interrupted,
         progress,
         runner,
@@ -75,7 +72,6 @@ fn by_test(
 
 struct Suite<'s> {
     options: &'s Options,
-    more: &'s MoreOptions,
     interrupted: &'s AtomicBool,
     progress: Progress<'s>,
     runner: Runner,
@@ -92,7 +88,7 @@ struct Suite<'s> {
 impl Suite<'_> {
     /// The default budget grows until a test that moves records has got a fault.
     fn limit(&self) -> Option<Duration> {
-        let may_grow = self.more.has_default_budget && !(self.record.has_injected() && self.turn.has_moved_records);
+        let may_grow = self.options.has_default_budget && !(self.record.has_injected() && self.turn.has_moved_records);
         if may_grow { Some(LONGEST_DEFAULT_BUDGET) } else { self.options.budget }
     }
 
@@ -118,7 +114,7 @@ impl Suite<'_> {
         if let Some(run) =
             run.filter(|run| run.failure().is_some() && !self.waiting.is_empty() && !self.runner.lists_by_running())
         {
-            let log = keep_log(self.options, self.more, "listing", &run.log);
+            let log = keep_log(self.options, "listing", &run.log);
             self.set_aside += 1;
             self.warn(format!(
                 "the runner could not load all tests, and those that it has not listed get no faults; {log}"
@@ -199,7 +195,7 @@ impl Suite<'_> {
     fn hunt_in(&mut self, options: &Options, name: &str) -> (ProgramHunt, Option<Problem>) {
         let left = |budget: Duration| budget.saturating_sub(self.started.elapsed());
         // A test that has begun gets its faults, even if its start has used up the default budget.
-        let most = if self.more.has_default_budget { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
+        let most = if self.options.has_default_budget { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
         let shares = self.waiting.len().max(1) as u32;
         self.turn.time = options.budget.zip(most).map(|(budget, most)| (left(budget) / shares, left(most)));
         self.turn.left = options.budget.map_or(Duration::MAX, left);
@@ -209,11 +205,11 @@ impl Suite<'_> {
             progress(&record.clone().with_test(name, own.clone()), waiting, activity)
         };
         let options = Options { budget: self.turn.time.map(|(_, most)| most), ..options.clone() };
-        hunt(&options, self.more, Some(&mut self.turn), self.interrupted, &of_test)
+        hunt(&options, Some(&mut self.turn), self.interrupted, &of_test)
     }
 
     fn finish(mut self, mut problem: Option<Problem>) -> (ProgramHunt, Option<Problem>) {
-        let Suite { options, more, .. } = self;
+        let Suite { options, .. } = self;
         if !self.silent.is_empty() {
             let tests = count(self.silent.len() as u64, "test");
             self.warn(format!(
@@ -240,13 +236,13 @@ impl Suite<'_> {
                 false => "no fault was tested, for the reasons in the warnings",
             });
             problem = not_hunted
-                .filter(|_| more.min_coverage > 0 || !record.has_injected())
+                .filter(|_| options.min_coverage > 0 || !record.has_injected())
                 .or(none.map(String::from))
-                .or(shortfall(record, more.min_coverage))
+                .or(shortfall(record, options.min_coverage))
                 .map(Problem::Unhealthy);
         }
         if problem.is_none() && self.waiting.is_empty() && self.set_aside == 0 {
-            record.warnings.extend(more.accepted.absent(&self.turn.accepted));
+            record.warnings.extend(options.accepted.absent(&self.turn.accepted));
         }
         (record.problem, record.wall_s) =
             (problem.as_ref().map(|why| options.template.hide(why.text())), self.started.elapsed().as_secs_f64());

@@ -9,7 +9,7 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, KeyMut, table, value};
 use tribunal_contract::SortedSet;
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::secrets::Secrets;
-use tribunal_language::internal::{Containers, Diagnostics, Source, Workload};
+use tribunal_language::{Containers, Diagnostics, Source, Workload};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 

@@ -4,7 +4,7 @@
 use super::fault_subsets::subsets;
 use super::seeds::with_seed;
 use super::{FEW_FAULTS, Search, passes};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_world::run::RunError;
 
 /// The number of new starts that are followed to their end.

@@ -8,7 +8,7 @@ use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_reports::words::spell_brokers;
 use tribunal_reports::{Finding, ObservationRecord, Reruns, RunFolder, Step};
-use tribunal_world::internal::{RunError, World};
+use tribunal_world::run::{RunError, World};
 
 use super::reruns::{self, jump};
 use super::shrunk::Shrunk;

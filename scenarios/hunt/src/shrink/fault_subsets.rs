@@ -4,7 +4,7 @@ use super::ddmin::ddmin;
 use super::seeds::with_seeds;
 use super::{FEW_FAULTS, Search};
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Fault, Trigger};
+use tribunal_language::{Fault, Trigger};
 use tribunal_world::run::RunError;
 
 /// The greatest number of sets of faults that are tried for each size.

@@ -1,7 +1,7 @@
 //! Replaces several faults by one of wider reach, or by a setting.
 
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Cluster, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink,
     Stop, Target, Trigger,
 };
@@ -222,7 +222,7 @@ mod tests {
                 "name = 's'\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
             );
             Plan::generate(
-                &tribunal_language::internal::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(),
+                &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(),
                 0,
             )
         };

@@ -36,15 +36,16 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::internal::{Plan, Source, Workload};
+use tribunal_language::{Plan, Source, Workload};
 use tribunal_model::{Property, PropertyKind};
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{
+use tribunal_world::run::{
     EndsAt, How, RunError, Signature, Trial, Violation, World, cancellable, failed_check, judge, run_caught,
     unless_interrupted,
 };
 
-pub use crate::compat::{Shrunk, shrink};
+pub use self::chunks::{Start, reduce, reduce_fully, remove_chunks};
+pub use self::shrunk::{Shrunk, headline_failure, shrink, shrink_failure, shrink_while};
 use crate::explained;
 use crate::space::groups::drop_orphans;
 

@@ -2,7 +2,7 @@
 //! leader depends on everything before. Both change when something else is removed from the plan; a name does not.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Fault, Plan, Target};
+use tribunal_language::{Fault, Plan, Target};
 use tribunal_world::run::{RunError, Struck};
 
 use super::{FEW_FAULTS, Search};

@@ -3,7 +3,7 @@
 //! In a drawn plan two faults may overlap only because many others delay one of them. None of those can then be removed.
 
 use tribunal_contract::{SortedMap, Span, StableSort};
-use tribunal_language::internal::{Action, Fault, Trigger};
+use tribunal_language::{Action, Fault, Trigger};
 use tribunal_world::run::RunError;
 
 use super::Search;

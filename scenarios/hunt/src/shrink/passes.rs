@@ -1,9 +1,7 @@
 //! The passes of shrinking, in order: those that shorten all later runs come first.
 
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::internal::{
-    Fault, Plan, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload,
-};
+use tribunal_language::{Fault, Plan, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::ddmin::ddmin;

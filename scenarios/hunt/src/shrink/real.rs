@@ -1,10 +1,9 @@
 //! Shrinking where a run starts programs. It takes seconds, so only large parts are tried, each once.
 
 use tribunal_contract::{SortedMap, SortedSet, Span, StableSort};
-use tribunal_language::internal::{Action, Plan, Producer, Trigger, Workload};
+use tribunal_language::{Action, Plan, Producer, Trigger, Workload};
 use tribunal_model::PropertyKind;
-use tribunal_world::internal::{How, answer_caught};
-use tribunal_world::run::RunError;
+use tribunal_world::run::{How, RunError, run_caught};
 
 use super::Search;
 use super::chunks::reduce;
@@ -73,14 +72,17 @@ fn keep_faults_of_finding(search: &mut Search<'_>) -> Result<(), RunError> {
     // A step names its fault by its line, which drawn faults share.
     let mut numbered = search.best.clone();
     (1..).zip(&mut numbered.faults).for_each(|(line, fault)| fault.line = line);
-    let (_, answer) = answer_caught(
+    let trial = run_caught(
         search.world,
         &numbered,
-        &How { bugs: search.bugs, ends_at: search.ends_at(), ..How::default() },
+        &How { bugs: search.bugs, ends_at: search.ends_at(), answer: true, ..How::default() },
     )?;
     search.runs += 1;
-    let own =
-        answer.findings.iter().filter(|finding| finding.properties.iter().any(|name| name == search.violation.name()));
+    let own = trial
+        .answer
+        .findings
+        .iter()
+        .filter(|finding| finding.properties.iter().any(|name| name == search.violation.name()));
     let named = SortedSet::from_iter(own.flat_map(|finding| &finding.steps).filter_map(|step| step.line));
     let faults = Vec::from_iter(
         (1..).zip(&search.best.faults).filter(|(line, _)| named.contains(line)).map(|(_, fault)| fault.clone()),
@@ -172,12 +174,11 @@ fn input(search: &mut Search<'_>) -> Result<(), RunError> {
 
 #[cfg(test)]
 mod tests {
-    use tribunal_language::Source;
-    use tribunal_language::internal::{Fault, Scenario};
+    use tribunal_language::{Fault, Scenario, Source};
     use tribunal_model::Property;
     use tribunal_reports::ReportError;
     use tribunal_world::KernelWorld;
-    use tribunal_world::internal::{Trial, World};
+    use tribunal_world::run::{Trial, World};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Tries plans with few records.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Condition, Fault, Plan, SizeRange, Trigger, Workload};
+use tribunal_language::{Condition, Fault, Plan, SizeRange, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::passes::{by_time, is_rated, only, times};

@@ -5,10 +5,10 @@
 
 use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, Span};
-use tribunal_language::internal::{Action, Branch, Plan, Trigger};
+use tribunal_language::{Action, Branch, Plan, Trigger};
 use tribunal_model::PropertyKind;
 use tribunal_reports::Reruns;
-use tribunal_world::internal::{EndsAt, How, RunError, World, judge, run_caught};
+use tribunal_world::run::{EndsAt, How, RunError, World, judge, run_caught};
 
 use super::shrunk::Shrunk;
 

@@ -2,7 +2,7 @@
 //! attempt to remove much has several seeds.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Fault, Plan, Trigger};
+use tribunal_language::{Fault, Plan, Trigger};
 use tribunal_sim::stable_hash;
 use tribunal_world::run::RunError;
 

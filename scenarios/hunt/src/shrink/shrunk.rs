@@ -6,12 +6,10 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_language::plan::Found;
 use tribunal_reports::hunt::ShrinkRecord;
-use tribunal_world::internal::{
-    EndsAt, How, RunError, Violation, World, answer_caught, judge, run_caught, unless_interrupted, with_grace,
-};
+use tribunal_world::run::{EndsAt, How, RunError, Violation, World, judge, run_caught, unless_interrupted, with_grace};
 
 use super::{MOST_EVENTS, SEEDS, Search, Size, passes, real};
 use crate::explained;
@@ -64,9 +62,9 @@ pub fn headline_failure(plan: &Plan, bugs: &[Bug], world: &dyn World) -> Result<
     if world.runs_in_real_time() {
         return Ok(EndsAt::First);
     }
-    let (trial, answer) = answer_caught(world, plan, &How { bugs, explain: true, ..How::default() })?;
+    let trial = run_caught(world, plan, &How { bugs, explain: true, answer: true, ..How::default() })?;
     let [violations, ..] = judge(&plan.expect, trial.violations);
-    let named = answer.findings.first().map_or(&[][..], |headline| &headline.properties);
+    let named = trial.answer.findings.first().map_or(&[][..], |headline| &headline.properties);
     let found = named.iter().find_map(|name| violations.iter().find(|one| one.property.name() == name));
     Ok(found.map_or(EndsAt::First, |violation| EndsAt::Property(violation.property)))
 }
@@ -183,12 +181,13 @@ impl Shrunk {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+    use std::sync::atomic::AtomicU64;
+    use std::sync::atomic::Ordering::Relaxed;
 
     use tribunal_language::Source;
     use tribunal_reports::ReportError;
     use tribunal_world::KernelWorld;
-    use tribunal_world::internal::Trial;
+    use tribunal_world::run::Trial;
 
     use super::*;
 
@@ -210,7 +209,7 @@ mod tests {
     #[test]
     fn the_result_needs_the_planted_bug_and_both_searches_share_the_runs() {
         let text = include_str!("../../../catalog/fenced-broker-stays-out-of-isr.toml");
-        let scenario = tribunal_language::internal::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
+        let scenario = tribunal_language::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
         let (plan, bugs) = (Plan::generate(&scenario, 0), [Bug::from_id("KIP-841").unwrap()]);
         let world = Flawed { bugs, faults: plan.faults.len(), runs: AtomicU64::new(0) };
         let shrunk = shrink(&plan, &bugs, 40, &world).unwrap().unwrap();

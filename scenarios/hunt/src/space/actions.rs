@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use tribunal_common::TruncationMode;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, AlterTopic, Before, Clock, Corrupt, Corruption, Crash, Cut, Decommission, DeleteRecords, Direction,
     DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Elect, Election, FullDisk, Join, Offset, Pause, Power, Reassign,
     RecreateTopic, Reset, RestartLoop, RollingRestart, Shape as CutShape, Shutdown, SlowCpu, SlowDisk, SlowLink,

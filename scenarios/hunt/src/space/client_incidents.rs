@@ -1,7 +1,7 @@
 //! Rolling restarts of clients, their seeks, clocks, timestamps and compression, and request faults that last, in drawn scenarios.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, ClientKind, Clock, Compression, Fault, Offset, RollingRestart, Scenario, ScenarioFault, SpanRange, Stop,
     Target, Trigger, Workload,
 };

@@ -2,9 +2,7 @@
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Acks, Consumer, From, Partitioner, Producer, Rate, RecordKeys, Scenario, SizeRange, Workload,
-};
+use tribunal_language::{Acks, Consumer, From, Partitioner, Producer, Rate, RecordKeys, Scenario, SizeRange, Workload};
 
 use super::draws::Draws;
 use super::millis;

@@ -3,7 +3,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, ClientKind, Condition, Crash, Cut, Direction, Fault, Pause, Power, Scenario, ScenarioFault,
     Shutdown, Target, Trigger, Workload,
 };

@@ -2,7 +2,7 @@
 
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{RecordKeys, Scenario, Workload};
+use tribunal_language::{RecordKeys, Scenario, Workload};
 
 use super::SMALL_SEGMENT;
 use super::draws::Draws;

@@ -3,7 +3,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Condition, Fault, Scenario, ScenarioFault, Target, Trigger};
+use tribunal_language::{Action, Condition, Fault, Scenario, ScenarioFault, Target, Trigger};
 
 use super::commit_steps::stop;
 use super::draws::Draws;
@@ -38,7 +38,7 @@ pub(super) fn interrupt(seed: u64, scenario: &mut Scenario) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::internal::draw;
+    use crate::space::draw;
 
     #[test]
     fn drawn_faults_strike_at_steps_of_deletions() {

@@ -4,13 +4,13 @@
 //! broker is hindered, an operator changes something, and a broker stops while that is under way. Each part may be missing.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, AlterBroker, ClientKind, Clock, Fault, KafkaAction, Offset, Partition, ProcessFault, Rate,
     RequestFault, Scenario, ScenarioFault, SpanRange, Target, Topic, Workload,
 };
 use tribunal_protocol::ApiKey;
 use tribunal_world::capabilities::Feature;
-use tribunal_world::internal::HuntScope;
+use tribunal_world::run::HuntScope;
 
 use super::actions::{Kind, action};
 use super::draws::Draws;

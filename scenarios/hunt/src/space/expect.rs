@@ -1,7 +1,7 @@
 //! The expectations of a scenario.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Eventually, Expect, Milestone, Scenario};
+use tribunal_language::{Eventually, Expect, Milestone, Scenario};
 use tribunal_model::Excuse;
 
 /// The time in which a group must read everything, unless its application is slow.

@@ -3,9 +3,7 @@
 use proptest::prelude::*;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Action, Condition, Fault, FaultKind, Partition, RandomFaults, SpanRange, Target, Trigger,
-};
+use tribunal_language::{Action, Condition, Fault, FaultKind, Partition, RandomFaults, SpanRange, Target, Trigger};
 
 use super::actions::{KINDS, Kind, action};
 use super::{Shape, TopicShape};

@@ -5,7 +5,7 @@ mod sequences;
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Acks, Consumer, Group, Rate, RecordKeys, Scenario, Workload};
+use tribunal_language::{Acks, Consumer, Group, Rate, RecordKeys, Scenario, Workload};
 
 use super::actions::Kind;
 use super::draws::Draws;

@@ -3,7 +3,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Plan, Power, Protocol,
     Registries, Reset, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowLink, SpanRange, Target, Trigger, Workload,
 };

@@ -5,7 +5,7 @@
 
 use tribunal_common::TruncationMode;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Acks, Action, Cluster, Consumer, Elect, Election, Fault, From, Partition, Producer, Rate, Reassign, Scenario,
     ScenarioFault, Target, Topic, Trigger, Workload,
 };

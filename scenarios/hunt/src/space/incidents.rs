@@ -2,10 +2,8 @@
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Action, After, ClientKind, Crash, Fault, Scenario, ScenarioFault, Target, Trigger, Workload,
-};
 use tribunal_language::settings::Settings;
+use tribunal_language::{Action, After, ClientKind, Crash, Fault, Scenario, ScenarioFault, Target, Trigger, Workload};
 
 use super::draws::Draws;
 use super::requests;

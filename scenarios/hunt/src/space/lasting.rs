@@ -6,7 +6,7 @@
 
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, AlterTopic, Cluster, Consumer, Cut, Direction, Elect, Election, Partition, Pause, Producer, Rate,
     RecordKeys, RecreateTopic, Scenario, Target, Topic, Workload,
 };

@@ -1,12 +1,12 @@
 //! Gives one workload of a drawn scenario to a client library. The others keep our client, so that a failure has one suspect.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Acks, Action, Assignor, Client, ClientKind, Cluster, Commit, Compression, Consumer, From, Group, Library,
     ProcessFault, Producer, Protocol, RequestFault, Reset, Scenario, Target, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
-use tribunal_world::internal::HuntedLibrary;
+use tribunal_world::run::HuntedLibrary;
 
 use super::draws::Draws;
 use super::themes::add;

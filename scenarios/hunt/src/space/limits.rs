@@ -1,11 +1,11 @@
 //! Limits a drawn scenario to what a world that starts programs can run, and makes it cheap.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Assignor, Fault, Plan, Protocol, Rate, Scenario, ScenarioFault, Trigger, Workload,
 };
 use tribunal_world::capabilities::{Capabilities, Feature};
-use tribunal_world::internal::HuntScope;
+use tribunal_world::run::HuntScope;
 
 use super::{libraries, whole};
 
@@ -84,7 +84,7 @@ fn cluster(scenario: &mut Scenario, can: Capabilities) {
     if has_own_brokers {
         return;
     }
-    let usual = tribunal_language::internal::Cluster::default();
+    let usual = tribunal_language::Cluster::default();
     (cluster.dedicated_controllers, cluster.controller_racks) = (None, None);
     cluster.controllers = if cluster.first_brokers() < 3 || cluster.controllers == 1 { 1 } else { 3 };
     if cluster.brokers == 1 && can.has(Feature::DedicatedControllers) && !can.has(Feature::AllSettings) {

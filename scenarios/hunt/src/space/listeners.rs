@@ -2,7 +2,7 @@
 //! strategies, by the seed's hash.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, Assignor, ErrorHandler, Failures, Fault, Group, Listener, Protocol, RecordKeys, Retries, RetryTopics,
     Scenario, ScenarioFault, SpanRange, Topic, Workload,
 };

@@ -2,7 +2,7 @@
 //! from the strategies, as groups are.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{From, Scenario, Workload};
+use tribunal_language::{From, Scenario, Workload};
 
 use super::draws::Draws;
 

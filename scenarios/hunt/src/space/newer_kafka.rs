@@ -1,13 +1,13 @@
 //! What only newer releases of Apache Kafka have: share groups, a dynamic quorum and feature levels.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Api, Controller, Crash, DiskLoss, FaultKind, Features, Group, Isolation, KafkaAction, KafkaApi,
     Pause, Power, RequestFault, Scenario, ScenarioFault, Sharing, SpanRange, Stop, Target, VoterChange, Workload,
 };
 use tribunal_protocol::ErrorCode;
 use tribunal_world::capabilities::Feature;
-use tribunal_world::internal::HuntScope;
+use tribunal_world::run::HuntScope;
 
 use super::draws::Draws;
 use super::themes::add;

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Condition, Crash, Cut, Fault, FullDisk, Outbox, Partition, Partitioner, Pause, Power, Producer,
     Rate, RecordKeys, Retries, Scenario, ScenarioFault, SizeRange, StallDisk, Store, Target, Topic, Trigger, Workload,
 };

@@ -2,7 +2,7 @@
 //! are drawn apart from the strategies, by the seed's hash.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Assignor, Commit, Group, Protocol, Scenario, ScenarioFault, SpanRange, Target, Topic, Workload,
 };
 

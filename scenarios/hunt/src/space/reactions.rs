@@ -2,10 +2,10 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, ClientKind, Condition, Direction, Fault, Pause, Reset, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
-use tribunal_world::internal::{Activity, Occurrence};
+use tribunal_world::{Activity, Occurrence};
 
 use super::actions::{KINDS, Kind, action};
 use super::commit_steps::stop;

@@ -1,8 +1,6 @@
 //! Recovery points that rot just before their broker loses its power. Drawn separately, the two would seldom meet.
 
-use tribunal_language::internal::{
-    Action, Corrupt, Corruption, Fault, Power, Scenario, ScenarioFault, Target, Trigger,
-};
+use tribunal_language::{Action, Corrupt, Corruption, Fault, Power, Scenario, ScenarioFault, Target, Trigger};
 
 use super::draws::Draws;
 use super::{FIRST_FAULT, SMALL_SEGMENT};

@@ -2,7 +2,7 @@
 
 use tribunal_common::{CleanupPolicy, ObsKind};
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Condition, Crash, Cut, Fault, Pause, Rate, Registries, SCHEMAS, Scenario, ScenarioFault, Target,
     Topic, Trigger, Workload,
 };

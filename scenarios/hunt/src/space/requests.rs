@@ -1,7 +1,7 @@
 //! Request faults in drawn scenarios.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, RequestFault, Scenario, Target, Workload};
+use tribunal_language::{Action, RequestFault, Scenario, Target, Workload};
 use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::draws::Draws;
@@ -194,7 +194,7 @@ pub(super) fn retriable(api: ApiKey) -> &'static [ErrorCode] {
 
 #[cfg(test)]
 mod tests {
-    use tribunal_language::internal::{Fault, ScenarioFault};
+    use tribunal_language::{Fault, ScenarioFault};
 
     use super::*;
     use crate::space::whole::{draw, written};

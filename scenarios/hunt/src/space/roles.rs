@@ -1,9 +1,9 @@
 //! The roles of a client library, as small scenarios without faults. Each request that it sends in one gets single faults.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, RequestFault, Scenario, Source};
+use tribunal_language::{Action, RequestFault, Scenario, Source};
 use tribunal_protocol::ApiKey;
-use tribunal_world::internal::{HuntedLibrary, SingleFault};
+use tribunal_world::run::{HuntedLibrary, SingleFault};
 
 use super::{expect, libraries, themes};
 

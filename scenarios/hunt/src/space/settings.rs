@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use tribunal_common::TruncationMode;
 use tribunal_contract::Span;
-use tribunal_language::internal::{After, Cluster, SpanRange};
+use tribunal_language::{After, Cluster, SpanRange};
 
 use super::Shape;
 

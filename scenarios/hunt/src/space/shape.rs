@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tribunal_common::FlushPolicy;
-use tribunal_language::internal::Scenario;
+use tribunal_language::Scenario;
 
 use super::TOPICS;
 

@@ -1,7 +1,7 @@
 //! Static members (KIP-345) that join while their group rebalances. Faults that are drawn one by one seldom meet that moment.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, After, Crash, Fault, Group, SlowLink, SpanRange, Target, Trigger};
+use tribunal_language::{Action, After, Crash, Fault, Group, SlowLink, SpanRange, Target, Trigger};
 
 use super::draws::Draws;
 

@@ -3,13 +3,13 @@
 //! A hunt there has hundreds of runs and not millions, so it cannot wait for these combinations to come up by chance.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, AlterTopic, Cluster, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
     ScenarioFault, Shutdown, SpanRange, Target, Trigger, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_world::capabilities::Feature;
-use tribunal_world::internal::HuntScope;
+use tribunal_world::run::HuntScope;
 
 use super::draws::Draws;
 use super::{episodes, libraries, limits, requests};

@@ -1,6 +1,6 @@
 //! Controller quorums other than an odd number of the first brokers.
 
-use tribunal_language::internal::{Action, Scenario, ScenarioFault, Target};
+use tribunal_language::{Action, Scenario, ScenarioFault, Target};
 
 use super::draws::Draws;
 

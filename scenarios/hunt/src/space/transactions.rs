@@ -3,7 +3,7 @@
 
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, ClientKind, Fault, Isolation, Pause, Rate, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 

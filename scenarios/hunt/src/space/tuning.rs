@@ -1,7 +1,7 @@
 //! The settings that most scenarios leave at their defaults.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Acks, Cluster, Consumer, From, Group, Isolation, Producer, Scenario, Serializer, SpanRange, Workload,
 };
 
@@ -92,8 +92,7 @@ mod tests {
     #[test]
     fn hunts_draw_the_settings_that_a_scenario_accepts() {
         let files = Vec::from_iter((0..1_000).map(|seed| {
-            let mut scenario = crate::internal::draw(seed, "drawn");
-            crate::space::whole::add_newer_keys(seed, &mut scenario);
+            let scenario = crate::space::draw(seed, "drawn");
             scenario.to_toml()
         }));
         let mut constant = Vec::new();

@@ -7,7 +7,7 @@
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Cluster, Condition, Crash, Cut, Direction, Elect, Election, Partition, Pause, Power, Shutdown,
     SlowLink, SpanRange, Target,
 };

@@ -2,15 +2,14 @@
 
 use proptest::prelude::*;
 use tribunal_common::RarePath;
-use tribunal_language::internal::{Action, Cluster, Diagnostics, Fault, Scenario, ScenarioFault, Source};
+use tribunal_language::{Action, Cluster, Diagnostics, Fault, Scenario, ScenarioFault, Source};
 
 use super::focus::Focus;
 use super::shape::shape;
+use super::unrest::{self};
 use super::{
     clients, compaction, deletions, draws, faults, groups, incidents, keep_topics, listeners, lookups, of, outboxes,
-    pipelines, recovery_points, registries, transactions, tuning,
-    unrest::{self},
-    zombies,
+    pipelines, recovery_points, registries, transactions, tuning, zombies,
 };
 
 /// The percentage of scenarios about one partition with changing leaders.
@@ -21,11 +20,11 @@ const FETCH_SESSIONS: u64 = 50;
 
 /// The scenario that a seed draws from the space. The same seed always draws the same one. `name` becomes its name.
 pub fn draw(seed: u64, name: &str) -> Scenario {
-    draw_with(None, seed, name)
+    draw_around(None, seed, name)
 }
 
-/// The same, or a small scenario that has only the parts of a focus.
-pub(crate) fn draw_with(focus: Option<Focus>, seed: u64, name: &str) -> Scenario {
+/// Draws a small scenario that has only the parts of a focus, or a whole one without a focus.
+pub(crate) fn draw_around(focus: Option<Focus>, seed: u64, name: &str) -> Scenario {
     let draws = &mut draws::Draws::new(seed, "space");
     let scenario = match focus {
         Some(focus) => focus.base(draws),
@@ -59,13 +58,14 @@ pub(crate) fn draw_with(focus: Option<Focus>, seed: u64, name: &str) -> Scenario
     tuning::draw(seed, &mut scenario);
     focus.into_iter().for_each(|focus| focus.complete(&mut scenario, draws));
     keep_topics(&mut scenario);
+    super::client_incidents::add(seed, &mut scenario);
+    super::topologies::draw(seed, &mut scenario);
+    alter_min_insync(seed, &mut scenario);
     scenario
 }
 
-/// Draws the keys that the released forms lack. A hunt that returns those forms must go without, or its plans would not replay.
-pub(crate) fn add_newer_keys(seed: u64, scenario: &mut Scenario) {
-    super::client_incidents::add(seed, scenario);
-    super::topologies::draw(seed, scenario);
+/// Lets some changes of a topic also change its `min.insync.replicas`.
+fn alter_min_insync(seed: u64, scenario: &mut Scenario) {
     let draws = &mut draws::Draws::new(seed, "min.insync.replicas");
     for fault in &mut scenario.faults {
         if let ScenarioFault::Once(Fault { action: Action::AlterTopic(what), .. }) = fault

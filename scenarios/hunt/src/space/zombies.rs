@@ -1,6 +1,6 @@
 //! Old machines that run on beside those that have replaced them.
 
-use tribunal_language::internal::{Action, After, DiskLoss, Fault, Scenario, ScenarioFault};
+use tribunal_language::{Action, After, DiskLoss, Fault, Scenario, ScenarioFault};
 
 use super::draws::Draws;
 

@@ -2,17 +2,17 @@
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
 
 use tribunal_contract::SortedMap;
-use tribunal_language::internal::{Diagnostics, Scenario, Seeds, Sweep};
+use tribunal_language::{Diagnostics, Scenario, Seeds, Sweep};
 use tribunal_reports::RunFolder;
 use tribunal_reports::compare::{Comparison, Group};
 use tribunal_reports::words::{kind_of_note, merged_notes};
-use tribunal_world::internal::{
-    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute, is_interrupted,
-    unless_interrupted,
+use tribunal_world::run::{
+    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute, in_parallel,
+    is_interrupted, unless_interrupted,
 };
 
 use super::SweepOutcome;
@@ -39,39 +39,19 @@ impl SweepRequest {
     /// # Errors
     /// If the scenario has no sweep, or a folder cannot be written or read.
     pub fn run(&self, world: &dyn World, done: &(dyn Fn() + Sync)) -> Result<SweepOutcome, RunError> {
-        self.run_with_notes(world, done).map(|(outcome, _)| outcome)
-    }
-
-    /// The same, with the notes of the runs. Of those that differ only in their figures, a point keeps the first.
-    ///
-    /// # Errors
-    /// As for [`SweepRequest::run`].
-    pub fn run_with_notes(
-        &self,
-        world: &dyn World,
-        done: &(dyn Fn() + Sync),
-    ) -> Result<(SweepOutcome, Vec<String>), RunError> {
         self.runs()?;
         let sweep = self.sweep()?;
         let points = self.points(sweep)?;
         let seeds: Vec<u64> = self.seeds.unwrap_or(self.scenario.seeds).iter().collect();
         let runs: Vec<(usize, u64)> =
             (0..points.len()).flat_map(|n| seeds.iter().map(move |seed| (n, *seed))).collect();
-        let next = AtomicUsize::new(0);
-        let results = Mutex::new(SortedMap::new());
-        std::thread::scope(|scope| {
-            for _ in 0..self.jobs.get().min(runs.len().max(1)) {
-                scope.spawn(|| {
-                    while let Some(&(point, seed)) =
-                        runs.get(next.fetch_add(1, Ordering::Relaxed)).filter(|_| !is_interrupted())
-                    {
-                        let result = self.one(&sweep.points[point].value, point, &points[point], seed, world);
-                        done();
-                        results.lock().unwrap_or_else(PoisonError::into_inner).insert((point, seed), result);
-                    }
-                });
-            }
-        });
+        let work = |&(point, seed): &(usize, u64), results: &Sender<_>| {
+            let result = self.one(&sweep.points[point].value, point, &points[point], seed, world);
+            done();
+            _ = results.send(((point, seed), result));
+        };
+        let results =
+            in_parallel(self.jobs.get(), runs.iter().take_while(|_| !is_interrupted()), work, SortedMap::from_iter);
         let mut outcome = SweepOutcome {
             comparison: Comparison {
                 title: self.scenario.name.clone(),
@@ -81,9 +61,10 @@ impl SweepRequest {
             },
             summary: Summary { requested: runs.len() as u64, ..Summary::default() },
             violated: Vec::new(),
+            notes: Vec::new(),
         };
         let mut notes = Vec::from_iter(sweep.points.iter().map(|point| (point.value.clone(), Vec::<String>::new())));
-        for ((point, seed), result) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
+        for ((point, seed), result) in results {
             let Some((run, group)) = unless_interrupted(result)? else { continue };
             let known = Vec::from_iter(notes[point].1.iter().map(|note| kind_of_note(note)));
             notes[point].1.extend(run.notes.iter().filter(|note| !known.contains(&kind_of_note(note))).cloned());
@@ -95,7 +76,8 @@ impl SweepRequest {
             outcome.comparison.groups[point].merge(group);
         }
         outcome.comparison.groups.iter_mut().for_each(|group| group.expect_runs(seeds.len()));
-        Ok((outcome, merged_notes(&notes)))
+        outcome.notes = merged_notes(&notes);
+        Ok(outcome)
     }
 
     /// The number of runs.

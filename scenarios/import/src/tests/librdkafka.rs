@@ -1,4 +1,4 @@
-use tribunal_language::internal::{From, Group, Isolation, Producer, Workload};
+use tribunal_language::{From, Group, Isolation, Producer, Workload};
 
 use super::{Imported, import};
 

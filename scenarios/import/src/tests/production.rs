@@ -1,4 +1,4 @@
-use tribunal_language::internal::{Commit, Workload};
+use tribunal_language::{Commit, Workload};
 
 use super::{import, refused};
 

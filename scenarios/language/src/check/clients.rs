@@ -21,7 +21,7 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
     // A producer survives the refusal of its own records. A pipeline would try them for ever.
     if producer.record_keys == crate::RecordKeys::None
         && producer.file.is_none()
-        && let Some(end) = crate::internal::Workload::compacted_end(setup.workloads, setup.topics, &producer.topic)
+        && let Some(end) = crate::Workload::compacted_end(setup.workloads, setup.topics, &producer.topic)
         && end != producer.topic
     {
         let message = format!("a group passes these records on to `{end}`, which is compacted and needs keys");

@@ -2,10 +2,10 @@
 
 use super::faults::{check_registered, check_target};
 use super::{Checked, Setup, bounds, known_partition};
-use crate::internal::{Action, AlterBroker, DiskLoss, FailLogDir, Features, KafkaAction, Quota, Target, VoterChange};
 use crate::keys::Context;
 use crate::settings::{MAX_LENGTH, Scope};
 use crate::target::rack_name;
+use crate::{Action, AlterBroker, DiskLoss, FailLogDir, Features, KafkaAction, Quota, Target, VoterChange};
 
 const MAX_LOG_DIRS: u32 = 32;
 const FIXED_VOTERS: &str = "the voters of this quorum are fixed";

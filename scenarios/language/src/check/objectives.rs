@@ -1,8 +1,8 @@
 //! Checks the service objectives.
 
 use super::Setup;
-use crate::internal::{Percentiles, Workload};
 use crate::keys::{Clients, Context};
+use crate::{Percentiles, Workload};
 
 /// Refuses an objective that nothing could miss.
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {

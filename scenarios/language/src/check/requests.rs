@@ -4,9 +4,9 @@ use tribunal_faults::{can_refuse, can_refuse_part, can_throttle, names_groups, n
 use tribunal_protocol::ApiKey;
 
 use super::positive;
+use crate::RequestEvent;
 use crate::api::{Api, KafkaApi};
 use crate::keys::Context;
-use crate::live::RequestEvent;
 use crate::request_action::RequestFault;
 
 /// Checks the fault at this path. Its topic may be one that a client makes, so it need not be in the file.

@@ -3,8 +3,8 @@
 use tribunal_contract::Span;
 
 use super::{Checked, Setup, bounds, milliseconds, positive};
-use crate::internal::{Action, Commit, Fault, Workload};
 use crate::keys::Context;
+use crate::{Action, Commit, Fault, Workload};
 
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
     cluster(cx, setup);

@@ -3,7 +3,7 @@
 use tribunal_contract::Span;
 
 use super::Found;
-use crate::internal::{Action, Cluster, Expect, Fault, Live, Offset, RequestFault, Topic, Workload};
+use crate::{Action, Cluster, Expect, Fault, Live, Offset, RequestFault, Topic, Workload};
 
 /// A run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +52,11 @@ pub struct Branch {
 }
 
 impl Plan {
+    /// The text of the key `about`.
+    pub fn description(&self) -> &str {
+        &self.about
+    }
+
     /// The request faults in the order of the file, each with its line.
     pub fn request_faults(&self) -> impl Iterator<Item = (u32, &RequestFault)> {
         self.faults.iter().filter_map(|fault| match &fault.action {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_model::Property;
 
-use crate::internal::{Consumer, Group, Offset, Plan, Producer, Scenario, Source, Workload};
+use crate::{Consumer, Group, Offset, Plan, Producer, Scenario, Source, Workload};
 
 impl Plan {
     /// This plan's faults and load, with the cluster, topics, client settings and expectations of a scenario.

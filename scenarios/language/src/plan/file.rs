@@ -9,13 +9,12 @@ use tribunal_contract::Span;
 use super::Found;
 use crate::check::{self, Checked, Setup};
 use crate::files::{self, LoadError};
-use crate::internal::{
-    Branch, Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Timing, Topic, Workload,
-    parse_bug, parse_seed,
-};
 use crate::keys::{Clients, Context, Keys, Visitor, Writer};
 use crate::units::{quote, read_str, string_value};
-use crate::{parse_file, resolve_producer, settings};
+use crate::{
+    Branch, Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Timing, Topic, Workload,
+    parse_bug, parse_file, parse_seed, resolve_producer, settings,
+};
 
 /// The version of the plan format. The tool writes and reads only this one.
 pub const FORMAT: u32 = 1;
@@ -255,7 +254,7 @@ fn checked(fault: &ScenarioFault) -> Option<Checked<'_>> {
     }
 }
 
-fn once(fault: ScenarioFault) -> Option<crate::internal::Fault> {
+fn once(fault: ScenarioFault) -> Option<crate::Fault> {
     match fault {
         ScenarioFault::Once(fault) => Some(fault),
         ScenarioFault::Random(_) => None,

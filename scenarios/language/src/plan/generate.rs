@@ -3,7 +3,7 @@
 use tribunal_contract::Span;
 
 use super::Stream;
-use crate::internal::{
+use crate::{
     Action, After, Clock, Corrupt, Corruption, Crash, Cut, Direction, DiskErrorKind, DiskFault, DiskLoss,
     DiskOperation, Elect, Election, Fault, FaultKind, FullDisk, Offset, Partition, Pause, Plan, Power, RandomFaults,
     Reassign, Reset, RestartLoop, Scenario, ScenarioFault, Shape, Shutdown, SlowCpu, SlowDisk, SlowLink, SpanRange,

@@ -11,8 +11,7 @@ mod stream;
 
 use tribunal_common::Bug;
 
-pub use crate::compat::Plan;
-
+pub use contents::{Branch, Plan};
 pub use file::{FORMAT, is_plan};
 pub use generate::MAX_RANDOM_FAULTS;
 pub use stream::Stream;

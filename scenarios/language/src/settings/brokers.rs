@@ -1,8 +1,8 @@
 //! The settings of `[cluster]`, and those of `serve` that override them.
 
 use super::{Given, Givens, MIN_INSYNC, Resolver, Scope, cap_min_insync, names};
-use crate::internal::{Cluster, Live, Protocol, Workload};
 use crate::keys::Clients;
+use crate::{Cluster, Live, Protocol, Workload};
 
 /// The broker settings of a command line, as `NAME=VALUE`.
 #[doc(hidden)]

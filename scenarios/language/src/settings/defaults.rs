@@ -4,8 +4,8 @@ use tribunal_common::settings;
 use tribunal_contract::Span;
 
 use super::Scope;
-use crate::internal::{Cluster, Eventually, Workload};
 use crate::keys::Context;
+use crate::{Cluster, Eventually, Workload};
 
 /// The broker settings that are otherwise shortened. The table of Kafka's settings has their defaults.
 const BROKER: &str = "broker.heartbeat.interval.ms broker.session.timeout.ms controller.quorum.election.timeout.ms \

@@ -8,9 +8,8 @@ use tribunal_contract::Span;
 
 use super::names::Meaning;
 use super::{CLIENT_RACK, Scope, Settings, defaults};
-use crate::internal::{Client, Commit, Expect, Protocol, Workload};
-use crate::key_by_name;
 use crate::keys::{Context, Keys};
+use crate::{Client, Commit, Expect, Protocol, Workload, key_by_name};
 
 /// The settings that say what a workload promises. A library always gets them.
 const OF_PROMISES: [&str; 9] = [
@@ -198,7 +197,7 @@ fn unchanged<T: Keys + Clone + Default>(table: &T, Unwritten(keys): &Unwritten, 
 
 #[cfg(test)]
 mod tests {
-    use crate::internal::{Plan, Scenario, Source, Workload};
+    use crate::{Plan, Scenario, Source, Workload};
 
     fn plan(keys: &str) -> Plan {
         let text =

@@ -3,8 +3,8 @@
 use tribunal_common::CleanupPolicy;
 
 use super::{Givens, MIN_INSYNC, Resolver, Scope, cap_min_insync, inherited, names};
-use crate::internal::{Cluster, Topic};
 use crate::keys::Clients;
+use crate::{Cluster, Topic};
 
 impl Resolver<'_> {
     pub(super) fn topics(&mut self, topics: &mut [Topic], cluster: &Cluster, of_brokers: &Givens) {

@@ -46,7 +46,7 @@ pub struct Consumer {
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
     /// The keys for which a library keeps its own defaults.
-    pub unwritten: crate::internal::Unwritten,
+    pub unwritten: crate::Unwritten,
     /// `client.rack`.
     pub rack: Option<String>,
 }

@@ -96,7 +96,7 @@ pub struct Producer {
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
     /// The keys for which a library keeps its own defaults.
-    pub unwritten: crate::internal::Unwritten,
+    pub unwritten: crate::Unwritten,
 }
 
 /// The acknowledgement that a producer waits for.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tribunal_language::files::catalog;
-use tribunal_language::internal::{Expect, Plan, Scenario, ScenarioFault};
+use tribunal_language::{Expect, Plan, Scenario, ScenarioFault};
 
 fn all() -> Vec<Scenario> {
     catalog().map(|source| Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}"))).collect()

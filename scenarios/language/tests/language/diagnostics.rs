@@ -3,7 +3,7 @@
 mod faults;
 mod patterns;
 
-use tribunal_language::internal::{Diagnostics, Scenario, Source};
+use tribunal_language::{Diagnostics, Scenario, Source};
 
 /// A scenario without mistakes. Tests replace a line of it. Lines are counted from 1, and `name` is line 1.
 const GOOD: &str = r#"name = "orders-survive"

@@ -4,4 +4,3 @@ mod catalog;
 mod diagnostics;
 mod plans;
 mod records;
-mod released;

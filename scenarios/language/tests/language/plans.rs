@@ -1,8 +1,8 @@
 //! Plans are deterministic, readable, editable and checked.
 
 use proptest::prelude::*;
-use tribunal_language::internal::{Action, Fault, Plan, Scenario, ScenarioFault, Source, Target, Trigger};
 use tribunal_language::plan::{FORMAT, MAX_RANDOM_FAULTS, is_plan};
+use tribunal_language::{Action, Fault, Plan, Scenario, ScenarioFault, Source, Target, Trigger};
 
 const SCENARIO: &str = r#"
 name = "everything"

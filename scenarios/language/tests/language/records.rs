@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tribunal_language::internal::{FileRecord, Plan, Scenario, Source, Workload};
+use tribunal_language::{FileRecord, Plan, Scenario, Source, Workload};
 
 /// Loads a scenario in a folder of its own, beside a file of records.
 fn load(test: &str, csv: &str, more: &str) -> Result<Scenario, String> {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::live::{Delivery, Guarantee, Identity};
+use tribunal_language::{Delivery, Guarantee, Identity};
 use tribunal_model::ProgramProperty;
 use tribunal_model::delivery::{Arrival, Compared, Comparison, LastValues};
 use tribunal_records::Record;

@@ -2,13 +2,13 @@
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::clock::duration;
-use tribunal_language::live::Delivery;
+use tribunal_language::Delivery;
 use tribunal_model::ProgramProperty::AtMostOnce;
 use tribunal_model::delivery::{Anomaly, Compared};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::GroupView;
 use tribunal_server::faults::Logged;
-use tribunal_world::internal::Remedy;
+use tribunal_world::remedy::Remedy;
 
 use super::delivery::{identify, output_identity, records};
 use super::overtime::Overtime;

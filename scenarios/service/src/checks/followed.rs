@@ -1,7 +1,7 @@
 //! Chooses the records whose paths a finding shows.
 
 use tribunal_contract::{SortedSet, StableSort};
-use tribunal_language::live::{Delivery, Identity};
+use tribunal_language::{Delivery, Identity};
 use tribunal_model::ProgramProperty::{AtLeastOnce, AtMostOnce, LastValue, OrderPerKey};
 use tribunal_model::delivery::{Anomaly, Compared};
 

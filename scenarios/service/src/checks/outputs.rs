@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::duration;
-use tribunal_language::live::Delivery;
+use tribunal_language::Delivery;
 use tribunal_model::delivery::Compared;
 use tribunal_records::Record;
 use tribunal_sim::stable_hash;

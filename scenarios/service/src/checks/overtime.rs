@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tribunal_contract::SortedMap;
 use tribunal_hosts::{Programs, clock};
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::delivery::Compared;
 use tribunal_process::Slowed;
 

@@ -2,8 +2,7 @@
 
 use serde_json::Value;
 use tribunal_contract::SortedMap;
-use tribunal_language::internal::Plan;
-use tribunal_language::live::Identity;
+use tribunal_language::{Identity, Plan};
 use tribunal_registry::record::SchemaValue;
 use tribunal_registry::schema::{Kind, Named, Schema};
 use tribunal_registry::values::Codec;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tribunal_language::internal::{Fault as Planned, Source, Trigger};
+use tribunal_language::{Fault as Planned, Source, Trigger};
 use tribunal_world::external::Control;
 
 use super::state::{Fault, Recorded, Requests};

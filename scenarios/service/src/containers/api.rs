@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tribunal_hosts::clock;
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 
 use super::Engine;
 use super::container::{CREATED, Container, Kind, State, identifier, texts};

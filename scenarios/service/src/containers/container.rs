@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 use tribunal_process::Output;
 use tribunal_sim::stable_hash;
 

@@ -8,8 +8,7 @@ use std::path::Path;
 
 use tribunal_hosts::excerpt::headline;
 use tribunal_hosts::{Accounts, InstalledServer, at, certificates, is_logical};
-use tribunal_language::internal::ImageKind;
-use tribunal_language::live::{App, Server};
+use tribunal_language::{App, ImageKind, Server};
 use tribunal_process::TEMPORARY;
 use tribunal_sim::stable_hash;
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tribunal_hosts::{Launch, at, clock, find_program};
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 use tribunal_process::Output;
 
 use super::container::{Container, State, identifier, texts, variables};

@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use std::{fs, iter};
 
 use tribunal_hosts::{Launch, Programs, at, clock, find_program};
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 use tribunal_process::{PrivateRoot, TEMPORARY};
 use tribunal_sim::stable_hash;
 

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use tribunal_common::settings;
 use tribunal_contract::{NodeId, Span};
 use tribunal_hosts::{BrokerAccess, Programs};
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 use tribunal_language::settings::Scope;
 use tribunal_protocol::Str;
 

@@ -11,7 +11,7 @@ use std::{fs, io};
 use rustix::process::{Signal, geteuid};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
 use tribunal_hosts::{InstalledServer, Launch, Role, at, clock};
-use tribunal_language::internal::ImageKind;
+use tribunal_language::ImageKind;
 use tribunal_process::TEMPORARY;
 
 use super::container::{Container, Kind, State, texts, variables};

@@ -9,7 +9,7 @@
 //! | commands and init scripts; their processes | `exec.rs`, `started.rs` |
 //! | `kafka-topics` and its like; our own requests to brokers | `kafka_tools.rs`, `admin.rs` |
 //!
-//! `tribunal_language::internal::ImageKind` has the table of images.
+//! `tribunal_language::ImageKind` has the table of images.
 
 mod admin;
 mod api;
@@ -40,7 +40,7 @@ use tokio::sync::mpsc;
 use tribunal_contract::SortedSet;
 use tribunal_hosts::process::{Watchdog, scratch_in};
 use tribunal_hosts::{Programs, Stream};
-use tribunal_language::internal::{Containers, Image, Live};
+use tribunal_language::{Containers, Image, Live};
 use tribunal_process::TEMPORARY;
 
 use self::container::Container;

@@ -23,13 +23,12 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_hosts::{HostEvents, stacks};
 use tribunal_process::{Activity, IncidentKind, ProcessStacks};
 use tribunal_reports::{PathRow, RecordPath};
-use tribunal_world::internal::Remedy;
+use tribunal_world::remedy::Remedy;
 
 use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;
 use self::identity::Forms;
 pub(crate) use self::identity::mentions;
-pub use self::remedies::PathRemedy;
 use self::steps::Step;
 pub use self::wrong_call::WrongCall;
 
@@ -87,7 +86,7 @@ pub struct Explanation {
     origins: SortedMap<usize, (u64, i32)>,
     /// The seconds since the workload's zero at which the last of them is made.
     pub last_call_at: f64,
-    pub remedy: Option<PathRemedy>,
+    pub remedy: Option<Remedy>,
     /// The remedies of other evidence that it rules out.
     contradicted: Vec<Remedy>,
     /// The paths of the first harmed records, if they were asked for.

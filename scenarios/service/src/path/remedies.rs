@@ -1,44 +1,12 @@
 //! The remedies whose cause a path shows, and those that it contradicts. Each rule is about calls of one process, in their order.
 
-use std::fmt;
-
-use tribunal_world::internal::Remedy;
+use tribunal_world::remedy::Remedy;
 
 use super::Harm;
 use super::calls::{Call, Fate, Kind, Outcome, Purpose, Reset};
 use super::follow::{HANGS_AFTER, Role};
 use super::steps::Step;
 use super::wrong_call::is_kept;
-
-/// A remedy whose cause a path shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PathRemedy {
-    DeleteAfterCommit,
-    /// One of the list that runs and drills use too.
-    Listed(Remedy),
-    RetryBeforeCommit,
-    StayAfterCommit,
-}
-
-impl fmt::Display for PathRemedy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PathRemedy::DeleteAfterCommit => f.write_str(
-                "the record was deleted before an offset past it was committed: \
-                 delete only below the committed offsets",
-            ),
-            PathRemedy::Listed(remedy) => remedy.fmt(f),
-            PathRemedy::RetryBeforeCommit => f.write_str(
-                "the offset was committed after the record's last attempt had failed: \
-                 retry until it succeeds, or stop without a commit",
-            ),
-            PathRemedy::StayAfterCommit => f.write_str(
-                "the consumer moved its position back before a record that it had committed: \
-                 do not go back, or make the write idempotent",
-            ),
-        }
-    }
-}
 
 fn is_commit(call: &Call) -> bool {
     matches!(call.kind, Kind::Commit { in_transaction: false, .. }) && !matches!(call.outcome, Outcome::Refused(_))
@@ -146,32 +114,32 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
 }
 
 /// `end` is the time at which the run was judged.
-pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<PathRemedy> {
+pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<Remedy> {
     match harm {
         Harm::Lost => of_loss(harmed, compared),
-        Harm::Repeated if is_read_after_commit(harmed) => Some(PathRemedy::StayAfterCommit),
-        Harm::Repeated => of_repeat(harmed).map(PathRemedy::Listed),
+        Harm::Repeated if is_read_after_commit(harmed) => Some(Remedy::StayAfterCommit),
+        Harm::Repeated => of_repeat(harmed),
         Harm::Missing => {
             let waiting = harmed.iter().map(|step| step.call).rfind(|call| call.request().is_some())?;
             let has_ended =
                 harmed.iter().any(|step| step.call.tree == waiting.tree && matches!(step.call.kind, Kind::End(_)));
             (waiting.outcome == Outcome::Open && !has_ended && waiting.at + 6.0 * HANGS_AFTER < end)
-                .then_some(PathRemedy::Listed(Remedy::SetTimeout))
+                .then_some(Remedy::SetTimeout)
         }
         Harm::Outdated | Harm::Overtaken | Harm::Unknown => None,
     }
 }
 
-fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
+fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<Remedy> {
     let calls = || harmed.iter().map(|step| step.call);
     if let Some(Call { kind: Kind::Seek { partition, .. }, .. }) = passing_reset(harmed)
         && calls().any(|call| matches!(&call.kind, Kind::Delete { topic, below: Some(_) } if *topic == partition.0))
     {
-        return Some(PathRemedy::DeleteAfterCommit);
+        return Some(Remedy::DeleteAfterCommit);
     }
     if let Some(loss) = harmed.iter().find(|step| step.call.kind == Kind::LostWrites) {
         let commit = calls().find(|call| is_commit(call))?;
-        return (loss.call.tree == commit.tree).then_some(PathRemedy::Listed(Remedy::SyncBeforeCommit));
+        return (loss.call.tree == commit.tree).then_some(Remedy::SyncBeforeCommit);
     }
     let commit = calls().find(|call| is_commit(call) && !is_sound(call, harmed, compared))?;
     // An earlier process may have left something because of which this one has passed over the record.
@@ -196,7 +164,7 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
         step.call.peer == lacking.peer && step.call.at < commit.at && !cleans_up
     });
     if !is_output && last_try.is_some_and(|step| step.call.has_failed()) {
-        return Some(PathRemedy::RetryBeforeCommit);
+        return Some(Remedy::RetryBeforeCommit);
     }
     let has_tried = own.iter().any(|step| {
         is_effect(step)
@@ -213,7 +181,7 @@ fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<PathRemedy> {
     let is_stopping = own.iter().any(|step| step.call.kind == Kind::Terminated && step.call.at < commit.at);
     let has_ended = own.iter().any(|step| matches!(step.call.kind, Kind::End(_)));
     let remedy = if is_output { Remedy::CommitAfterOutput } else { Remedy::CommitAfterStoring };
-    (has_ended && !has_tried && (commits_first || is_at_work || is_stopping)).then_some(PathRemedy::Listed(remedy))
+    (has_ended && !has_tried && (commits_first || is_at_work || is_stopping)).then_some(remedy)
 }
 
 fn of_repeat(harmed: &[Step<'_>]) -> Option<Remedy> {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use tribunal_hosts::process::Process;
 use tribunal_hosts::{Launch, Mark, Programs, Role, clock};
-use tribunal_language::live::App;
+use tribunal_language::App;
 use tribunal_reports::cluster::ProcessState;
 use tribunal_world::external::{self, AppChange};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_local;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{After, Plan, RequestFault};
+use tribunal_language::{After, Plan, RequestFault};
 use tribunal_model::{ProgramCheck, ProgramProperty};
 use tribunal_world::external::{Control, Program, Serving, Signal};
 

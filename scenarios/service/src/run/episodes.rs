@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::duration;
-use tribunal_language::internal::{Action, Fault, PlaceEvent, Plan, ServiceAction, Trigger};
+use tribunal_language::{Action, Fault, PlaceEvent, Plan, ServiceAction, Trigger};
 use tribunal_model::program_excuses::Recovery;
 use tribunal_protocol::ApiKey;
 use tribunal_world::external::{Control, Signal};

@@ -4,7 +4,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::{Programs, clock};
-use tribunal_language::internal::{Input, InputKind, Workload};
+use tribunal_language::{Input, InputKind, Workload};
 use tribunal_process::Slowed;
 use tribunal_records::{Header, Record};
 use tribunal_world::external::Control;

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use tribunal_contract::SortedMap;
-use tribunal_language::live::Delivery;
+use tribunal_language::Delivery;
 
 /// The default of a delivery's `inputs`.
 pub const INPUTS: u32 = 10;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 use tribunal_contract::StableSort;
 use tribunal_hosts::clock;
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::program_excuses::Partition;
 use tribunal_server::faults::{Details, Logged, RequestLog};
 use tribunal_world::external::Control;

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tribunal_contract::{SortedMap, Span};
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::{Hosts, Mark, Place, Programs, Role, SimulatedProcess, Visit, clock};
-use tribunal_language::internal::{PlaceEvent, PlaceFault};
+use tribunal_language::{PlaceEvent, PlaceFault};
 use tribunal_process::{PauseAt, Resumable, Socket};
 use tribunal_world::external::Signal;
 

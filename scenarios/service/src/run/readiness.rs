@@ -3,7 +3,7 @@
 use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::error_line;
 use tribunal_hosts::{Programs, Role};
-use tribunal_language::internal::{Live, Workload};
+use tribunal_language::{Live, Workload};
 use tribunal_protocol::ApiKey;
 
 use super::apps::Instance;

@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, After, Fault, Shutdown, Target, Trigger};
+use tribunal_language::{Action, After, Fault, Shutdown, Target, Trigger};
 use tribunal_world::external::Control;
 
 use super::context::Context;

@@ -9,8 +9,7 @@ use std::time::Duration;
 use tribunal_hosts::clock::duration;
 use tribunal_hosts::excerpt::{excerpt_of_text, quoted};
 use tribunal_hosts::{InstalledServer, Launch, RegistryOrders, Role, Supervisor, at, cache, clock, run_alone};
-use tribunal_language::internal::{Live, Plan};
-use tribunal_language::live::{App, Server};
+use tribunal_language::{App, Live, Plan, Server};
 use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings, inherited_variables};
 use tribunal_sim::{Config, Seed, stable_hash};
 

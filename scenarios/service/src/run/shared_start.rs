@@ -1,7 +1,7 @@
 //! The moments up to which the trials of a hunt are the same, and at which a run therefore makes a checkpoint.
 
 use tribunal_hosts::Programs;
-use tribunal_language::internal::{Plan, Trigger};
+use tribunal_language::{Plan, Trigger};
 
 /// Whether no fault can come before the input. A command runs beside the apps, and has no such moment.
 fn starts_undisturbed(plan: &Plan) -> bool {

@@ -1,8 +1,8 @@
 //! Writes a transcript as the folder of a run, so that `report`, `export` and `diff` work on it.
 
 use tribunal_contract::NodeId;
+use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::Plan;
 use tribunal_model::OpKind;
 use tribunal_reports::{
     FaultRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, VerdictRecord,
@@ -66,7 +66,7 @@ impl Seen {
             let defaults = "those of the recorded brokers; your clients have their own".to_owned();
             folder.write_conditions(&tribunal_reports::Conditions {
                 defaults,
-                ..tribunal_world::internal::conditions(plan, settings)
+                ..tribunal_world::conditions(plan, settings)
             })?;
         }
         let (mut lines, mut faults) = (folder.faults()?, 0);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_hosts::clock;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::AppCall;
 use tribunal_model::program_excuses::Partition;
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody, Str, Uuid};

@@ -4,12 +4,12 @@ use std::thread::JoinHandle;
 
 use tribunal_common::Obs;
 use tribunal_contract::{Event, NodeId, SortedMap, Time};
-use tribunal_language::internal::Expect;
+use tribunal_language::Expect;
 use tribunal_protocol::{Message, RequestBody, Uuid};
 use tribunal_reports::{ExcuseRecord, ReportError, RunFolder, VerdictRecord};
 use tribunal_server::Report;
 use tribunal_world::external::{News, RecordedChecks, Serving};
-use tribunal_world::internal::{RunOutcome, Trial};
+use tribunal_world::run::{RunOutcome, Trial};
 
 use super::{Origin, Transcript};
 use crate::broker_reports::{Reports, tell};

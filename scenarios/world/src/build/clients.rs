@@ -10,7 +10,7 @@ use tribunal_client::{
 };
 use tribunal_common::{Bugs, ServerAssignor, lanes};
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{
+use tribunal_language::{
     Commit, Consumer, From, Group, Partitions, Plan, Producer, Protocol, RecordKeys, Registries, Serializer, Workload,
 };
 use tribunal_protocol::Str;

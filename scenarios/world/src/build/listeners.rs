@@ -2,7 +2,7 @@
 
 use tribunal_client::ProducerConfig;
 use tribunal_common::{Bugs, lanes};
-use tribunal_language::internal::{Group, Listener, Plan, Recovery};
+use tribunal_language::{Group, Listener, Plan, Recovery};
 use tribunal_patterns::{BackOff, Classifier, ListenerConfig, NodeConfig};
 
 use super::ClientConfig;

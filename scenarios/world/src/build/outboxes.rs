@@ -2,7 +2,7 @@
 
 use tribunal_common::Bugs;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Outbox, Plan, Producer, Store, Workload};
+use tribunal_language::{Outbox, Plan, Producer, Store, Workload};
 use tribunal_model::OutboxPromise;
 use tribunal_outbox::{PollerConfig, Retries};
 

@@ -2,7 +2,7 @@
 
 use tribunal_client::{ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig, ProducerRecord};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::{Plan, Workload};
 use tribunal_protocol::Str;
 
 use super::{all_partitions, broker_nodes, has_transactions};

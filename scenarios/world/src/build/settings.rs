@@ -4,8 +4,8 @@ use tribunal_client::{ConsumerConfig, NetConfig, ProducerConfig};
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Cluster, Defaults, Group, Plan, Power, Stop, Topic, Workload};
 use tribunal_language::settings::{Scope, Settings};
+use tribunal_language::{Action, Cluster, Defaults, Group, Plan, Power, Stop, Topic, Workload};
 use tribunal_reports::Conditions;
 use tribunal_sim::{Config, Latency, Range};
 
@@ -181,7 +181,7 @@ pub(crate) fn transaction_timeout(group: &Group, given: &Settings) -> Span {
     given.span("transaction.timeout.ms").unwrap_or(group.max_poll_interval)
 }
 
-pub(crate) fn buffer_memory(producer: &tribunal_language::internal::Producer) -> u64 {
+pub(crate) fn buffer_memory(producer: &tribunal_language::Producer) -> u64 {
     producer.settings.get("buffer.memory").unwrap_or(ProducerConfig::new(Vec::new()).buffer_memory)
 }
 

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Time;
-use tribunal_language::internal::{AtMost, CountedError, CountedRecords, Expect};
+use tribunal_language::{AtMost, CountedError, CountedRecords, Expect};
 use tribunal_model::Violation;
 use tribunal_model::at_most::Bound;
 use tribunal_protocol::ApiKey;

@@ -1,7 +1,7 @@
 //! Counts the errors that clients get.
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::{AtMost, CountedError};
+use tribunal_language::{AtMost, CountedError};
 use tribunal_model::libraries::{LIBRARY_ERROR, error_name};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
 use tribunal_reports::ClientError;

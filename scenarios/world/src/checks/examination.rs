@@ -24,7 +24,7 @@ mod tests;
 use tribunal_common::{TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
 use tribunal_core::Broker;
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::{Action, Plan};
 use tribunal_model::{Case, Names, Property, Violation};
 use tribunal_oracles::examination::{Finding, answers, descriptions, files, memory, stored};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};

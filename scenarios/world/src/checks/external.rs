@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::{Case, Invariants, ModelConfig, Names, Property, RunEvent, Sampled, Violation};
 
 pub use self::bounds::ProcessState;

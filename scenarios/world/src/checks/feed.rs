@@ -1,7 +1,7 @@
 //! Describes plans and the kernel's steps to the protocol rules and the checks of client calls, which know neither.
 
 use tribunal_contract::Event;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::{Truth, Violation};
 use tribunal_oracles::{CallChecks, NodeView, Oracles, Rules};
 use tribunal_sim::Step;

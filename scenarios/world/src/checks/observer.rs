@@ -12,7 +12,7 @@ use std::rc::Rc;
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::partition_of;
-use tribunal_language::internal::{Action, Plan, Workload};
+use tribunal_language::{Action, Plan, Workload};
 use tribunal_model::{
     Checks, Excuses, Groups, Identities, Invariants, Listeners, ModelConfig, Objectives, Property, Refinement,
     RunEvent, Truth, Violation,
@@ -31,11 +31,11 @@ use crate::checks::coverage::Coverage;
 use crate::checks::promises::{least_retention, listeners, promises};
 use crate::cluster::{Cluster, Simulated};
 use crate::faults::triggers::Triggers;
-use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet};
 use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::series::Series;
 use crate::requests::{Armed, Gate};
+use crate::run::{EndsAt, How, counts};
 
 /// The checks, triggers and records of one run.
 pub(crate) struct Observer {

@@ -1,7 +1,7 @@
 //! What the groups and listeners of a plan promise.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Commit, From, Group, Plan, Workload};
+use tribunal_language::{Commit, From, Group, Plan, Workload};
 use tribunal_model::{GroupPromise, ListenerPromise};
 use tribunal_protocol::Str;
 

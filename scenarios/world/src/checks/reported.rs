@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{Acks, Plan, Workload};
+use tribunal_language::{Acks, Plan, Workload};
 use tribunal_model::{
     Acknowledgements, Check, Excused, Excuses, Groups, Invariants, ModelConfig, Names, Promises, Property, RunEvent,
     Seen, Truth, Violation,

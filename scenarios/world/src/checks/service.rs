@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{
+use tribunal_language::{
     Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Plan, Producer, Topic, Workload,
 };
 use tribunal_model::{Begin, Kept, Limits, Promises, Scene, Service, TopicFacts};

@@ -2,7 +2,7 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Action, Client, From, Plan, Workload};
+use tribunal_language::{Action, Client, From, Plan, Workload};
 
 use crate::apps::{ClientOptions, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
 use crate::build::{self, ClientConfig};

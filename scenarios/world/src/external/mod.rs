@@ -19,12 +19,12 @@ use std::time::Duration;
 
 use tribunal_common::{Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::libraries::Outage;
 use tribunal_model::{AppEvent, ExcuseUses, Names, Property};
 use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use tribunal_protocol::{Message, RequestBody, Str, Uuid};
-use tribunal_reports::{Answer, ReportError};
+use tribunal_reports::ReportError;
 use tribunal_sim::Fault;
 
 pub use self::drivers::{DrivenClient, LibraryEvidence, LibraryIncident, Work, driven_clients, driver_refusal};
@@ -40,10 +40,10 @@ pub use crate::checks::examination::running::RunningReplica;
 pub use crate::checks::external::{ExternalChecks, ProcessState};
 pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
 use crate::hosted::{Host, Hub, Listener, Local, Simulator, Socket};
-use crate::internal::{How, Trial};
 pub use crate::phases::Control;
 use crate::phases::Run;
 use crate::requests::Armed;
+use crate::run::{How, Trial};
 use crate::{App, Duty, Extras};
 
 /// The name of the node that stands for the clients of a user's program.
@@ -68,13 +68,13 @@ pub enum Order {
     /// Send a request to a broker, and ignore the response.
     Send(NodeId, i16, Box<RequestBody>),
     /// Fail a log directory of a broker, for the fault with this index in the plan.
-    FailLogDir(NodeId, usize, tribunal_language::internal::FailLogDir),
+    FailLogDir(NodeId, usize, tribunal_language::FailLogDir),
     /// Let the broker's next process find that directory repaired.
     RepairLogDir(NodeId, usize),
     /// Change the voters, after the changes that were ordered before. A controller that is replaced has ended.
-    ChangeVoter(NodeId, tribunal_language::internal::VoterChange),
+    ChangeVoter(NodeId, tribunal_language::VoterChange),
     /// The same for feature levels.
-    UpgradeFeatures(tribunal_language::internal::Features),
+    UpgradeFeatures(tribunal_language::Features),
     /// Held requests may have been released.
     Recheck,
     /// End the brokers, and add what their files show to [`Facts::findings`].
@@ -356,8 +356,7 @@ pub enum Attached {
     OnKernel(Rc<dyn Processes>),
 }
 
-/// Runs a plan. With a user's program, that decides when the run begins and ends. The answer is empty unless the run has a folder
-/// or somebody `wants_answer`.
+/// Runs a plan. With a user's program, that decides when the run begins and ends.
 ///
 /// # Errors
 /// If the folder cannot be written.
@@ -366,8 +365,7 @@ pub async fn run_phases(
     program: Option<Rc<dyn Program>>,
     plan: &Plan,
     how: &How<'_>,
-    wants_answer: bool,
-) -> Result<(Trial, Answer), ReportError> {
+) -> Result<Trial, ReportError> {
     let (attachment, hub, simulated): (Rc<dyn Attachment>, _, _) = match attached {
         Attached::Real(cluster) => (cluster.clone(), Some(Hub::of_cluster(cluster, program, plan)), None),
         Attached::OnKernel(processes) => (processes.clone(), None, Some((processes, program))),
@@ -377,10 +375,7 @@ pub async fn run_phases(
     let mut hosts =
         Vec::from_iter(hub.iter().flat_map(|hub| hub.nodes().map(|node| Host::new(hub.clone(), node, None))));
     let mut folder = |_: &[_]| Ok(how.folder.cloned());
-    let (mut run, answer) = (Run::with_processes(plan, how, &Extras::default(), hub.clone(), simulated), Rc::default());
-    if wants_answer || how.folder.is_some() {
-        run.answer_into(&answer);
-    }
+    let run = Run::with_processes(plan, how, &Extras::default(), hub.clone(), simulated);
     let mut phases = Box::pin(run.finish(&mut folder));
     let polls = std::future::poll_fn(|cx| {
         let Some(hub) = &hub else { return phases.as_mut().poll(cx) };
@@ -391,7 +386,7 @@ pub async fn run_phases(
             polled
         })
     });
-    Ok((polls.await?, answer.take()))
+    polls.await
 }
 
 /// The clock, the network and the disks of a simulated run of the plan.

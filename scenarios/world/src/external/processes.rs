@@ -5,7 +5,7 @@ use std::rc::Weak;
 use tribunal_common::BrokerConfig;
 use tribunal_contract::{ConnId, Event, NodeId, Time, TimerId};
 use tribunal_core::Broker;
-use tribunal_language::internal::ProcessFault;
+use tribunal_language::ProcessFault;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 use tribunal_sim::streams::Streams;

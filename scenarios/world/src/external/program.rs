@@ -1,7 +1,7 @@
 //! A user's program as the client of a run.
 
 use tribunal_contract::{Span, Time};
-use tribunal_language::internal::{Action, After, RequestFault, Stop};
+use tribunal_language::{Action, After, RequestFault, Stop};
 use tribunal_model::{Property, PropertyKind};
 
 use super::Control;

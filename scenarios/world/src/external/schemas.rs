@@ -4,8 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use serde_json::Value;
-use tribunal_language::internal::{Plan, Serializer, TopicSchema};
-use tribunal_language::live::Server;
+use tribunal_language::{Plan, Serializer, Server, TopicSchema};
 use tribunal_registry::schema::{Kind, Schema};
 use tribunal_registry::values::Codec;
 use tribunal_registry::wire::{Header, SchemaId};

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Action, Cluster, KafkaAction, Plan};
+use tribunal_language::{Action, Cluster, KafkaAction, Plan};
 use tribunal_model::{Property, PropertyKind};
 
 /// Whether clients, the proxy or the brokers' metadata show this kind of observation.

@@ -1,7 +1,7 @@
 //! The effect of each fault on the kernel.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Action, After, Crash, DiskLoss, KafkaAction, Plan, Power, Stop, Target};
+use tribunal_language::{Action, After, Crash, DiskLoss, KafkaAction, Plan, Power, Stop, Target};
 use tribunal_model::RunEvent;
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, stable_hash};

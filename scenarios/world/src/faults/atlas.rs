@@ -53,7 +53,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
-use tribunal_language::internal::{Action, Plan, VoterChange};
+use tribunal_language::{Action, Plan, VoterChange};
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
@@ -116,7 +116,7 @@ pub(crate) struct Atlas {
 
 impl Atlas {
     pub(crate) fn new(plan: &Plan) -> Atlas {
-        let topic = |topic: &tribunal_language::internal::Topic| {
+        let topic = |topic: &tribunal_language::Topic| {
             let flushed = topic.flush.unwrap_or(plan.cluster.flush) == FlushPolicy::EveryWrite;
             (Str::from(topic.name.as_str()), (flushed, crate::build::least_insync(plan, topic).min(topic.replication)))
         };

@@ -1,7 +1,7 @@
 //! Stops and restarts the producers and group members of workloads. They have no data, so the atlas is not asked.
 
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Plan, RollingRestart, Stop, Workload};
+use tribunal_language::{Plan, RollingRestart, Stop, Workload};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::apps::{MemberInput, ProducerInput};

@@ -1,7 +1,7 @@
 //! Moves clocks, and tells the checks how far.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::{Plan, Workload};
 use tribunal_model::ClockUse;
 use tribunal_sim::Fault as KernelFault;
 

@@ -1,7 +1,7 @@
 //! Network cuts: the links that a cut concerns, and cuts that flap.
 
 use tribunal_contract::{NodeId, Span, StableSort, Time};
-use tribunal_language::internal::{Cut, Direction, Shape, Target};
+use tribunal_language::{Cut, Direction, Shape, Target};
 use tribunal_model::FUZZED;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
 

@@ -1,7 +1,7 @@
 //! The faults that did not happen as they were written. Every verdict names them.
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
-use tribunal_language::internal::{Action, Fault, Plan};
+use tribunal_language::{Action, Fault, Plan};
 use tribunal_reports::words::list;
 
 use crate::faults::Faults;

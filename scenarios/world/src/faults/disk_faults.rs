@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use tribunal_contract::{DiskError, NodeId};
-use tribunal_language::internal::{Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power};
+use tribunal_language::{Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power};
 use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
 use tribunal_sim::{DiskOp, Fault as KernelFault, Mode, Repeat, Seed, stable_hash};

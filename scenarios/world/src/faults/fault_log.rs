@@ -2,7 +2,7 @@
 //! never changes a run.
 
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Action, After, KafkaAction, Plan, Stop};
+use tribunal_language::{Action, After, KafkaAction, Plan, Stop};
 
 use crate::faults::weakening::Weakening;
 use crate::run::Struck;

@@ -1,7 +1,7 @@
 //! Ends all faults before the liveness phase.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::{Action, Plan};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::faults::{Faults, SimKernel};

@@ -1,7 +1,7 @@
 //! Faults that are injected and find nothing to disturb. Their runs say nothing about such a failure.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Action, Crash, DiskLoss, Election, Partition, Plan, Power, Target};
+use tribunal_language::{Action, Crash, DiskLoss, Election, Partition, Plan, Power, Target};
 use tribunal_reports::words::list;
 use tribunal_sim::Mode;
 

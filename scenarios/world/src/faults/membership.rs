@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_common::PartitionState;
 use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_core::BrokerInput;
-use tribunal_language::internal::{Partition, Plan, Reassign};
+use tribunal_language::{Partition, Plan, Reassign};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Fault as KernelFault, Mode};
 

@@ -3,7 +3,7 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Action, Plan, Reassign};
+use tribunal_language::{Action, Plan, Reassign};
 use tribunal_protocol::Str;
 
 use crate::build::ADMIN;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{PartitionState, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{
+use tribunal_language::{
     AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, Reassign, VoterChange,
 };
 use tribunal_protocol::{Message, Str};

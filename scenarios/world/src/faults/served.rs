@@ -1,7 +1,7 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{Action, After, Plan, Power, Stop, Target, Workload};
+use tribunal_language::{Action, After, Plan, Power, Stop, Target, Workload};
 
 use crate::external::{HostChange, Signal, aimed_at_app};
 use crate::faults::clients::turns;

@@ -1,7 +1,7 @@
 //! Resolves targets to nodes in the present cluster.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Action, ClientKind, Partition, Target};
+use tribunal_language::{Action, ClientKind, Partition, Target};
 use tribunal_sim::Mode;
 
 use crate::faults::{Faults, SimKernel};

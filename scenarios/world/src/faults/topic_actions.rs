@@ -1,6 +1,6 @@
 //! Admin requests on topics: DeleteRecords, AlterConfigs, CreatePartitions, and topics that are deleted and created again.
 
-use tribunal_language::internal::{AlterTopic, Before, DeleteRecords, Plan};
+use tribunal_language::{AlterTopic, Before, DeleteRecords, Plan};
 use tribunal_protocol::Str;
 
 use crate::apps::AdminInput;

@@ -1,7 +1,7 @@
 //! The settings that a topic may have at each moment, so that a change neither promises nor excuses anything before its request.
 
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
-use tribunal_language::internal::{Action, Plan, Topic};
+use tribunal_language::{Action, Plan, Topic};
 use tribunal_model::TopicFacts;
 use tribunal_protocol::Str;
 

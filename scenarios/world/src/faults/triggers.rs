@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Condition, Partition, Plan, Trigger};
+use tribunal_language::{Condition, Partition, Plan, Trigger};
 
 /// A fault whose condition came true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

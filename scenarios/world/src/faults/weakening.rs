@@ -1,7 +1,7 @@
 //! What happens instead of damage that the atlas does not allow: the broker is just as unavailable, and keeps its data.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{After, Plan};
+use tribunal_language::{After, Plan};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::capabilities::Feature;

@@ -12,7 +12,7 @@
 
 use tribunal_common::lanes;
 use tribunal_contract::{ConnId, Lane, NodeId, Span};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_protocol::{ApiKey, Message};
 use tribunal_sim::Fault as KernelFault;
 

@@ -1,7 +1,7 @@
 //! Why a verdict may promise less than it seems to.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Acks, Action, Cluster, Commit, Defaults, Group, Plan, Producer, Protocol, Workload};
+use tribunal_language::{Acks, Action, Cluster, Commit, Defaults, Group, Plan, Producer, Protocol, Workload};
 use tribunal_model::{Basis, ExcuseUse, PropertyKind};
 use tribunal_reports::KeyFigures;
 use tribunal_reports::series::UNAVAILABLE_AFTER_S;

@@ -2,7 +2,7 @@
 
 use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{Action, AtMost, Group, Producer, Protocol};
+use tribunal_language::{Action, AtMost, Group, Producer, Protocol};
 use tribunal_protocol::ErrorCode;
 use tribunal_reports::words::count;
 

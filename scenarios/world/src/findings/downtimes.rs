@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use tribunal_contract::{NodeId, SortedSet, Span, StableSort, Time};
-use tribunal_language::internal::{Action, Power, Stop};
+use tribunal_language::{Action, Power, Stop};
 use tribunal_model::Property;
 use tribunal_reports::words::{count, list};
 use tribunal_sim::Lifecycle;

@@ -1,7 +1,7 @@
 //! Faults as steps of a finding.
 
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, Crash, Cut, Direction, DiskErrorKind, DiskLoss, Election, Power, RequestFault, Stop, Target,
 };
 use tribunal_reports::words::{count, duration, list};

@@ -15,7 +15,7 @@ mod outage;
 mod phase_steps;
 pub(crate) mod prerequisites;
 pub(crate) mod produce_log;
-pub(crate) mod remedy;
+pub mod remedy;
 mod send_phases;
 mod stall_causes;
 mod steps;
@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, StableSort, Time};
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, Crash, DeleteRecords, DiskLoss, Elect, Group, Plan, Power, Producer, Reassign, Topic, Workload,
 };
 use tribunal_model::{Entity, LostRecords, Names, Property, PropertyKind, Waits};
@@ -41,8 +41,8 @@ pub(crate) use self::stall_causes::saturation_note;
 use crate::checks::client_errors::LibraryMessages;
 use crate::faults::deviations::without_target;
 use crate::faults::fault_log::Happened;
-use crate::internal::{Violation, counts};
 use crate::recording::explain::{LOST_FILE, REFUSED};
+use crate::run::{Violation, counts};
 
 /// A fault can still cause a wait that begins this long after its end, while the cluster recovers.
 const AFTERMATH: Span = Span::from_secs(3);

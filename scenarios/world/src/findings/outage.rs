@@ -7,7 +7,7 @@ use tribunal_reports::words::duration;
 
 use super::harm::Class;
 use super::{AFTERMATH, Facts, Measures};
-use crate::internal::Violation;
+use crate::run::Violation;
 
 const SHORTEST: Span = Span::from_secs(1);
 

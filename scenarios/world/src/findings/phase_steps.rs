@@ -1,7 +1,7 @@
 //! The phases of a slow send in words, with the settings that decide them.
 
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::{Action, Producer};
+use tribunal_language::{Action, Producer};
 use tribunal_reports::words::{duration, list};
 
 use super::remedy::Setting;

@@ -8,13 +8,13 @@ mod producers;
 
 use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Source};
+use tribunal_language::{Plan, Source};
 use tribunal_reports::words::{count, duration, list};
-use tribunal_reports::{Answer, Finding, KeyFigures, ReportError};
+use tribunal_reports::{Finding, KeyFigures, ReportError};
 
 pub use self::changes::{Change, Place, Setup, Shorten};
 pub use self::list::Remedy;
-use crate::internal::{EndsAt, How, Trial, World, answer_caught, judge};
+use crate::run::{EndsAt, How, Trial, World, judge, run_caught};
 
 /// The most reruns for one run, and the events that they may cost together.
 const MOST_RERUNS: u64 = 5;
@@ -69,7 +69,7 @@ impl Setting {
 
     fn remedies(self) -> &'static [Remedy] {
         match self {
-            // `Remedy` cannot grow, so `producers.rs` has the changes of these.
+            // Their new values depend on the producer's present ones, so `producers.rs` computes the changes.
             Setting::InFlight
             | Setting::BatchSize
             | Setting::BufferMemory
@@ -91,20 +91,15 @@ impl Setting {
 }
 
 /// Gives the first finding a remedy, if a rerun finds one. A rerun must pass as a whole, so it answers the other findings too.
-pub(crate) fn add(
-    answer: &mut Answer,
-    plan: &Plan,
-    failed: &Trial,
-    bugs: &[Bug],
-    world: &dyn World,
-) -> Result<(), ReportError> {
-    let had_loss = answer.figures.as_ref().is_some_and(|figures| figures.lost > Some(0));
-    let Some(finding) = answer.findings.first_mut() else { return Ok(()) };
+pub(crate) fn add(failed: &mut Trial, plan: &Plan, bugs: &[Bug], world: &dyn World) -> Result<(), ReportError> {
+    let had_loss = failed.answer.figures.as_ref().is_some_and(|figures| figures.lost > Some(0));
     let injected = |trial: &Trial| trial.struck.iter().filter(|fault| !fault.is_left_out).count();
+    let injected_at_first = injected(failed);
+    let Some(finding) = failed.answer.findings.first_mut() else { return Ok(()) };
     let rerun = |plan: &Plan, bugs: &[Bug]| -> Result<Option<KeyFigures>, ReportError> {
-        let (trial, answer) = answer_caught(world, plan, &How { bugs, ends_at: EndsAt::First, ..How::default() })?;
-        let is_whole = trial.limit.is_none() && injected(&trial) >= injected(failed);
-        Ok(answer.figures.filter(|_| is_whole && judge(&plan.expect, trial.violations)[0].is_empty()))
+        let trial = run_caught(world, plan, &How { bugs, ends_at: EndsAt::First, answer: true, ..How::default() })?;
+        let is_whole = trial.limit.is_none() && injected(&trial) >= injected_at_first;
+        Ok(trial.answer.figures.filter(|_| is_whole && judge(&plan.expect, trial.violations)[0].is_empty()))
     };
     if !bugs.is_empty() {
         let planted = list(bugs.iter().map(|bug| bug.id()));

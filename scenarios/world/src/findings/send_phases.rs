@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tribunal_common::{FlushPolicy, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
-use tribunal_language::internal::{Action, Producer};
+use tribunal_language::{Action, Producer};
 use tribunal_model::SlowSend;
 use tribunal_protocol::ApiKey;
 use tribunal_sim::Lifecycle;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Commit, Group, Isolation, Plan, Workload};
+use tribunal_language::{Commit, Group, Isolation, Plan, Workload};
 use tribunal_model::Names;
 use tribunal_reports::words::{duration, spell_brokers};
 use tribunal_reports::{Finding, thousands};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::{Measure, Measured, SlowSend};
 
 use super::harm::Class;

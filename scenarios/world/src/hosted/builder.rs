@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use toml::Value;
 use tribunal_common::{Bug, Bugs};
-use tribunal_language::internal::{Plan, Scenario, Source, parse_bug};
+use tribunal_language::{Plan, Scenario, Source, parse_bug};
 
 use super::Failure;
 

@@ -9,7 +9,7 @@ use send_wrapper::SendWrapper;
 use tribunal_app::Application;
 use tribunal_common::{Bug, TopicIdPartition};
 use tribunal_contract::NodeId;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::{ReportOptions, RunFolder, write_report};
 use tribunal_sim::Fault;
 
@@ -17,8 +17,8 @@ use super::host::Host;
 use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, refusal};
 use crate::checks::observer;
 use crate::faults::SimKernel;
-use crate::internal::{How, RunOutcome, Violation, judge};
 use crate::phases::Run;
+use crate::run::{How, RunOutcome, Violation, judge};
 use crate::{App, Extras, Node, broker_nodes};
 
 /// A run in which every checked property held.

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::{Plan, Workload};
 use tribunal_sim::{Fault, Ran};
 
 use super::{CONTROL_HOST, Local, Simulator};

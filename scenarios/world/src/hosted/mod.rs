@@ -19,8 +19,8 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tribunal_language::internal::Plan;
-use tribunal_reports::{Answer, ReportError, RunFolder};
+use tribunal_language::Plan;
+use tribunal_reports::{ReportError, RunFolder};
 
 pub use self::builder::Builder;
 pub use self::clients::{Admin, Client, Consumer, Producer, Reader};
@@ -28,9 +28,8 @@ pub use self::embedded::{Checked, Failure, Kafka};
 pub(crate) use self::host::Host;
 pub(crate) use self::hub::{Hub, KernelSlot, Lent};
 use crate::Extras;
-pub use crate::compat::unsupported;
-use crate::internal::{How, Trial};
 use crate::phases::Run;
+use crate::run::{How, Trial};
 
 /// The port at which brokers listen.
 pub const PORT: u16 = 9092;
@@ -72,7 +71,6 @@ pub trait Simulator {
 pub struct Hosts {
     hub: Rc<Hub>,
     phases: Rc<Cell<Option<Local<Option<Failure>>>>>,
-    answer: Rc<Cell<Answer>>,
 }
 
 /// The result of a run, once it has ended.
@@ -82,41 +80,33 @@ impl Hosts {
     /// The hosts that run a plan.
     ///
     /// # Errors
-    /// If the plan is [`unsupported`], or the folder cannot be written.
+    /// If the plan is refused, or the folder cannot be written.
     #[doc(hidden)]
-    pub fn running<T: From<Trial> + 'static>(
+    pub fn running(
         simulator: &'static dyn Simulator,
         plan: &Plan,
         how: &How<'_>,
-    ) -> Result<(Hosts, Slot<Result<T, ReportError>>), ReportError> {
+    ) -> Result<(Hosts, Slot<Result<Trial, ReportError>>), ReportError> {
         if let Some(error) = refusal(simulator.name(), plan) {
             return Err(error);
         }
         how.folder.map(|folder| folder.write_text(WORLD_FILE, simulator.name())).transpose()?;
         let (hub, result) = (Hub::new(simulator, plan, false), Slot::default());
         let (plan, bugs, folder): (_, _, Option<RunFolder>) = (plan.clone(), how.bugs.to_vec(), how.folder.cloned());
-        let How { explain, refinement, coverage, ends_at, until, .. } = *how;
-        let answer = Rc::<Cell<Answer>>::default();
-        let (shared, slot, cell) = (hub.clone(), result.clone(), answer.clone());
+        let settings = How { bugs: &[], folder: None, ..*how };
+        let (shared, slot) = (hub.clone(), result.clone());
         let phases = async move {
-            let how = How { bugs: &bugs, folder: folder.as_ref(), explain, refinement, coverage, ends_at, until };
-            let mut run = Run::new(&plan, &how, &Extras::default(), Some(shared));
-            run.answer_into(&cell);
+            let how = How { bugs: &bugs, folder: folder.as_ref(), ..settings };
+            let run = Run::new(&plan, &how, &Extras::default(), Some(shared));
             let trial = run.finish(&mut |_| Ok(folder.clone())).await;
-            slot.replace(Some(trial.map(T::from)));
+            slot.replace(Some(trial));
             None
         };
-        Ok((Hosts { answer, ..Hosts::new(hub, Box::pin(phases)) }, result))
-    }
-
-    /// The answer of a plan's run that has ended.
-    #[doc(hidden)]
-    pub fn take_answer(&self) -> Answer {
-        self.answer.take()
+        Ok((Hosts::new(hub, Box::pin(phases)), result))
     }
 
     fn new(hub: Rc<Hub>, phases: Local<Option<Failure>>) -> Hosts {
-        Hosts { hub, phases: Rc::new(Cell::new(Some(phases))), answer: Rc::default() }
+        Hosts { hub, phases: Rc::new(Cell::new(Some(phases))) }
     }
 
     /// The names under which the simulator must register them.

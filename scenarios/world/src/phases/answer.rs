@@ -1,10 +1,7 @@
 //! The key figures and the findings of a run.
 
-use std::cell::Cell;
-use std::rc::Rc;
-
 use tribunal_contract::{NodeId, SortedMap};
-use tribunal_language::internal::{Producer, Workload};
+use tribunal_language::{Producer, Workload};
 use tribunal_model::{Account, Deliveries, ProgramProperty, Promises, Property, SendCounts, Wait, WaitLog};
 use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
@@ -15,12 +12,12 @@ use crate::recording::records::seconds;
 use crate::run::Violation;
 
 impl<'p> Run<'p> {
-    /// Makes the run work out its answer, which is in the cell once it has finished.
-    pub(crate) fn answer_into(&mut self, cell: &Rc<Cell<Answer>>) {
+    /// Makes the run work out its answer.
+    pub(super) fn prepare_answer(&mut self) {
         let observer = self.kernel.observer_mut();
         observer.checks.objectives.get_or_insert_default();
         observer.records.events.get_or_insert_default();
-        self.output.answer = Some(cell.clone());
+        self.output.wants_answer = true;
     }
 
     /// Each producer's node, with its workload.
@@ -41,7 +38,7 @@ impl<'p> Run<'p> {
         vanished: Vanished,
         measures: &mut Measures,
     ) -> Option<KeyFigures> {
-        if self.output.answer.is_none() || self.is_cut_short() && self.limit.is_none() || self.served.is_partial {
+        if !self.output.wants_answer || self.is_cut_short() && self.limit.is_none() || self.served.is_partial {
             return None;
         }
         let now = self.kernel.now();
@@ -99,6 +96,9 @@ impl<'p> Run<'p> {
         (found, told): (&[tribunal_model::Violation], &[Violation]),
         explains_outage: bool,
     ) -> Option<Answer> {
+        if !self.output.wants_answer {
+            return None;
+        }
         let (figures, figures_so_far) = if self.is_cut_short() { (None, figures) } else { (figures, None) };
         let explains_outage = explains_outage && figures_so_far.is_none();
         let longest = explains_outage.then(|| measures.add_longest_wait()).flatten();

@@ -2,7 +2,7 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Consumer, From, Group, Isolation, Partitions, Workload};
+use tribunal_language::{Consumer, From, Group, Isolation, Partitions, Workload};
 use tribunal_model::recovery::{Behind, Standstill};
 use tribunal_oracles::Images;
 

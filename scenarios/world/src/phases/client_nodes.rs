@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tribunal_client::Isolation;
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Acks, Plan, Registries, Workload};
+use tribunal_language::{Acks, Plan, Registries, Workload};
 use tribunal_model::Names;
 use tribunal_protocol::Str;
 

@@ -1,7 +1,7 @@
 //! Drives the checks of real brokers that need no internals, and takes their results.
 
 use tribunal_contract::{NodeId, SortedSet, Span};
-use tribunal_language::internal::{Action, KafkaAction};
+use tribunal_language::{Action, KafkaAction};
 use tribunal_model::{RunEvent, holds_up_a_broker};
 use tribunal_reports::words::list;
 

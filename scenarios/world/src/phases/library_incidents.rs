@@ -1,7 +1,7 @@
 //! Describes the faults of a run to the check of libraries' replaced clients and blocked calls.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, KafkaAction, Power};
+use tribunal_language::{Action, KafkaAction, Power};
 use tribunal_model::libraries::FaultImpact;
 use tribunal_model::{Violation, holds_up_a_broker};
 

@@ -3,7 +3,7 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
-use tribunal_language::internal::{Group, SCHEMAS, Workload};
+use tribunal_language::{Group, SCHEMAS, Workload};
 use tribunal_model::recovery::{self, GroupReader, Lag, Recovery};
 use tribunal_model::{Progress, Violation};
 use tribunal_patterns::ListenerNode;

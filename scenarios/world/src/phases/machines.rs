@@ -6,13 +6,14 @@ use std::rc::Rc;
 use tribunal_common::Bug;
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::Broker;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
-use crate::apps::Placement;
 use crate::apps::outbox::OutboxApp;
-use crate::apps::{AdminApp, ClientOptions, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
+use crate::apps::{
+    AdminApp, ClientOptions, ConsumerApp, MemberApp, Placement, ProducerApp, RegistryApp, RegistryAppConfig,
+};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::capabilities::Feature;
 use crate::external::{Attachment, Processes, RealCluster, Representative};
@@ -178,6 +179,6 @@ impl Machines {
         // A `Part` cannot tell a stand-in of these options.
         let stand_in = self.extras.stand_in.as_ref().filter(|_| options == ClientOptions::default())?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
-        Some(Node::StandIn(App::function(stand_in.start(&self.plan, duty.clone())?), duty))
+        Some(Node::StandIn(App::function(stand_in.process(&self.plan, duty.clone())?), duty))
     }
 }

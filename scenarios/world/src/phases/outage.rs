@@ -2,7 +2,7 @@
 
 use tribunal_common::{METADATA_LOG, PartitionState};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::libraries::Outage;
 use tribunal_sim::{Mode, stable_hash};
 

@@ -2,14 +2,14 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{AtMost, Commit, Expect, From, Workload};
+use tribunal_language::{AtMost, Commit, Expect, From, Workload};
 use tribunal_model::{Basis, Check, ExcuseUse, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
 use crate::capabilities::Feature;
 use crate::external;
-use crate::internal::{Violation, counts};
+use crate::run::{Violation, counts};
 
 /// The other properties whose checks read a broker's memory or disk.
 const NEED_STATE: [Property; 4] =

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tribunal_contract::{Span, Time};
 use tribunal_oracles::Images;
 use tribunal_protocol::Str;
-use tribunal_reports::{Answer, ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder};
 
 use crate::app::AppSpec;
 use crate::recording::spool::Spool;
@@ -57,6 +57,6 @@ pub(crate) struct Output {
     pub(super) has_spilled: bool,
     /// Whether a second run that keeps its trace could explain the violations.
     pub(crate) is_explainable: Rc<Cell<bool>>,
-    /// Where the answer goes, if somebody wants it.
-    pub(super) answer: Option<Rc<Cell<Answer>>>,
+    /// Whether the run works out its key figures and findings.
+    pub(super) wants_answer: bool,
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Acks, Commit, Workload};
+use tribunal_language::{Acks, Commit, Workload};
 use tribunal_model::{Property, Violation};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
@@ -14,7 +14,7 @@ use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::reported::ACKS_ALL;
 use crate::external::{self, Order, RealCluster};
-use crate::internal::counts;
+use crate::run::counts;
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);

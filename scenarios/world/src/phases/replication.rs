@@ -4,7 +4,7 @@
 //! waits for `replica.fetch.backoff.ms`. Until then the partition acknowledges nothing, which a running cluster would not show.
 
 use tribunal_contract::NodeId;
-use tribunal_language::internal::{Defaults, Objectives};
+use tribunal_language::{Defaults, Objectives};
 use tribunal_model::Wait;
 use tribunal_sim::Ran;
 

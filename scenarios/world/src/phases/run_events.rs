@@ -1,7 +1,7 @@
 //! Tells the ground truth of the events that only the world sees. Excuses depend on them.
 
 use tribunal_contract::{SortedSet, Time};
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_model::{Excuse, RunEvent, Violation};
 use tribunal_reports::words::{count, list};
 use tribunal_sim::Mode;

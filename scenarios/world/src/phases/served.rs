@@ -6,7 +6,7 @@ mod results;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
-use tribunal_language::internal::{Action, Plan, ServiceAction, Target};
+use tribunal_language::{Action, Plan, ServiceAction, Target};
 use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
 pub use self::control::Control;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Transactions};
 use tribunal_sim::{Fault, Kernel};
 
@@ -20,8 +20,7 @@ use crate::checks::reported::ACKS_ONE;
 use crate::external::Attachment;
 use crate::faults::Faults;
 use crate::hosted::{Hub, Lent};
-use crate::internal::How;
-use crate::run::Monitor;
+use crate::run::{How, Monitor};
 use crate::stand_in::TopicIds;
 
 impl<'p> Run<'p> {
@@ -158,8 +157,8 @@ impl<'p> Run<'p> {
             limit: None,
             extra: Vec::new(),
         };
-        if how.folder.is_some() || is_embedded || Counts::needs_figures(&plan.expect) {
-            run.answer_into(&Rc::default());
+        if how.answer || how.folder.is_some() || is_embedded || Counts::needs_figures(&plan.expect) {
+            run.prepare_answer();
         }
         run
     }

@@ -1,6 +1,6 @@
 //! The faults of the brokers' first start. They end before the topics are created.
 
-use tribunal_language::internal::Trigger;
+use tribunal_language::Trigger;
 
 use super::{Run, STEP};
 

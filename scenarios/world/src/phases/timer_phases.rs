@@ -4,7 +4,7 @@
 
 use tribunal_common::{lanes, timers};
 use tribunal_contract::{NodeId, Span, TimerId};
-use tribunal_language::internal::{Protocol, Workload};
+use tribunal_language::{Protocol, Workload};
 use tribunal_sim::Seed;
 
 use super::Run;

@@ -1,13 +1,13 @@
 //! The notes of a passing run on what it did not check, and on the harm that it allowed.
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::{Acks, Commit, CountedError, Expect, From, Group, Isolation, Plan, Workload};
+use tribunal_language::{Acks, Commit, CountedError, Expect, From, Group, Isolation, Plan, Workload};
 use tribunal_model::{Account, Promises, Property};
 use tribunal_reports::words::{count, list};
 use tribunal_reports::{KeyFigures, Outcome, PropertyRecord};
 
 use super::Run;
-use crate::internal::Violation;
+use crate::run::Violation;
 
 impl Run<'_> {
     /// One note for each reason for which a property that the file names, or that a workload promises, was not checked.

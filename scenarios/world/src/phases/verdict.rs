@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, StableSort, Time};
-use tribunal_language::internal::{Plan, Topic, Workload};
+use tribunal_language::{Plan, Topic, Workload};
 use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind, WaitLog};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
@@ -19,11 +19,11 @@ use crate::checks::coverage::Coverage;
 use crate::checks::service;
 use crate::findings::subjects::{excuse_records, subject_record};
 use crate::findings::{Measures, saturation_note};
-use crate::internal::{Trial, Violation};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
 use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
 use crate::recording::{records, series};
+use crate::run::{Trial, Violation};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -64,7 +64,7 @@ impl Run<'_> {
             promises.ordered.remove(&node);
             self.kernel.observer_mut().checks.history.note_unordered_producer(node);
         }
-        if self.output.answer.is_some() || self.plan.expect.names(Property::ReaderSkipped) {
+        if self.output.wants_answer || self.plan.expect.names(Property::ReaderSkipped) {
             promises.readers.extend(self.nodes.consumers.iter().map(|node| (*node, None)));
             promises.readers.extend(
                 self.nodes
@@ -104,7 +104,7 @@ impl Run<'_> {
             self.ending.audited && !self.ending.is_stuck,
             self.limit.is_none().then_some(&promises),
             &self.names,
-            self.output.answer.as_ref().map(|_| self.nodes.prober),
+            self.output.wants_answer.then_some(self.nodes.prober),
         );
         let (mut late, mut of_calls) = (std::mem::take(&mut observer.checks.found.violations), Vec::new());
         observer.calls.finish(&mut of_calls);
@@ -212,10 +212,10 @@ impl Run<'_> {
         }
         let folder = folder(&told)?;
         let is_hunted = self.kernel.observer().records.coverage.is_some();
-        let is_wanted = is_hunted || self.output.answer.is_some() || folder.is_some();
+        let is_wanted = is_hunted || self.output.wants_answer || folder.is_some();
         let outcomes = if is_wanted { self.outcomes(&told[..of_cluster], &promises, &measured) } else { Vec::new() };
         let passes = told.len() == of_cluster && outcomes.iter().all(|one| one.outcome != Outcome::Violated);
-        if passes && self.output.answer.is_some() && !self.is_cut_short() {
+        if passes && self.output.wants_answer && !self.is_cut_short() {
             notes.extend(figures.iter().flat_map(|figures| self.allowed_harm(figures, &told)));
             notes.extend(self.unchecked_notes(&outcomes, &promises));
         }
@@ -251,9 +251,8 @@ impl Run<'_> {
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
-        if let Some((mut answer, cell)) =
-            self.answer(figures, &mut measures, (&violations, &told), folder.is_some()).zip(self.output.answer.as_ref())
-        {
+        let mut answer = self.answer(figures, &mut measures, (&violations, &told), folder.is_some());
+        if let Some(answer) = &mut answer {
             let observer = self.kernel.observer();
             (answer.errors, answer.excused) =
                 (observer.tallies.errors.records(&self.library_messages()), excused.clone());
@@ -264,9 +263,8 @@ impl Run<'_> {
                 answer.nodes = self.nodes();
             }
             if let Some(folder) = &folder {
-                folder.write_answer(&answer)?;
+                folder.write_answer(answer)?;
             }
-            cell.set(answer);
         }
         // A specification fails first, but the harm that follows says more to a user.
         told.stable_sort_by_key(|one| tribunal_oracles::SPECIFICATIONS.contains(&one.property));
@@ -289,6 +287,7 @@ impl Run<'_> {
             outcomes: if is_hunted { outcomes } else { Vec::new() },
             excused,
             activities,
+            answer: answer.unwrap_or_default(),
         })
     }
 
@@ -313,8 +312,7 @@ impl Run<'_> {
 
     /// A run in real time cannot be repeated without its folder, so the error keeps what it has found.
     fn with_verdict(&self, error: ReportError, told: &[Violation]) -> ReportError {
-        let failure =
-            told.iter().find(|one| crate::internal::counts(&self.plan.expect, one.property, one.topic.as_deref()));
+        let failure = told.iter().find(|one| crate::run::counts(&self.plan.expect, one.property, one.topic.as_deref()));
         match (error, failure) {
             (ReportError::Io { path, source }, Some(one)) if self.real().is_some() => {
                 let text = format!("{source}; the run has violated {}: {}", one.name(), one.detail);

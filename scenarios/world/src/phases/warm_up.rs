@@ -3,7 +3,7 @@
 use super::{Run, STEP, WARM_UP_LIMIT, served};
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{Action, Defaults, DiskLoss, SCHEMAS, Trigger, Workload};
+use tribunal_language::{Action, Defaults, DiskLoss, SCHEMAS, Trigger, Workload};
 use tribunal_model::Names;
 use tribunal_sim::{Fault, Ran, Seed};
 

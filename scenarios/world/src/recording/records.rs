@@ -3,7 +3,7 @@
 use serde::Serialize;
 use tribunal_common::{TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
 use tribunal_model::{History, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;

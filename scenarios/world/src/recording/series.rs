@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::{Action, Plan};
 use tribunal_model::Names;
 use tribunal_reports::cluster::{ClusterChange, ClusterRecord, Committed, ProcessState};
 use tribunal_reports::{ReportError, RunFolder, SeriesRow, Table};

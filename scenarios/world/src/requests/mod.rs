@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_faults::{Effect, Names, Request, Rule, Session, Verdict, subjects};
-use tribunal_language::internal::{Api, RequestFault};
+use tribunal_language::{Api, RequestFault};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 
 pub(crate) use self::gate::{Gate, deliver_alone};

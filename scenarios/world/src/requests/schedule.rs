@@ -1,8 +1,7 @@
 //! Arms request faults, and schedules what follows when one affects a request.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{Action, Api, Plan, RequestFault, Stop, Target};
-use tribunal_language::live::RequestEvent;
+use tribunal_language::{Action, Api, Plan, RequestEvent, RequestFault, Stop, Target};
 use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 

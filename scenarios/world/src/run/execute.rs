@@ -3,19 +3,21 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError, mpsc};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::Property;
-use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
 
 use super::cancel::{GRACE, is_interrupted, is_past_grace, own_grace, unless_interrupted, with_grace};
 use super::folders::Folders;
 use super::hints::hints;
 use super::hunt_scope::HuntScope;
+use super::jobs::in_parallel;
 use super::outcome::{RunOutcome, ScenarioOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
 use super::request::{RunRequest, Subject};
@@ -31,16 +33,6 @@ pub trait World: Sync {
     /// # Errors
     /// If writing into the folder fails.
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError>;
-
-    /// The same, with the run's key figures and findings. Without a folder they are empty, unless a world overrides this.
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        Ok((self.run(plan, how)?, how.folder.map(RunFolder::read_answer).transpose()?.unwrap_or_default()))
-    }
-
-    /// Like [`World::run`], for a run that only prepares or chooses another. Its programs print nothing and leave no files.
-    fn probe(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.run(plan, how)
-    }
 
     /// The limits of the scenarios that a hunt draws. `None` for the whole space.
     ///
@@ -89,10 +81,6 @@ impl World for Refined<'_> {
 
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         self.0.run(plan, &How { refinement: true, ..*how })
-    }
-
-    fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        self.0.answer(plan, &How { refinement: true, ..*how })
     }
 }
 
@@ -157,33 +145,13 @@ pub fn execute(
         folders: Mutex::default(),
         places: Folders::new(requests),
     };
-    let (next, stop, grace) = (AtomicUsize::new(0), AtomicBool::new(false), own_grace());
-    let (sender, receiver) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for _ in 0..options.jobs.get().min(requests.len().max(1)) {
-            let (sender, runner, next, stop) = (sender.clone(), &runner, &next, &stop);
-            let work = move || {
-                while !stop.load(Ordering::Relaxed) && !is_past_grace() {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(outcome) = (index < requests.len()).then(|| runner.one(index)) else { break };
-                    // Every earlier request has begun already, and no later one would be reported.
-                    let goes_on = outcome.as_ref().is_ok_and(|Finished { run, .. }| {
-                        !options.fail_fast || matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
-                    });
-                    let folder = outcome.as_ref().ok().and_then(|finished| finished.folder.clone());
-                    stop.fetch_or(sender.send((index, outcome)).is_err() || !goes_on, Ordering::Relaxed);
-                    if let Some(folder) = folder.filter(|_| options.report && runner.reports_first) {
-                        runner.written(write_report(&folder, ReportOptions::default()));
-                    }
-                    stop.fetch_or(runner.unwritten.get().is_some(), Ordering::Relaxed);
-                }
-            };
-            scope.spawn(move || with_grace(grace, work));
-        }
-        drop(sender);
+    let (stop, grace) = (AtomicBool::new(false), own_grace());
+    let may_begin = |_: &usize| !stop.load(Ordering::Relaxed) && !with_grace(grace, is_past_grace);
+    let work = |index, outcomes: &Sender<_>| with_grace(grace, || runner.run_and_send(index, outcomes, &stop));
+    in_parallel(options.jobs.get(), (0..requests.len()).take_while(may_begin), work, |outcomes| {
         let mut early = SortedMap::new();
         let mut due = 0;
-        for (index, outcome) in receiver {
+        for (index, outcome) in outcomes {
             early.insert(index, outcome);
             while let Some(outcome) = early.remove(&due) {
                 let go_on = gathered.take(due, outcome, &runner, reporter);
@@ -216,24 +184,8 @@ pub fn execute(
 /// # Errors
 /// If writing into the folder fails, or an interruption ends the run: no caller may take a part of a run for the whole.
 pub fn run_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-    whole(plan, || Ok((world.run(plan, how)?, Answer::default()))).map(|(trial, _)| trial)
-}
-
-/// The same, with the run's answer.
-pub fn answer_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-    whole(plan, || world.answer(plan, how))
-}
-
-/// Like [`run_caught`], with [`World::probe`].
-pub fn probe_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-    whole(plan, || Ok((world.probe(plan, how)?, Answer::default()))).map(|(trial, _)| trial)
-}
-
-type Answered = Result<(Trial, Answer), ReportError>;
-
-fn whole(plan: &Plan, run: impl FnOnce() -> Answered) -> Answered {
-    match (!is_past_grace()).then(|| even_in_part(run)) {
-        Some(Ok(ran)) if !is_cut_short(&ran.0) => Ok(ran),
+    match (!is_past_grace()).then(|| run_even_in_part(world, plan, how)) {
+        Some(Ok(trial)) if !is_cut_short(&trial) => Ok(trial),
         Some(Err(error)) if !is_past_grace() => Err(error),
         _ => Err(ReportError::Io {
             path: format!("{} seed {:#x}", plan.scenario, plan.seed).into(),
@@ -242,8 +194,9 @@ fn whole(plan: &Plan, run: impl FnOnce() -> Answered) -> Answered {
     }
 }
 
-fn even_in_part(run: impl FnOnce() -> Answered) -> Answered {
-    caught(run).unwrap_or_else(|said| Ok((panicked(said), Answer::default())))
+/// Runs a plan, and turns a panic into a violation. After an interruption, the trial covers only a part of the run.
+fn run_even_in_part(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+    caught(|| world.run(plan, how)).unwrap_or_else(|said| Ok(panicked(said)))
 }
 
 /// Whether an interruption has ended a run early.
@@ -334,7 +287,7 @@ impl<'r> Gathered<'r> {
         runner: &Runner<'_>,
         reporter: &mut dyn Reporter,
     ) -> bool {
-        let Finished { run, answer, is_cut_short, folder: _claimed } = match outcome {
+        let Finished { run, is_cut_short, folder: _claimed } = match outcome {
             Ok(run) => run,
             // The interruption has come before the cluster was up.
             Err(_) if is_past_grace() => return true,
@@ -347,14 +300,14 @@ impl<'r> Gathered<'r> {
         let gathering = &mut self.scenarios[self.of_request[index]];
         gathering.tally.add(&run);
         gathering.open -= usize::from(!is_cut_short);
-        let severity = Severity::of(&run, &answer);
+        let severity = Severity::of(&run);
         // A run that was interrupted is no worse for that.
         let has_result = !is_cut_short || run.verdict != Verdict::Inconclusive;
         if gathering.worst.as_ref().is_none_or(|worst| has_result && severity > worst.severity) {
             gathering.worst = Some(Worst { severity, request: index, seed: run.seed, report: run.report.clone() });
         }
         self.summary.count(run.verdict);
-        reporter.answered(&run, &answer);
+        reporter.run(&run);
         if gathering.open == 0 {
             let mut outcome = gathering.tally.clone().finish();
             if !outcome.never_shown.is_empty() {
@@ -371,7 +324,6 @@ impl<'r> Gathered<'r> {
 /// A run that has ended. No other command writes into its folder while this exists.
 struct Finished {
     run: RunOutcome,
-    answer: Answer,
     /// Whether an interruption has ended it early.
     is_cut_short: bool,
     folder: Option<RunFolder>,
@@ -396,6 +348,26 @@ struct Runner<'r> {
 }
 
 impl<'r> Runner<'r> {
+    /// Executes a request, sends its outcome, and then writes a page that is still due. Sets `stop` if no further run may begin.
+    fn run_and_send(&self, index: usize, outcomes: &Sender<(usize, Result<Finished, RunError>)>, stop: &AtomicBool) {
+        let outcome = self.one(index);
+        // Every earlier request has begun already, and no later one would be reported.
+        let goes_on = outcome.as_ref().is_ok_and(|Finished { run, .. }| {
+            !self.options.fail_fast || matches!(run.verdict, Verdict::Held | Verdict::Inconclusive)
+        });
+        let folder = outcome.as_ref().ok().and_then(|finished| finished.folder.clone());
+        let is_received = outcomes.send((index, outcome)).is_ok();
+        if !is_received || !goes_on {
+            stop.store(true, Ordering::Relaxed);
+        }
+        if let Some(folder) = folder.filter(|_| self.options.report && self.reports_first) {
+            self.written(write_report(&folder, ReportOptions::default()));
+        }
+        if self.unwritten.get().is_some() {
+            stop.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Executes one run and judges it.
     fn one(&self, index: usize) -> Result<Finished, RunError> {
         let started = Instant::now();
@@ -407,7 +379,7 @@ impl<'r> Runner<'r> {
             Some(Err(error)) if is_out_of_space(&error) => self.written(Err(error)),
             other => other.transpose()?,
         };
-        let (mut trial, mut answer) = match self.trial(plan, folder.as_ref(), self.wants_answers) {
+        let mut trial = match self.trial(plan, folder.as_ref(), self.wants_answers) {
             // The same plan gives the same verdict without files.
             Err(error) if is_out_of_space(&error) && folder.is_some() && !self.world.runs_in_real_time() => {
                 self.give_up(&mut folder, error);
@@ -417,7 +389,7 @@ impl<'r> Runner<'r> {
         };
         let (mut hashes, mut was_cut_short) = (Vec::new(), is_cut_short(&trial));
         if self.options.check_determinism && !was_cut_short {
-            let (again, _) = self.trial(plan, None, false)?;
+            let again = self.trial(plan, None, false)?;
             was_cut_short = is_cut_short(&again);
             hashes.push(again.trace_hash);
             trial.limit = trial.limit.or(again.limit);
@@ -432,19 +404,19 @@ impl<'r> Runner<'r> {
             && self.unwritten.get().is_none()
             && self.may_have_a_folder(request.subject.scenario())
             // A recorded run knows more about what led to a violation.
-            && let Some((recorded, explained)) = self.record(request, plan, &mut folder)
+            && let Some(recorded) = self.record(request, plan, &mut folder)
         {
             hashes.push(recorded.trace_hash);
             if recorded.limit.is_none() {
-                (trial.violations, answer) = (recorded.violations, explained);
+                (trial.violations, trial.answer) = (recorded.violations, recorded.answer);
             }
             trial.limit = trial.limit.or(recorded.limit);
             let more = Vec::from_iter(recorded.notes.into_iter().filter(|note| !trial.notes.contains(note)));
             trial.notes.extend(more.into_iter().filter(|_| recorded.trace_hash != trial.trace_hash));
         }
-        if let Some(folder) = folder.as_ref().filter(|_| answer.figures.is_some() && !answer.findings.is_empty()) {
-            unless_interrupted(remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world))?;
-            self.written(folder.write_answer(&answer));
+        if let Some(folder) = folder.as_ref().filter(|_| trial.answer.figures.is_some() && self.wants_remedy(&trial)) {
+            unless_interrupted(remedy::add(&mut trial, plan, &self.options.bugs, self.world))?;
+            self.written(folder.write_answer(&trial.answer));
         }
         // A run that reaches a limit ends at no fixed event.
         let differs = |hash: &u64| *hash != trial.trace_hash && trial.limit.is_none();
@@ -477,7 +449,12 @@ impl<'r> Runner<'r> {
             true => Some(folder.path().join("report.html")),
             false => self.written(write_report(folder, ReportOptions::default())),
         });
-        Ok(Finished { run: outcome, answer, is_cut_short: was_cut_short, folder })
+        Ok(Finished { run: outcome, is_cut_short: was_cut_short, folder })
+    }
+
+    /// A remedy takes reruns, so it is sought only for a reporter that shows it.
+    fn wants_remedy(&self, trial: &Trial) -> bool {
+        self.wants_answers && !trial.answer.findings.is_empty()
     }
 
     /// Tells the reporter of a scenario's worst run, which is repeated if it has no report.
@@ -491,11 +468,11 @@ impl<'r> Runner<'r> {
     /// Runs a request again for its report, and returns the path of that.
     fn repeat(&self, request: &RunRequest) -> Option<PathBuf> {
         let (started, plan, mut folder) = (Instant::now(), &*request.subject.plan(), None);
-        let (trial, mut answer) = self.record(request, plan, &mut folder)?;
+        let mut trial = self.record(request, plan, &mut folder)?;
         let folder = folder?;
-        if !answer.findings.is_empty() {
-            let added = unless_interrupted(remedy::add(&mut answer, plan, &trial, &self.options.bugs, self.world));
-            self.written(added.and_then(|_| folder.write_answer(&answer)))?;
+        if self.wants_remedy(&trial) {
+            let added = unless_interrupted(remedy::add(&mut trial, plan, &self.options.bugs, self.world));
+            self.written(added.and_then(|_| folder.write_answer(&trial.answer)))?;
         }
         let outcome = RunOutcome {
             path: request.subject.path().to_owned(),
@@ -510,11 +487,11 @@ impl<'r> Runner<'r> {
     }
 
     /// Runs a plan again, into a new `folder`. An interruption leaves it some time, and else no folder.
-    fn record(&self, request: &RunRequest, plan: &Plan, folder: &mut Option<RunFolder>) -> Option<(Trial, Answer)> {
+    fn record(&self, request: &RunRequest, plan: &Plan, folder: &mut Option<RunFolder>) -> Option<Trial> {
         with_grace(own_grace().max(GRACE), || {
             let made = folder.insert(self.written((!is_past_grace()).then(|| self.folder(request, plan))?)?);
             match self.trial(plan, Some(made), self.wants_answers) {
-                Ok(recorded) if !is_cut_short(&recorded.0) => return Some(recorded),
+                Ok(recorded) if !is_cut_short(&recorded) => return Some(recorded),
                 Err(error) if !is_interrupted() => self.give_up(folder, error),
                 _ => folder.take().into_iter().for_each(RunFolder::discard),
             }
@@ -533,19 +510,11 @@ impl<'r> Runner<'r> {
         folder.take().into_iter().for_each(RunFolder::discard);
     }
 
-    fn trial(
-        &self,
-        plan: &Plan,
-        folder: Option<&RunFolder>,
-        wants_answer: bool,
-    ) -> Result<(Trial, Answer), ReportError> {
+    fn trial(&self, plan: &Plan, folder: Option<&RunFolder>, wants_answer: bool) -> Result<Trial, ReportError> {
         let refinement = self.options.check_refinement;
         let until = self.options.until;
-        let how = How { bugs: &self.options.bugs, folder, refinement, until, ..How::default() };
-        even_in_part(|| match wants_answer {
-            true => self.world.answer(plan, &how),
-            false => Ok((self.world.run(plan, &how)?, Answer::default())),
-        })
+        let how = How { bugs: &self.options.bugs, folder, refinement, until, answer: wants_answer, ..How::default() };
+        run_even_in_part(self.world, plan, &how)
     }
 
     fn folder(&self, request: &RunRequest, plan: &Plan) -> Result<RunFolder, ReportError> {

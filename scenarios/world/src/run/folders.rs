@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_reports::{ReportError, RunFolder};
 
 use super::request::{RunRequest, Subject};

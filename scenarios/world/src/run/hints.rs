@@ -1,7 +1,7 @@
 //! Explains why an expected loss did not happen in any run of a scenario.
 
 use tribunal_contract::{Span, StableSort};
-use tribunal_language::internal::{Acks, Plan, Producer, Workload};
+use tribunal_language::{Acks, Plan, Producer, Workload};
 use tribunal_model::Property;
 
 /// The settings that may keep these properties from breaking, a sentence each.
@@ -48,7 +48,7 @@ pub(super) fn hints(plan: &Plan, never_shown: &[Property]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use tribunal_language::internal::{Scenario, Source};
+    use tribunal_language::{Scenario, Source};
 
     use super::*;
 

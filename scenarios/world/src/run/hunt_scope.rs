@@ -1,6 +1,6 @@
 //! What a hunt may draw for a world that starts programs.
 
-use tribunal_language::internal::{Client, RequestFault, Scenario};
+use tribunal_language::{Client, RequestFault, Scenario};
 
 use crate::capabilities::Capabilities;
 

@@ -8,6 +8,7 @@ pub(crate) mod execute;
 mod folders;
 mod hints;
 pub(crate) mod hunt_scope;
+mod jobs;
 mod marks;
 mod monitor;
 pub(crate) mod outcome;
@@ -21,21 +22,29 @@ pub(crate) mod tally;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
-pub use execute::RunError;
+pub use cancel::{
+    GRACE, cancellable, cancellation, interrupt, is_cancelled, is_interrupted, unless_interrupted, with_grace,
+};
+pub use execute::{Refined, RunError, World, execute, run_caught};
+pub use hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
+pub use jobs::in_parallel;
 pub use marks::{Mark, MarkClass, Marks};
 pub(crate) use monitor::Monitor;
 #[doc(hidden)]
 pub use monitor::{guard_memory, memory_of_machine, show_progress};
-pub use outcome::{AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Verdict, Violation};
+pub use outcome::{
+    AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
+};
+pub use request::{RunRequest, Subject};
 pub use seeds::seeds;
-pub use tally::Tally;
+pub use severity::Severity;
+pub use symptoms::{failed_check, first_words};
+pub use tally::{Tally, counts, judge};
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::text;
 use tribunal_model::Property;
 use tribunal_reports::{Answer, Finding, RunFolder};
-
-pub use crate::compat::{Refined, RunRequest, Subject, Trial, World, counts, execute, judge, run_caught};
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]
@@ -50,6 +59,10 @@ pub struct How<'a> {
     pub refinement: bool,
     /// Whether to collect marks of behaviour: [`Trial::marks`].
     pub coverage: bool,
+    /// Whether to work out key figures and findings also without a folder: [`Trial::answer`].
+    pub answer: bool,
+    /// Whether the run only prepares or chooses another. Its programs then print nothing and leave no files.
+    pub is_probe: bool,
     /// The violation that ends the run.
     pub ends_at: EndsAt,
     /// The early end of the run, counted from the workload's zero. A run that ends early is judged by its invariants
@@ -121,11 +134,6 @@ pub trait Reporter {
     #[doc(hidden)]
     fn is_ahead_of_pages(&self) -> bool {
         false
-    }
-    /// Called in place of [`Reporter::run`], with what [`Reporter::wants_answers`] has asked for.
-    #[doc(hidden)]
-    fn answered(&mut self, run: &RunOutcome, _answer: &Answer) {
-        self.run(run);
     }
     /// Whether the worst run of each scenario must have a report, which may take one more run.
     #[doc(hidden)]

@@ -6,9 +6,8 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
 use tribunal_contract::Span;
-use tribunal_language::internal::Plan;
-use tribunal_language::parse_size;
 use tribunal_language::text::one_line;
+use tribunal_language::{Plan, parse_size};
 
 const LOOK: Duration = Duration::from_millis(50);
 const REPORT: Duration = Duration::from_secs(10);

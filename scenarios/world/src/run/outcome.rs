@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::{NodeId, Span};
+use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::Plan;
 use tribunal_model::{ProgramProperty, Property};
 use tribunal_reports::causal::ChainStep;
-use tribunal_reports::{CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
+use tribunal_reports::{Answer, CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
 
 use super::marks::Marks;
 
@@ -92,7 +92,9 @@ pub struct Trial {
     /// The cases that excuses have covered.
     pub excused: Vec<tribunal_reports::ExcuseRecord>,
     /// What the cluster did, if marks were asked for.
-    pub activities: crate::internal::Activities,
+    pub activities: crate::Activities,
+    /// The key figures and findings. They may be empty unless the run has a folder or [`How::answer`](super::How::answer) is set.
+    pub answer: Answer,
 }
 
 /// A fault that happened.
@@ -102,7 +104,7 @@ pub struct Struck {
     pub fault: usize,
     /// When it began, counted from the workload's zero.
     pub at: Span,
-    /// The nodes that each of [`Action::targets`](tribunal_language::internal::Action::targets) resolved to.
+    /// The nodes that each of [`Action::targets`](tribunal_language::Action::targets) resolved to.
     pub meant: Vec<Vec<NodeId>>,
     /// Whether the fault atlas left out all of it.
     pub is_left_out: bool,
@@ -192,6 +194,8 @@ pub struct RunOutcome {
     pub folder: Option<PathBuf>,
     /// The run's report, if written.
     pub report: Option<PathBuf>,
+    /// The key figures, findings and remedies, if the reporter wants them.
+    pub answer: Answer,
 }
 
 impl RunOutcome {
@@ -227,6 +231,7 @@ impl RunOutcome {
             identical: false,
             folder: None,
             report: None,
+            answer: trial.answer,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal_language::internal::{Expect, Plan, Scenario};
+use tribunal_language::{Expect, Plan, Scenario};
 
 /// A request to run a plan.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tribunal_reports::{Answer, Outage};
+use tribunal_reports::Outage;
 
 use super::outcome::{RunOutcome, Verdict};
 
@@ -25,9 +25,9 @@ pub struct Severity {
 }
 
 impl Severity {
-    /// That of a run with this answer.
-    pub fn of(run: &RunOutcome, answer: &Answer) -> Severity {
-        let figures = answer.figures.as_ref();
+    /// The severity of a run.
+    pub fn of(run: &RunOutcome) -> Severity {
+        let figures = run.answer.figures.as_ref();
         let length = |wait: &Option<Outage>| Duration::try_from_secs_f64(wait.as_ref()?.length_s).ok();
         Severity {
             verdict: run.verdict,

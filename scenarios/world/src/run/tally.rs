@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tribunal_common::ObsKind;
 use tribunal_contract::{SortedMap, SortedSet, Span};
-use tribunal_language::internal::{Expect, Plan};
+use tribunal_language::{Expect, Plan};
 use tribunal_model::Property;
 
 use super::outcome::{Fate, RunOutcome, ScenarioOutcome, Struck, Verdict, Violation};

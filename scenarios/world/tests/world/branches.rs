@@ -1,9 +1,9 @@
 //! `[[branch]]` in a plan.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Branch, Plan, Scenario, Source};
+use tribunal_language::{Branch, Plan, Scenario, Source};
 use tribunal_world::KernelWorld;
-use tribunal_world::internal::{How, run_caught};
+use tribunal_world::run::{How, run_caught};
 
 fn plan(branches: &[(u64, u64)]) -> Plan {
     let text = "name='s'\nduration='3s'\ncluster={fuzz_clients=3}\ntopic=[{name='t'}]\n\

@@ -9,5 +9,4 @@ mod notes;
 mod only_voter;
 mod protocol_rules;
 mod rare_paths;
-mod released;
 mod requests;

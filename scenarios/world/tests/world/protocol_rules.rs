@@ -1,10 +1,9 @@
 //! `protocol_rules` reports the wrong step of a planted bug, and changes no run.
 
 use tribunal_common::Bug;
-use tribunal_language::files;
-use tribunal_language::internal::{Plan, Scenario};
+use tribunal_language::{Plan, Scenario, files};
 use tribunal_world::KernelWorld;
-use tribunal_world::internal::{EndsAt, How, run_caught};
+use tribunal_world::run::{EndsAt, How, run_caught};
 
 fn plan(name: &str, seed: u64, rules: bool) -> Plan {
     let source = files::catalog().find(|source| source.text().contains(&format!("name = \"{name}\""))).unwrap();

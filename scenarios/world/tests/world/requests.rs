@@ -139,10 +139,10 @@ fn a_raised_min_insync_loses_records_unless_the_file_excuses_it() {
     let text = include_str!("../../../kafka-bugs/raised-min-insync.toml")
         .replace("[cluster]", "[cluster]\nfetch_timeout = '10s'\nrequest_timeout = '10s'");
     let violations = |excuse| {
-        use tribunal_language::internal::{Plan, Scenario};
+        use tribunal_language::{Plan, Scenario};
         let source = Source::new("s.toml", format!("{text}[expect]\nexcuse = ['{excuse}']"));
         let plan = Plan::generate(&Scenario::parse(source).unwrap(), 0);
-        tribunal_world::internal::run_caught(&KernelWorld, &plan, &Default::default()).unwrap().violations
+        tribunal_world::run::run_caught(&KernelWorld, &plan, &Default::default()).unwrap().violations
     };
     assert!(violations("unclean-election").iter().any(|one| one.property == Property::LostWrite));
     assert_eq!(violations("raised-min-insync"), []);

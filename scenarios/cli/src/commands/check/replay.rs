@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use tribunal_reports::words::list;
 use tribunal_reports::{ReportError, ReportOptions, Role, RunFolder, write_report};
-use tribunal_world::internal::LogSource;
-use tribunal_world::{Followed, Script, follow_into};
+use tribunal_world::{Followed, LogSource, Script, follow_into};
 
 use super::OUT;
 use crate::commands::args::{MessageFormat, ReplayArgs};

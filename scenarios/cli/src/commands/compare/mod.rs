@@ -13,7 +13,7 @@ use tribunal_language::{Seeds, Source, files, parse_seeds};
 use tribunal_reports::words::{count, describe_brokers};
 use tribunal_reports::{ReportOptions, RunFolder};
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::internal::{Kept, RunError, RunOptions, RunRequest, World, execute};
+use tribunal_world::run::{Kept, RunError, RunOptions, RunRequest, World, execute};
 
 use self::rows::{Agreement, Row, Run};
 use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, parse_count};
@@ -92,7 +92,7 @@ struct Summary {
     skipped: usize,
 }
 
-pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chosen<'_>) -> Exit {
+pub(super) fn compare(args: &CompareArgs, sim: &dyn World, chosen: &Chosen<'_>) -> Exit {
     let is_simulator = [SIM, tribunal_clusters::deterministic::DeterministicWorld::NAME].contains(&chosen.name());
     // The flags of a comparison of worlds would do nothing there.
     if (is_simulator || !args.world.is_given()) && args.paths.len() > 1 && !args.strict && args.tolerance == TOLERANCE {
@@ -109,13 +109,14 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
             prints_only_path: false,
         });
     }
-    let Some((sim, other)) = sim.zip(chosen.world()).filter(|_| !is_simulator) else {
+    let other = chosen.world();
+    if is_simulator {
         say_error(
             "name the world to compare with Tribunal's brokers in simulated time, such as --world kafka:4.1.1, or a second scenario",
             args.output,
         );
         return Exit::Usage;
-    };
+    }
     let (requests, sources) = match requests(args) {
         Ok(both) => both,
         Err(wrong) => return complain(&wrong, args.output),

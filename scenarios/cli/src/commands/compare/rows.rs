@@ -9,7 +9,7 @@ use serde::Serialize;
 use tribunal_model::Property;
 use tribunal_reports::words::duration;
 use tribunal_reports::{Answer, KeyFigures, Outcome, PropertyRecord, thousands};
-use tribunal_world::internal::{RunOutcome, Verdict};
+use tribunal_world::run::{RunOutcome, Verdict};
 
 /// The seconds by which times may always differ.
 const LEAST_SECONDS: f64 = 0.5;

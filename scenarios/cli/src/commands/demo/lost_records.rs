@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use tribunal_checker::{CheckConfig, Order, SHIPPED, Search, Stopped};
 use tribunal_drill::measure::{Measured, measure, record, save};
-use tribunal_hunt::internal::shrink;
+use tribunal_hunt::shrink::shrink;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario, Source};
 use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration};
-use tribunal_world::internal::{RunError, Verdict, World};
+use tribunal_world::run::{RunError, Verdict, World};
 
 use crate::commands::{Exit, interrupt, print, say_error};
 

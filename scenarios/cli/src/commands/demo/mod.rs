@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::Args;
 use tribunal_language::parse_seed;
-use tribunal_world::internal::{RunError, World};
+use tribunal_world::run::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
 use super::{Exit, say_error};
@@ -28,12 +28,12 @@ pub(crate) struct DemoArgs {
     jobs: Option<NonZeroUsize>,
 }
 
-pub(super) fn demo(args: &DemoArgs, world: Option<&dyn World>) -> Exit {
+pub(super) fn demo(args: &DemoArgs, world: &dyn World) -> Exit {
     let out = Path::new(DEFAULT_OUT).join("demo");
-    let shown = match world {
-        None => Err(RunError::new("this build has no world to run plans in".to_owned())),
-        Some(world) if args.planted_bug || args.jobs.is_some() => planted::show(args, world, out),
-        Some(world) => lost_records::show(args.seed, world, &out),
+    let shown = if args.planted_bug || args.jobs.is_some() {
+        planted::show(args, world, out)
+    } else {
+        lost_records::show(args.seed, world, &out)
     };
     shown.unwrap_or_else(|error| {
         say_error(error, HUMAN);

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tribunal_common::Bug;
-use tribunal_hunt::internal::{hunt, shrink};
-use tribunal_hunt::shrink::MAX_RUNS;
-use tribunal_hunt::{HuntOptions, HuntReporter};
+use tribunal_hunt::shrink::{MAX_RUNS, shrink};
+use tribunal_hunt::{HuntOptions, HuntReporter, hunt};
 use tribunal_language::Seeds;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
-use tribunal_world::internal::{How, RunError, World, run_caught};
+use tribunal_world::run::{How, RunError, World, run_caught};
 
 use super::{DemoArgs, HUMAN};
 use crate::commands::{Exit, hunt_text, interrupt, print, say_error};
@@ -71,7 +70,7 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
     print(&format!("next: {}\n", CommandLine::new("replay").path(&path).finish()));
     let plan: Arc<_> = Arc::new(shrunk.plan);
     let without = run_caught(world, &plan, &How::default())?;
-    let [violations, ..] = tribunal_world::internal::judge(&plan.expect, without.violations);
+    let [violations, ..] = tribunal_world::run::judge(&plan.expect, without.violations);
     print(if violations.is_empty() { "Without the bug the same plan passes.\n" } else { "" });
     Ok(if identical && violations.is_empty() { Exit::AllHeld } else { Exit::NotReproduced })
 }

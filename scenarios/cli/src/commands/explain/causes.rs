@@ -1,7 +1,7 @@
 //! How a correct Kafka cluster comes to violate a property, and which settings prevent it.
 
 use tribunal_model::Property;
-use tribunal_world::internal::Remedy as R;
+use tribunal_world::remedy::Remedy as R;
 
 const LOSS: &[R] = &[R::AcksAllForLeader, R::RaiseMinInsync, R::CleanElections, R::Flush, R::PersistentStorage];
 const WRITE_WAIT: &[R] =

@@ -14,9 +14,8 @@ use serde::Serialize;
 use tribunal_checker::configuration::Configuration;
 use tribunal_common::{Bug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions, sweeps};
-use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::nearest::nearest;
-use tribunal_language::{Source, faults, reference};
+use tribunal_language::{Plan, Scenario, Source, faults, reference};
 use tribunal_model::{Excuse, ProgramProperty, Property};
 
 use super::args::MessageFormat;

@@ -1,7 +1,7 @@
 //! Explains properties, and how to read the report of a run that broke one.
 
 use tribunal_common::Bug;
-use tribunal_language::internal::Expect;
+use tribunal_language::Expect;
 use tribunal_model::{Property, PropertyKind};
 
 use super::bugs;

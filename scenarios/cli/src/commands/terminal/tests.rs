@@ -31,6 +31,7 @@ fn run(verdict: Verdict) -> RunOutcome {
         identical: false,
         folder: None,
         report: None,
+        answer: Default::default(),
     }
 }
 

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use tribunal_drill::search::{Harm, Subject, Topic, Writer};
-use tribunal_language::internal::{Client, Commit, Library};
+use tribunal_language::{Client, Commit, Library};
 
 type Version = (u32, u32);
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use tribunal_checker::tolerance::{Counterexample, Settings};
 use tribunal_drill::measure::{Measured, measure, record, save};
 use tribunal_drill::search::{Action, Harm, Layout, Subject, Trial};
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::{Scenario, Source};
 use tribunal_reports::steps::{StepRecord, Steps};
 use tribunal_reports::words::describe_world;
-use tribunal_world::internal::{World, unless_interrupted};
+use tribunal_world::run::{World, unless_interrupted};
 
 use super::answers::{Cell, Checked, Example};
 use super::{output, scenario};
@@ -90,7 +90,8 @@ impl Cell {
         self.runs.push((describe_world("sim", true), seen));
         let fits =
             chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
-        if let Some(world) = chosen.world().filter(|_| chosen.name() != "sim" && fits) {
+        if chosen.name() != "sim" && fits {
+            let world = chosen.world();
             progress::stage(format!("running {} on {}", file.display(), chosen.description()));
             let run = record(&parsed, parsed.seeds.start, world, &out).map_err(|error| error.to_string())?;
             self.runs.push((chosen.description(), shown(&run)));

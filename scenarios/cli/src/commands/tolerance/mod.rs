@@ -30,9 +30,9 @@ use tribunal_contract::StableSort;
 use tribunal_drill::key_use::{self, Command};
 use tribunal_drill::search::{self, Limits, Search};
 use tribunal_language::files::{FileError, LoadError};
-use tribunal_language::internal::{Deployment, Scenario, Source};
+use tribunal_language::{Deployment, Scenario, Source};
 use tribunal_reports::cases::Case;
-use tribunal_world::internal::{GRACE, with_grace};
+use tribunal_world::run::{GRACE, with_grace};
 
 use self::answers::Checked;
 use self::partitions::Partitions;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tribunal_checker::tolerance::{self as checker, Acks, Answer, Limits, Settings, tolerance};
 use tribunal_drill::search::{Harm, Layout, Subject, Topic, Writer};
-use tribunal_language::internal;
 
 use crate::commands::progress;
 
@@ -56,9 +55,9 @@ fn settings(layout: &Layout, topic: &Topic, replicas: u32, writer: &Writer) -> S
     // The search of the whole cluster knows which brokers lose their storage, unless all do.
     settings.flushes = durability.flushes && layout.ephemeral.len() < layout.brokers as usize;
     settings.acks = match writer.acks {
-        internal::Acks::All => Acks::All,
-        internal::Acks::Leader => Acks::Leader,
-        internal::Acks::None => Acks::None,
+        tribunal_language::Acks::All => Acks::All,
+        tribunal_language::Acks::Leader => Acks::Leader,
+        tribunal_language::Acks::None => Acks::None,
     };
     (settings.idempotent, settings.retries) = (writer.idempotent, writer.retries);
     settings.max_in_flight = writer.max_in_flight.min(255) as u8;

@@ -2,7 +2,7 @@
 
 use tribunal_checker::tolerance::{Acks, Counterexample, Fault, Move, Settings};
 use tribunal_drill::search::Harm;
-use tribunal_language::internal::Features;
+use tribunal_language::Features;
 
 /// The second of the first step. Before it, the producer writes to the healthy cluster.
 const START_S: u64 = 8;

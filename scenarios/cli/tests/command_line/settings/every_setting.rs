@@ -5,7 +5,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use tribunal_common::settings::{BROKER, Kind, Setting, Support, TOPIC, is_of_deployment};
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario, Source};
 
 use super::described;
 use crate::serve_scenario::{Served, brokers};
@@ -135,7 +135,7 @@ fn the_simulator_applies_or_names_every_setting() {
     assert!(output.status.success(), "{output:?}");
     let is_named = |name: &str| out(&output).split([' ', ',', '\n']).any(|word| word == name);
     let plan = Plan::generate(&Scenario::parse(Source::new("s", text.clone())).unwrap(), 0);
-    let cfg = tribunal_world::internal::broker_settings(&plan);
+    let cfg = tribunal_world::broker_settings(&plan);
     for setting in BROKER.iter().filter(|one| given.contains_key(one.name) && one.name != "transaction.version") {
         let has = setting.get(&cfg).or(cfg.given(setting.name).map(str::to_owned));
         assert!(has.as_ref() == given.get(setting.name) || is_named(setting.name), "{}", setting.name);
@@ -144,6 +144,4 @@ fn the_simulator_applies_or_names_every_setting() {
         assert_eq!(is_named(setting.name), setting.is_ignored(), "{}", setting.name);
     }
     assert_eq!(Plan::parse(Source::new("plan", plan.to_toml())).unwrap(), plan);
-    let released = tribunal::language::Scenario::parse(Source::new("s", text)).unwrap();
-    assert_eq!(tribunal::plan::Plan::generate(&released, 0).to_toml(), plan.to_toml());
 }

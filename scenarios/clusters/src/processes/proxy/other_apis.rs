@@ -4,7 +4,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::SortedSet;
 use tribunal_faults::{Effect, Rule};
 use tribunal_hosts::caller::write;
-use tribunal_language::internal::{Api, KafkaApi};
+use tribunal_language::{Api, KafkaApi};
 use tribunal_protocol::{Bytes, Str};
 use tribunal_world::requests::{Hit, Wait};
 

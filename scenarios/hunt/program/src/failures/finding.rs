@@ -10,7 +10,7 @@ use tribunal_contract::SortedSet;
 use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
-use tribunal_language::internal::{Action, Circumstance};
+use tribunal_language::{Action, Circumstance};
 use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_reports::{RecordPath, RunFolder, Stack};

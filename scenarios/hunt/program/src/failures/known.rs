@@ -4,7 +4,7 @@ use tribunal_contract::SortedSet;
 use tribunal_host::lock;
 use tribunal_reports::program_hunt::SAME_AS;
 
-use crate::compat::causes;
+use crate::accepted::by_fault;
 use crate::fault::{Episode, Fault};
 use crate::mistake::Mistake;
 use crate::options::Problem;
@@ -12,7 +12,7 @@ use crate::queue::Queue;
 use crate::runner::Runner;
 use crate::trial::Trial;
 
-/// The most trials for one entry of an earlier release.
+/// The most trials for one entry that names a fault in place of a call.
 const TRIALS_PER_ENTRY: usize = 3;
 
 pub(crate) struct Known<'k> {
@@ -39,17 +39,17 @@ impl<'k> Known<'k> {
 
     /// The note for a failure with a known mistake.
     pub(super) fn note(&mut self, mistake: &Mistake, trial: &Trial) -> Option<String> {
-        let more = self.runner.more;
-        if let Some(entry) = more.accepted.entries().find(|(cause, _)| mistake.is_named(cause)) {
+        let options = self.runner.options;
+        if let Some(entry) = options.accepted.entries().find(|(cause, _)| mistake.is_named(cause)) {
             return Some(self.accept(entry, mistake, trial));
         }
-        let of_others = lock(&more.found_elsewhere).get(&mistake.to_string()).map(|name| format!("{SAME_AS}{name}"));
+        let of_others = lock(&options.found_elsewhere).get(&mistake.to_string()).map(|name| format!("{SAME_AS}{name}"));
         self.mistakes.iter().find(|(known, _)| known.covers(mistake)).map(|(_, note)| note.clone()).or(of_others)
     }
 
-    /// The same for a failure that needs these faults, which an entry of an earlier release may name.
+    /// The note for a failure that needs these faults, if it is known. An entry of `--accept` may name the faults.
     pub(super) fn with_faults(&mut self, queue: &Queue<'_>, faults: &[Fault], trial: &Trial) -> Option<String> {
-        let (mistake, accepted) = (Mistake::of(self.runner.options, trial, faults), &self.runner.more.accepted);
+        let (mistake, accepted) = (Mistake::of(self.runner.options, trial, faults), &self.runner.options.accepted);
         // An entry may cover a part of the failures that share a line of the summary.
         let single = trial.summary_line.map(|_| Mistake::at_calls(trial, faults));
         if let Some(entry) =
@@ -57,18 +57,18 @@ impl<'k> Known<'k> {
         {
             return Some(self.accept(entry, single.as_ref()?, trial));
         }
-        let entry = causes::covering(accepted, &queue.profile, &queue.all, (faults, trial));
+        let entry = by_fault::covering(accepted, &queue.profile, &queue.all, (faults, trial));
         match entry.or_else(|| {
-            causes::at_same_request(accepted, &queue.all, (faults, trial), single.as_ref().unwrap_or(&mistake))
+            by_fault::at_same_request(accepted, &queue.all, (faults, trial), single.as_ref().unwrap_or(&mistake))
         }) {
-            Some(entry) => Some(self.accept_old(entry, &mistake, trial)),
+            Some(entry) => Some(self.accept_by_fault(entry, &mistake, trial)),
             None => self.note(&mistake, trial),
         }
     }
 
-    /// An earlier release has named a mistake by the fault that it met first, and this hunt may have met another. So the faults of
+    /// An entry that names a fault has the one that its hunt met first, and this hunt may have met another. So the faults of
     /// such entries are tried, to see whether they end at the same call.
-    pub(super) fn by_trying_old_entries(
+    pub(super) fn by_trying_named_faults(
         &mut self,
         queue: &Queue<'_>,
         mistake: &Mistake,
@@ -77,14 +77,14 @@ impl<'k> Known<'k> {
         let (runner, Some(symptom)) = (self.runner, trial.symptom().filter(|_| mistake.has_call())) else {
             return Ok(None);
         };
-        for (words, entry) in causes::of_symptom(&runner.more.accepted, &symptom) {
-            for fault in causes::named(words, &queue.all).into_iter().take(TRIALS_PER_ENTRY) {
+        for (words, entry) in by_fault::of_symptom(&runner.options.accepted, &symptom) {
+            for fault in by_fault::named(words, &queue.all).into_iter().take(TRIALS_PER_ENTRY) {
                 let tried = match runner.run_again(&[Episode::of(fault.clone())]) {
                     Err(Problem::Usage(_)) => None,
                     tried => tried?,
                 };
                 if tried.is_some_and(|other| Mistake::of_records(runner.options, &other).as_ref() == Some(mistake)) {
-                    return Ok(Some(self.accept_old(entry, mistake, trial)));
+                    return Ok(Some(self.accept_by_fault(entry, mistake, trial)));
                 }
             }
         }
@@ -92,7 +92,7 @@ impl<'k> Known<'k> {
     }
 
     /// Without a call, nothing shows that other faults end in the same mistake. The entry then covers only what it has always covered.
-    fn accept_old(&mut self, entry: (&str, &str), mistake: &Mistake, trial: &Trial) -> String {
+    fn accept_by_fault(&mut self, entry: (&str, &str), mistake: &Mistake, trial: &Trial) -> String {
         let note = self.accept(entry, mistake, trial);
         if mistake.has_call() && self.mistakes.iter().all(|(own, _)| own != mistake) {
             self.runner.record.warn(format!(

@@ -15,7 +15,7 @@ mod steps;
 use std::slice::from_ref;
 use std::time::{Duration, Instant};
 
-use tribunal_language::internal::Workload;
+use tribunal_language::Workload;
 use tribunal_model::ProgramProperty::{self, *};
 use tribunal_reports::program_hunt::Outcome;
 
@@ -161,7 +161,7 @@ impl<'f> Failures<'f> {
         let mistake = Mistake::of(options, &trial, &faults);
         if let Some(note) = self.known.with_faults(queue, &faults, &trial) {
             return Ok(Some((Outcome::Failed, note)));
-        } else if let Some(note) = self.known.by_trying_old_entries(queue, &mistake, &trial)? {
+        } else if let Some(note) = self.known.by_trying_named_faults(queue, &mistake, &trial)? {
             return Ok(Some((Outcome::Failed, note)));
         }
         let began = Instant::now();

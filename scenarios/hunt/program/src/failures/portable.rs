@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use regex_lite::Regex;
 use toml_edit::{Array, DocumentMut, value};
 use tribunal_contract::SortedSet;
-use tribunal_hunt::internal::reduce;
+use tribunal_hunt::shrink::reduce;
 use tribunal_process::inherited_variables;
 
 use crate::options::Problem;

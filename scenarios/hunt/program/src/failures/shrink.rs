@@ -1,8 +1,8 @@
 //! Reduces a failed trial to the faults that it needs.
 
 use tribunal_contract::StableSort;
-use tribunal_hunt::internal::reduce_fully;
-use tribunal_language::internal::Circumstance;
+use tribunal_hunt::shrink::reduce_fully;
+use tribunal_language::Circumstance;
 
 use crate::excuses::waiting_excuse;
 use crate::fault::{Episode, Fault, Step};

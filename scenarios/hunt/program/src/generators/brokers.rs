@@ -1,7 +1,7 @@
 //! Faults of the brokers that are aimed at no request.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Api, Partition, Producer, RequestFault, RollingRestart, Target};
+use tribunal_language::{Action, Api, Partition, Producer, RequestFault, RollingRestart, Target};
 use tribunal_protocol::ApiKey;
 
 use super::operations::{reset, stopped};

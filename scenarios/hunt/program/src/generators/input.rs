@@ -1,7 +1,7 @@
 //! Input that a service will get some day: bursts, odd records, a new partition, and records after hours without any.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, AlterTopic, Circumstance, Input, InputKind};
+use tribunal_language::{Action, AlterTopic, Circumstance, Input, InputKind};
 
 use super::profile::{Profile, STEADY, input_step};
 use crate::fault::{Class, Fault, Generator, Position, Step};

@@ -1,11 +1,10 @@
 //! What happens to a program in an ordinary week: deploys and outages.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Action, After, Circumstance, Crash, Cut, ExtraInstance, PlaceEvent, PlaceFault, Power, Reset, RollingRestart,
-    ServiceAction, Shutdown, SlowLink, SpanRange, Target,
+use tribunal_language::{
+    Action, After, App, Circumstance, Crash, Cut, ExtraInstance, PlaceEvent, PlaceFault, Power, Reset, RollingRestart,
+    Server, ServiceAction, Shutdown, SlowLink, SpanRange, Target,
 };
-use tribunal_language::live::{App, Server};
 
 use super::places::OF_COMMAND_MS;
 use super::profile::{BUSY, Profile, is_command, skips, target};

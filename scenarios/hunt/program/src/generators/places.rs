@@ -1,9 +1,8 @@
 //! Faults at the places of a busy program: its sends to other apps, and its changes of files.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::PlaceEvent::{Delay, Hold, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
-use tribunal_language::internal::{Action, Circumstance, PlaceCall, PlaceEvent, PlaceFault, ServiceAction};
-use tribunal_language::live::App;
+use tribunal_language::PlaceEvent::{Delay, Hold, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
+use tribunal_language::{Action, App, Circumstance, PlaceCall, PlaceEvent, PlaceFault, ServiceAction};
 use tribunal_service::run::places::SeenPlace;
 
 use super::profile::{BUSY, Profile, STEADY, is_command, skips, target};

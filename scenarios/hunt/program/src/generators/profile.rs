@@ -5,10 +5,9 @@ use std::time::Duration;
 use tribunal_contract::{SortedSet, Span};
 use tribunal_hosts::Place;
 use tribunal_hosts::clock::duration;
-use tribunal_language::internal::{
-    Action, Circumstance, Input, InputKind, PlaceCall, PlaceFault, Plan, Producer, ServiceAction, Target, Workload,
+use tribunal_language::{
+    Action, App, Circumstance, Input, InputKind, PlaceCall, PlaceFault, Plan, Producer, ServiceAction, Target, Workload,
 };
-use tribunal_language::live::App;
 use tribunal_service::app_faults::obstacle;
 use tribunal_service::run::inputs::INPUTS;
 use tribunal_service::run::places::SeenPlace;

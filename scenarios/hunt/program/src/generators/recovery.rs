@@ -1,6 +1,6 @@
 //! Faults at the requests and calls with which a service recovers. No run without faults reaches them with the state that they then have.
 
-use tribunal_language::live::App;
+use tribunal_language::App;
 use tribunal_service::run::places::SeenPlace;
 
 use super::places::OUTLASTS_INPUT_MS;

@@ -1,7 +1,7 @@
 //! Faults at the Kafka requests of a program.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::Action;
+use tribunal_language::Action;
 use tribunal_protocol::ErrorCode;
 use tribunal_sim::stable_hash;
 

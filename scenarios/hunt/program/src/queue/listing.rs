@@ -1,7 +1,7 @@
 //! Lists the faults of a program: at first from the run without faults, and later from what other trials show.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::InputKind;
+use tribunal_language::InputKind;
 use tribunal_service::app_faults::obstacle;
 use tribunal_service::run::episodes::has_episodes;
 use tribunal_service::run::observed::Observed;
@@ -17,7 +17,7 @@ use crate::trial::{Hit, Trial};
 
 impl Queue<'_> {
     pub(super) fn list_all(&mut self) {
-        let (&Runner { options, more, baseline, record, .. }, plan) = (self.runner, self.profile.plan);
+        let (&Runner { options, baseline, record, .. }, plan) = (self.runner, self.profile.plan);
         let apps = plan.live.apps.iter();
         let never =
             apps.flat_map(|app| app.never.iter().flatten().map(|what| format!("{} for {}", what.quoted(), app.name)));
@@ -29,7 +29,7 @@ impl Queue<'_> {
         self.requests.extend(baseline.classes.iter().map(|class| class.selector.clone()));
         if !options.is_simulated() {
             return;
-        } else if more.requests_only {
+        } else if options.requests_only {
             return record.warn("with --requests-only, no other faults were tried or counted".to_owned());
         } else if has_episodes(plan) {
             return record.warn(
@@ -102,7 +102,7 @@ impl Queue<'_> {
         self.waiting = ids.into_iter().filter(|id| !self.settled.contains(id)).map(|id| self.all[id].clone()).collect();
         self.too_slow.retain(Fault::is_fixed);
         (self.pool.faults, self.profile.can_feed) = (Vec::new(), false);
-        if self.profile.options.is_simulated() && !self.runner.more.requests_only {
+        if self.profile.options.is_simulated() && !self.runner.options.requests_only {
             self.list_beyond_requests();
         }
     }
@@ -165,7 +165,7 @@ impl Queue<'_> {
             cause.map(|hit| profile.with_own_input(hit.fault)).filter(|cause| cause.parts.is_empty())
         };
         let (mut dense, mut listed, is_free) =
-            (Vec::new(), Vec::new(), !self.runner.more.requests_only && profile.options.is_simulated());
+            (Vec::new(), Vec::new(), !self.runner.options.requests_only && profile.options.is_simulated());
         for app in profile.own_apps().filter(|_| is_free) {
             let places = run.survey.places.get(&app.name).into_iter().flatten();
             for seen in places.filter(|seen| self.places.insert((app.name.clone(), seen.place.clone()))) {

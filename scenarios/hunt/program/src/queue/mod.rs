@@ -197,9 +197,9 @@ impl<'q> Queue<'q> {
 
     /// The dense trial with this number.
     pub(crate) fn dense(&self, number: u64) -> Option<Draft> {
-        let Runner { options, more, .. } = self.runner;
+        let Runner { options, .. } = self.runner;
         let seed = options.seeds.start.checked_add(number).filter(|seed| options.seeds.contains(seed))?;
-        (options.is_simulated() && !more.single_faults).then_some(())?;
+        (options.is_simulated() && !options.single_faults).then_some(())?;
         match self.pool.faults.is_empty() {
             true => Some(
                 self.of_schedule(Origin::Dense, self.combinations.dense(&self.profile, &self.fixed.postponed, seed)?),

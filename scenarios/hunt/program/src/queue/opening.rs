@@ -1,7 +1,7 @@
 //! The first trials of a simulated service, and of a command. Their faults show the most common mistakes, and a failure with one fault needs no shrinking.
 
 use tribunal_contract::{SortedSet, StableSort};
-use tribunal_language::internal::PlaceEvent;
+use tribunal_language::PlaceEvent;
 
 use super::{Draft, Origin, Queue};
 use crate::fault::{Episode, Fault, Position};

@@ -4,8 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
-use tribunal_language::Source;
-use tribunal_language::internal::PlaceEvent;
+use tribunal_language::{PlaceEvent, Source};
 use tribunal_protocol::ApiKey;
 use tribunal_reports::program_hunt::{Outcome, ProgramHunt};
 use tribunal_service::run::observed::{Observed, REGISTRY, Request};
@@ -16,7 +15,7 @@ use tribunal_world::capabilities::Capabilities;
 use super::Queue;
 use crate::baseline::Baseline;
 use crate::fault::{Episode, Fault, requests_of};
-use crate::options::{MoreOptions, Options};
+use crate::options::Options;
 use crate::program_files::ProgramFiles;
 use crate::record::Record;
 use crate::requests::{Effect, Injection, Scope, Selector, StableNames, is_fair, suited};
@@ -54,6 +53,17 @@ fn options(scenario: &str, is_simulated: bool) -> Options {
         all_faults: false,
         skipped_clients,
         regressions,
+        single_faults: false,
+        requests_only: false,
+        min_coverage: 0,
+        accepted: Default::default(),
+        earlier: None,
+        found_elsewhere: Default::default(),
+        has_default_jobs: false,
+        has_default_budget: false,
+        by_test: false,
+        logs: None,
+        project: None,
     }
 }
 
@@ -92,7 +102,6 @@ fn calling(program: &str) -> Observed {
 fn with_queue<T>(options: &Options, run: Observed, act: impl FnOnce(&mut Queue<'_>) -> T) -> T {
     let runner = Runner {
         options,
-        more: &MoreOptions::default(),
         baseline: &Baseline::of_run(options, run),
         record: &Record::new(ProgramHunt::default(), &|_, _, _| {}),
         files: &ProgramFiles::of(options),
@@ -189,7 +198,7 @@ fn a_service_and_a_command_get_these_kinds_of_faults_in_valid_scenarios() {
     let of_both = ["call that keeps failing", "lost reply", "outage of a dependency", "rolling restart"];
     for (scenario, program, own) in [
         (SERVICE, "sink", &["exhausted pool", "fault in a recovery", "hours without input"][..]),
-        (&command, tribunal_language::internal::PlaceFault::COMMAND, &["broker restart", "brokers unreachable"]),
+        (&command, tribunal_language::PlaceFault::COMMAND, &["broker restart", "brokers unreachable"]),
     ] {
         with_queue(&options(scenario, true), calling(program), |queue| {
             let kinds = SortedSet::from_iter(queue.waiting.iter().map(|one| one.kind));

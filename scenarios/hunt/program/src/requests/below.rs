@@ -1,7 +1,7 @@
 //! The faults below requests that a hunt injects into simulated processes.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Clock, Offset, ProcessFault, Reset, Target};
+use tribunal_language::{Action, Clock, Offset, ProcessFault, Reset, Target};
 
 /// What happens to the processes of a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Circumstance, RequestEvent, RequestFault};
+use tribunal_language::{Circumstance, RequestEvent, RequestFault};
 use tribunal_protocol::ErrorCode;
 
 use super::below::Below;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::internal::{Api, RequestFault};
+use tribunal_language::{Api, RequestFault};
 use tribunal_protocol::ApiKey;
 use tribunal_service::run::observed::{Observed, REGISTRY, Request};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, table, value};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Fault as WrittenFault, Trigger};
+use tribunal_language::{Fault as WrittenFault, Trigger};
 
 use crate::fault::{Class, Episode, Fault, Position, Step, numbered};
 use crate::options::Options;

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
+use tribunal_language::{
     Action, After, Condition, Corrupt, Corruption, Crash, Direction, DiskErrorKind, DiskFault, DiskOperation, Fault,
     Partition, Reassign, Registries, RequestFault, RestartLoop, Scenario, ScenarioFault, StallDisk, Stop, Target,
     Trigger,

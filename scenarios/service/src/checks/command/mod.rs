@@ -14,13 +14,14 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::{Programs, clock};
-use tribunal_language::internal::{Action, PlaceEvent, ServiceAction};
+use tribunal_language::{Action, PlaceEvent, ServiceAction};
 use tribunal_model::{ProgramCheck, ProgramProperty};
 use tribunal_process::TEMPORARY;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_reports::words::count;
 use tribunal_server::faults::Logged;
 use tribunal_world::external::Control;
+use tribunal_world::remedy::Remedy;
 
 use self::printed::Printed;
 use self::sends::Sends;
@@ -28,7 +29,6 @@ use super::QUIET_UNSURE;
 use super::reader::Reader;
 use crate::diagnosis::CommandRecords;
 use crate::ending::Ending;
-use crate::path::PathRemedy;
 use crate::path::writes::{self, Writes};
 use crate::run::context::Context;
 use crate::run::handle::Handle;
@@ -193,11 +193,7 @@ impl Evidence {
                 send.topic,
                 count((*stored).into(), "record")
             );
-            Some((
-                format!("Produce {}", stable_name(&send.topic)),
-                why,
-                is_final.then_some(PathRemedy::Listed(send.remedy)),
-            ))
+            Some((format!("Produce {}", stable_name(&send.topic)), why, is_final.then_some(send.remedy)))
         });
         let of_write = failures.iter().find_map(|call| {
             let ((topic, offset), (name, stored, healthy)) = (call.passed_by.as_ref()?, of_writes.lacking.first()?);
@@ -205,7 +201,7 @@ impl Evidence {
                 "{} has failed ({}), and offset {offset} of {topic} was committed all the same; `{name}` has changed {} and without faults {healthy}",
                 call.name, call.error, count((*stored).into(), "row"),
             );
-            (stored + surplus < *healthy).then(|| (stable_name(&call.name), why, Some(PathRemedy::RetryBeforeCommit)))
+            (stored + surplus < *healthy).then(|| (stable_name(&call.name), why, Some(Remedy::RetryBeforeCommit)))
         });
         let lacking = of_topics.lacking.iter().chain(&of_writes.lacking);
         records.missing = lacking

@@ -4,7 +4,7 @@
 //! reassignment adds the others.
 
 use tribunal_contract::SortedMap;
-use tribunal_language::internal::{Assignment, Plan};
+use tribunal_language::{Assignment, Plan};
 use tribunal_protocol::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };

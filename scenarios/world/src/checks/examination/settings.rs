@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_language::internal::{Action, Plan, Topic};
+use tribunal_language::{Action, Plan, Topic};
 use tribunal_oracles::examination::descriptions::Given;
 use tribunal_protocol::Str;
 

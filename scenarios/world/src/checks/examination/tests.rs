@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use tribunal_common::PartitionState;
 use tribunal_contract::Disk;
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::{Scenario, Source};
 use tribunal_protocol::Uuid;
 use tribunal_protocol::messages::{
     DescribeQuorumResponse, describe_configs_response as configs, describe_log_dirs_response as dirs,

@@ -5,7 +5,7 @@
 
 use tribunal_common::{ClientKind, ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::Property::*;
 use tribunal_model::processes::{STOPS_WITHIN, Shutdown};
 use tribunal_model::{Case, Invariants, Names, PolledCluster, RunEvent, Service};

@@ -3,7 +3,7 @@
 mod files;
 mod running;
 
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::{Scenario, Source};
 use tribunal_model::Excuse;
 use tribunal_model::Property::*;
 use tribunal_protocol::Uuid;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap};
-use tribunal_language::internal::{Action, KafkaAction};
+use tribunal_language::{Action, KafkaAction};
 use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_reports::words::{count, duration, list};
 

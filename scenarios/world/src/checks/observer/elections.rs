@@ -2,7 +2,7 @@
 
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
-use tribunal_language::internal::Plan;
+use tribunal_language::Plan;
 use tribunal_model::UncleanElection;
 use tribunal_protocol::{RequestBody, Str};
 use tribunal_sim::Machines;

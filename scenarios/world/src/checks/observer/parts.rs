@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::Obs;
 use tribunal_contract::{ConnId, NodeId, SortedMap, Time};
-use tribunal_language::internal::Expect;
+use tribunal_language::Expect;
 use tribunal_model::{Identities, Reached, Violation};
 use tribunal_protocol::Str;
 
@@ -16,9 +16,9 @@ use crate::checks::reported::Reported;
 use crate::checks::safer::SaferNotes;
 use crate::external::{Attachment, Processes, RealCluster};
 use crate::findings::Events;
-use crate::internal::EndsAt;
 use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::series::Series;
+use crate::run::EndsAt;
 
 /// How often things have happened.
 #[derive(Default)]

@@ -1,10 +1,8 @@
 //! What a remedy changes in a scenario.
 
-mod compat;
-
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Acks, Aspect, Cluster, From, Group, Plan, Producer, Protocol, Topic, Workload};
+use tribunal_language::{Acks, Aspect, Cluster, From, Group, Plan, Producer, Protocol, Topic, Workload};
 use tribunal_reports::words::list;
 
 use super::Remedy;
@@ -16,10 +14,6 @@ const MIN_INSYNC: &str = "min.insync.replicas";
 pub enum Place {
     /// `[cluster]`.
     Cluster,
-    /// Its `settings`.
-    BrokerSettings,
-    /// Its `deployment`.
-    Deployment,
     /// The topic at this index.
     Topic(usize),
     /// The workload at this index.
@@ -82,7 +76,7 @@ fn cluster_if(applies: bool) -> Vec<Place> {
 }
 
 impl Setup<'_> {
-    /// Empty if the remedy is in place, is a change of a program, or does not apply to this kind of cluster.
+    /// Empty if the remedy is in place, is a change of a program, or changes the shape of the cluster, which only a drill does.
     pub fn changes(&self, remedy: Remedy, shorten: Shorten) -> Vec<Change> {
         let cluster = self.cluster;
         let mut all = match remedy {
@@ -124,7 +118,6 @@ impl Setup<'_> {
                 let unflushed = self.topics(|topic| topic.flush.unwrap_or(cluster.flush) != FlushPolicy::EveryWrite);
                 vec![change(unflushed, "flush", "\"every-write\"", "flush.messages=1")]
             }
-            _ if let Some(changes) = self.released_changes(remedy) => changes,
             _ => self.timeouts(remedy, shorten),
         };
         all.retain(|change| !change.places.is_empty());
@@ -227,7 +220,7 @@ impl Setup<'_> {
                     Workload::Group(_) => "groups",
                     Workload::Consumer(_) | Workload::Registry(_) => "consumers",
                 },
-                Place::Cluster | Place::BrokerSettings | Place::Deployment => return None,
+                Place::Cluster => return None,
             };
             names.extend((!names.contains(&name)).then_some(name));
         }
@@ -241,11 +234,6 @@ impl Change {
         let (key, value) = (self.key, &self.value);
         self.places.iter().try_for_each(|place| match *place {
             Place::Cluster => plan.cluster.set_key(key, value),
-            Place::BrokerSettings => {
-                plan.cluster.settings.set(key, value);
-                Ok(())
-            }
-            Place::Deployment => plan.cluster.deployment.get_or_insert_default().set_key(key, value),
             Place::Topic(at) => plan.topics[at].set_key(key, value),
             Place::Workload(at) => match &mut plan.workloads[at] {
                 Workload::Consumer(own) => own.set_key(key, value),

@@ -1,5 +1,4 @@
-//! The remedies that a run, a drill, `explain` or a hunt in a program can give. Released programs may match them
-//! exhaustively, so the path of a record has newer ones in its own `PathRemedy`.
+//! The remedies that a run, a drill, `explain` or a hunt in a program can give.
 
 use std::fmt;
 
@@ -119,6 +118,8 @@ remedies! {
         => "commit after processing";
     CommitAfterStoring: "an offset was committed and its record has no result"
         => "commit only after the result is stored";
+    DeleteAfterCommit: "the record was deleted before an offset past it was committed"
+        => "delete only below the committed offsets";
     FenceCommits: "TxnOffsetCommit has no member id, so it succeeds after the consumer has lost its partitions"
         => "pass the consumer's group metadata (KIP-447), or end the transaction before the consumer rejoins";
     IdempotentWrite: "records after the last commit are delivered again"
@@ -131,17 +132,17 @@ remedies! {
         => "write output and offsets in one transaction, or deduplicate";
     OutputInTransaction: "the offsets are in a transaction and the output is not"
         => "send it with the transactional producer";
+    RetryBeforeCommit: "the offset was committed after the record's last attempt had failed"
+        => "retry until it succeeds, or stop without a commit";
     RetryRegistry: "status 503 is transient"
         => "retry the registry call, and keep the record";
     SeekAfterAbort: "the input of an aborted transaction was skipped"
         => "after an abort, seek to the committed offsets";
     SendWithKey: "the repeated request had another idempotency key" => "derive the key from the record, so that every attempt has the same";
     SetTimeout: "the app waited for a reply that never came" => "give the request a timeout, and retry it";
+    StayAfterCommit: "the consumer moved its position back before a record that it had committed"
+        => "do not go back, or make the write idempotent";
     SyncBeforeCommit: "the offset was committed before the record's file was synced" => "call fsync before the commit";
-    // No command gives these two, but releases have offered their names.
-    SkipOddRecord: "the app fails at the same record after each restart" => "skip a record that cannot be parsed, or send it to a dead-letter topic";
-    StoreUntilAcknowledged: "the service gave up an input before its output was acknowledged"
-        => "keep each input, or your position in it, on disk until its output is acknowledged";
 }
 
 impl Remedy {

@@ -1,7 +1,7 @@
 //! Changes of the producer's settings that decide a phase of a slow send.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Producer, Workload};
+use tribunal_language::{Plan, Producer, Workload};
 
 use super::Setting;
 

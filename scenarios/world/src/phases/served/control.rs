@@ -6,7 +6,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
 use tribunal_core::Broker;
-use tribunal_language::internal::{Action, Fault, Plan, Target, Trigger};
+use tribunal_language::{Action, Fault, Plan, Target, Trigger};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_reports::FaultRecord;

@@ -2,7 +2,7 @@
 
 use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_faults::Effect;
-use tribunal_language::internal::{Action, RequestFault, ServiceAction, Target, Trigger};
+use tribunal_language::{Action, RequestFault, ServiceAction, Target, Trigger};
 use tribunal_reports::FaultRecord;
 use tribunal_reports::words::count;
 

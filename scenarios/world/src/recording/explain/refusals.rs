@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use tribunal_common::{TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedMap, Span, StableSort, Time};
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::{Action, Plan};
 use tribunal_model::{CauseStep, Entity, Names, Property, PropertyKind, Violation};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Uuid};
 
@@ -132,7 +132,8 @@ impl Refusals {
 
 /// Whether a violation is about what this API changes: a group, a transaction, or an ISR.
 fn is_about(api: ApiKey, violation: &Violation) -> bool {
-    use {ApiKey::*, Property as P};
+    use ApiKey::*;
+    use Property as P;
     let (entity, property) =
         (violation.subjects.first().and_then(|subject| subject.entity.as_ref()), violation.property);
     match api {

@@ -1,3 +1,0 @@
-//! What earlier releases have written.
-
-pub(crate) mod causes;
