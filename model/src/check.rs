@@ -38,6 +38,21 @@ pub struct End<'a> {
     pub truth: Option<&'a Truth>,
 }
 
+/// What [`Checks::finish`] must know of a run.
+#[derive(Clone, Copy)]
+pub struct Finish<'a> {
+    /// The time of its end.
+    pub at: Time,
+    /// Whether the auditor has read everything and the groups have caught up.
+    pub is_complete: bool,
+    /// What its clients promise. Without them the history is not analysed.
+    pub promises: Option<&'a Promises>,
+    /// The names of nodes and topics.
+    pub names: &'a Names,
+    /// The client that probes the healed cluster. With it, the analysis also counts the sends of all other clients.
+    pub prober: Option<NodeId>,
+}
+
 /// What checks report.
 #[derive(Debug, Default)]
 pub struct Findings {
@@ -177,30 +192,18 @@ impl<A: Check, B: Check> Checks<A, B> {
         self.history.excuse_ages(promises, names, self.invariants.truth(), self.has_truth);
     }
 
-    /// Ends every check. Without `promises` the history is not analysed.
-    pub fn finish(&mut self, at: Time, is_complete: bool, promises: Option<&Promises>, names: &Names) -> Judgement {
-        self.finish_and_count(at, is_complete, promises, names, None).0
-    }
-
-    /// The same. With a `prober` and promises it also returns [`History::count_sends`], which then costs little.
-    pub fn finish_and_count(
-        &mut self,
-        at: Time,
-        is_complete: bool,
-        promises: Option<&Promises>,
-        names: &Names,
-        prober: Option<NodeId>,
-    ) -> (Judgement, Option<crate::SendCounts>) {
+    /// Ends every check.
+    pub fn finish(&mut self, Finish { at, is_complete, promises, names, prober }: Finish<'_>) -> Judgement {
         self.found.violations.extend(self.invariants.finish());
         let end = End { at, is_complete, names, truth: self.has_truth.then_some(self.invariants.truth()) };
         let evidence =
             Evidence { truth: end.truth, events: Some(self.invariants.truth()), excuses: Some(&self.excuses) };
         let judgement = promises.map(|promises| {
-            let (mut judgement, counts) = self.history.judge_and_count(promises, names, evidence, prober);
+            let mut judgement = self.history.judge_and_count(promises, names, evidence, prober);
             self.history.judge_deleted_topics(promises, names, evidence, &mut judgement.violations);
-            (judgement, counts)
+            judgement
         });
-        let (mut judgement, counts) = judgement.unwrap_or_default();
+        let mut judgement = judgement.unwrap_or_default();
         self.found.violations.append(&mut judgement.violations);
         self.found.excused.append(&mut judgement.excused);
         self.listeners.apply_losses(names, self.invariants.truth());
@@ -210,7 +213,7 @@ impl<A: Check, B: Check> Checks<A, B> {
             self.deliveries.totals =
                 self.deliveries.count_skipped(at, &self.groups, names, self.invariants.truth(), &mut self.found);
         }
-        (judgement, counts)
+        judgement
     }
 }
 
@@ -281,7 +284,7 @@ impl Check for Listeners {
     }
 
     fn finish(&mut self, end: &End<'_>, found: &mut Findings) {
-        found.violations.extend(self.finish_with(end.names, end.truth));
+        found.violations.extend(Listeners::finish(self, end.names, end.truth));
     }
 }
 

@@ -8,7 +8,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 #[doc(hidden)]
 pub use self::last_value::LastValues;
 use crate::ProgramCheck;
-use crate::ProgramProperty::{self, AtLeastOnce, AtMostOnce, DeliveryChecked, FilteredOut, OrderPerKey};
+use crate::Property::{self, AtLeastOnce, AtMostOnce, DeliveryChecked, FilteredOut, OrderPerKey};
 
 /// The records of one delivery, and the words for it in sentences.
 #[derive(Debug, Default)]
@@ -102,11 +102,11 @@ impl Compared {
     /// Whether a property is violated that further output could still fulfil.
     #[doc(hidden)]
     pub fn lacks_output(&self) -> bool {
-        self.violated().any(ProgramProperty::awaits_output)
+        self.violated().any(Property::awaits_output)
     }
 
     /// The violated properties.
-    pub fn violated(&self) -> impl Iterator<Item = ProgramProperty> {
+    pub fn violated(&self) -> impl Iterator<Item = Property> {
         self.checks.iter().filter(|check| check.violation.is_some()).map(|check| check.property)
     }
 }
@@ -135,7 +135,7 @@ impl Comparison {
     }
 
     /// Checks the `promised` properties, and those that every delivery has.
-    pub fn finish(mut self, promised: &[ProgramProperty]) -> Compared {
+    pub fn finish(mut self, promised: &[Property]) -> Compared {
         let strangers = self.count_arrivals();
         let (from, to) = (self.from.as_deref().unwrap_or("`from_command`"), &self.to);
         let sent: usize = self.inputs.values().map(|same| same.required).sum();

@@ -15,7 +15,7 @@
 //! | consumer groups: owners, commits, what was processed | `groups.rs` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
-//! | a user's program: its properties, and its output against its input | `program.rs`, `delivery.rs` |
+//! | a user's program: the results of its checks, and its output against its input | `program.rs`, `delivery.rs` |
 //! | service during faults, within bounds | `service` |
 //! | brokers that are seen only from outside | `invariants/sampled.rs`, `service/polled.rs`, `processes.rs`, `final_logs.rs` |
 //! | real client libraries | `libraries` |
@@ -31,7 +31,6 @@
 #[doc(hidden)]
 pub mod at_most;
 mod check;
-mod compat;
 mod cycle;
 #[doc(hidden)]
 pub mod delivery;
@@ -67,8 +66,7 @@ mod transactions;
 mod truth;
 mod violation;
 
-pub use check::{Check, Checks, End, Findings, Seen};
-pub use compat::Gap;
+pub use check::{Check, Checks, End, Findings, Finish, Seen};
 pub use cycle::CycleStep;
 pub use digest::optional as digest_bytes;
 pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
@@ -88,7 +86,7 @@ pub use objectives::{
     WaitLog, Waits,
 };
 pub use outboxes::{OutboxPromise, Outboxes};
-pub use program::{ProgramCheck, ProgramProperty};
+pub use program::ProgramCheck;
 pub use progress::Progress;
 pub use property::{Property, PropertyKind};
 pub use reached::Reached;
@@ -96,6 +94,5 @@ pub use refinement::Refinement;
 pub use service::{Kept, Limits, PolledCluster, Scene, Service, TopicFacts};
 pub use static_members::StaticMembers;
 pub use transactions::Transactions;
-pub use tribunal_common::ObsKind as NameId;
 pub use truth::{RunEvent, Truth};
 pub use violation::{CauseStep, Entity, Subject, Violation};

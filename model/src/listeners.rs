@@ -111,12 +111,8 @@ impl Listeners {
     }
 
     /// Judges what became of the records. There is at most one violation for each property and group.
-    pub fn finish(&self, names: &Names) -> Vec<Violation> {
-        self.finish_with(names, None)
-    }
-
-    /// The same. The ground truth says which dead letters were deleted.
-    pub(crate) fn finish_with(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
+    /// The ground truth says which dead letters were deleted.
+    pub fn finish(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
         self.anomalies(names, truth, &mut |property, _, records| self.excused.contains(&(property, records)))
     }
 

@@ -58,6 +58,8 @@ pub struct Measured {
     pub value: u64,
     /// The measure in each slice of the run.
     pub series: Vec<(Time, u64)>,
+    /// When its worst value began to build up.
+    pub onset: Time,
     /// The miss, if it is one.
     pub violation: Option<Violation>,
 }
@@ -377,12 +379,7 @@ impl Objectives {
     }
 
     /// The results. Whatever still waits counts with the time until `end`.
-    pub fn finish(self, end: Time, names: &Names) -> Vec<Measured> {
-        self.finish_with_onsets(end, names).into_iter().map(|(measured, _)| measured).collect()
-    }
-
-    /// The same, each with the time at which its worst value began to build up.
-    pub fn finish_with_onsets(mut self, end: Time, names: &Names) -> Vec<(Measured, Time)> {
+    pub fn finish(mut self, end: Time, names: &Names) -> Vec<Measured> {
         self.complete_all(end);
         for ((group, _), (_, since)) in &self.owners {
             since.iter().for_each(|since| {
@@ -414,7 +411,7 @@ impl Objectives {
 }
 
 impl Objective {
-    fn measured(self, Samples { all, worst: (_, partition, reader) }: &mut Samples, names: &Names) -> (Measured, Time) {
+    fn measured(self, Samples { all, worst: (_, partition, reader) }: &mut Samples, names: &Names) -> Measured {
         all.sort_unstable();
         let Objective { measure, allowed } = self;
         let (value, is_least) = (measure.of(all), measure == Measure::Availability);
@@ -465,9 +462,7 @@ impl Objective {
             Measure::Lag => all.iter().rfind(|sample| sample.0 < worst.0 && sample.1 <= worst.1 / 20).or(all.first()),
             _ => Some(worst),
         });
-        (
-            Measured { objective: self, cases: all.len() as u64, value, series, violation },
-            onset.map_or(Time(0), |sample| sample.0),
-        )
+        let onset = onset.map_or(Time(0), |sample| sample.0);
+        Measured { objective: self, cases: all.len() as u64, value, series, onset, violation }
     }
 }

@@ -13,6 +13,8 @@ pub enum PropertyKind {
     Liveness,
     /// During faults: within a bound, wherever the nodes that it needs are undisturbed.
     Service,
+    /// On a user's program. Its scenario's `[[delivery]]` and `[[app]]` tables say which of these are checked.
+    Program,
 }
 
 tribunal_common::named! {
@@ -151,36 +153,34 @@ tribunal_common::named! {
             RegistryStuck = "registry-stuck", "After the cluster is healed, a schema registry does not read its topic to the end within the bound (`group_within`).";
             NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, a replica is not in sync, or a client of a workload does not catch up, within the bound. Or a broker in a child process does not finish its shutdown.";
         }
+        Program {
+            AtLeastOnce = "at-least-once", "Every input is in the output or in the dead letters.";
+            AtMostOnce = "at-most-once", "No input arrives more often than it was sent.";
+            DeliveryChecked = "delivery-checked", "A delivery has input, and if it has output, some of that matches the input.";
+            Expect = "expect", "A run of `serve` shows everything that its scenario requires.";
+            FilteredOut = "filtered-out", "The output has no record that the filter excludes.";
+            LastValue = "last-value", "The output ends with the last input of each key, and has nothing of a deleted key.";
+            OrderPerKey = "order-per-key", "The records of one key first arrive in order, and in one partition.";
+            Program = "program", "The command succeeds in time, and the apps start and do not keep failing.";
+            SilentLoss = "silent-loss", "A command that succeeds has printed an error if it has given up a send, or a write for a record that it has committed.";
+            Verify = "verify", "An app's verifier accepts the result.";
+        }
     }
 }
 
 impl Property {
+    /// The properties of the cluster and its workloads. Only these may be named in `[expect]`.
+    pub const OF_CLUSTER: &[Property] = Property::ALL.split_at(Property::FIRST_OF_PROGRAM).0;
+    /// The properties of a user's program.
+    pub const OF_PROGRAM: &[Property] = Property::ALL.split_at(Property::FIRST_OF_PROGRAM).1;
+    const FIRST_OF_PROGRAM: usize = Property::AtLeastOnce as usize;
+
     /// The property of that name. Jepsen's `g1a` is [`Property::AbortedRead`].
     pub fn from_name(name: &str) -> Option<Property> {
         if name.eq_ignore_ascii_case("g1a") {
             return Some(Property::AbortedRead);
         }
         Property::ALL.iter().copied().find(|property| property.name() == name)
-    }
-
-    /// Another name for [`Property::from_name`].
-    pub fn new(name: &str) -> Option<Property> {
-        Property::from_name(name)
-    }
-
-    /// Another name for [`Property::about`].
-    pub const fn sentence(self) -> &'static str {
-        self.about()
-    }
-
-    /// The property itself, for programs that know this type as `PropertyName`.
-    pub fn property(self) -> Property {
-        self
-    }
-
-    /// Another name for [`Property::name`].
-    pub fn as_str(self) -> &'static str {
-        self.name()
     }
 
     /// Whether every run checks it, even if the scenario's `never` does not name it. Without that key, a scenario names
@@ -200,7 +200,7 @@ impl Property {
             Property::RetryDelayed,
         ];
         match self.kind() {
-            PropertyKind::Invariant | PropertyKind::Liveness => true,
+            PropertyKind::Invariant | PropertyKind::Liveness | PropertyKind::Program => true,
             PropertyKind::Service | PropertyKind::Validation => always.contains(&self),
         }
     }
@@ -226,5 +226,11 @@ mod tests {
         }
         assert_eq!(Property::from_name("G1a"), Some(Property::AbortedRead));
         assert_eq!(Property::from_name("lost-writes"), None);
+    }
+
+    #[test]
+    fn the_lists_divide_properties_by_kind() {
+        assert!(Property::OF_CLUSTER.iter().all(|one| !one.is_of_program() && one.enabled_by().is_none()));
+        assert!(Property::OF_PROGRAM.iter().all(|one| one.is_of_program() && one.enabled_by().is_some()));
     }
 }

@@ -109,6 +109,17 @@ impl Property {
             P::TransactionIsolation => return (O::RecordPolled, Some(O::TransactionWritten)),
             P::TransactionMarkers => O::TransactionCompleted,
             P::TransactionalOffsets => return (O::CommitFetched, Some(O::TransactionalOffset)),
+            // The checks of a program count their own cases, which are its input records.
+            P::AtLeastOnce
+            | P::AtMostOnce
+            | P::DeliveryChecked
+            | P::Expect
+            | P::FilteredOut
+            | P::LastValue
+            | P::OrderPerKey
+            | P::Program
+            | P::SilentLoss
+            | P::Verify => O::RecordSent,
         };
         (subject, None)
     }

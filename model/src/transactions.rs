@@ -429,12 +429,8 @@ impl Transactions {
         })
     }
 
-    /// A transaction that is open in one of these partitions though its coordinator has none, if there is one.
-    pub fn hanging(&self, among: impl Fn(TopicIdPartition) -> bool, names: &Names) -> Option<String> {
-        self.first_hanging(Time(0), |id, _| among(id), names).map(|violation| violation.detail)
-    }
-
-    /// The same as a violation. `counts` gets the partition and the transactional id of each hanging transaction.
+    /// The first transaction that is open though its coordinator has none.
+    /// `counts` gets the partition and the transactional id of each hanging transaction.
     pub fn first_hanging(
         &self,
         at: Time,

@@ -71,6 +71,7 @@ crate::named! {
         TwoPollers = "two-pollers", "the poller of an outbox takes no lease, so another one sends the same messages";
         UpdateBeforeSend = "update-before-send", "the poller of an outbox marks messages as sent before it sends them";
         VotePersistence = "vote-persistence", "a vote is sent before it is on disk";
+        StaleEligibleLeader = "stale-eligible-leader", "replicas stay eligible to lead when a lower min.insync.replicas lets the ISR commit without them";
     }
 }
 
@@ -80,20 +81,22 @@ impl Bug {
         Bug::ALL.iter().copied().find(|bug| bug.id().eq_ignore_ascii_case(id))
     }
 
+    /// Whether only the model checker plants it. Scenarios and hunts refuse such a bug.
+    pub const fn is_checker_only(self) -> bool {
+        matches!(self, Bug::StaleEligibleLeader)
+    }
+
+    /// The bugs that scenarios and hunts can plant.
+    pub fn of_scenarios() -> impl Iterator<Item = Bug> {
+        Bug::ALL.iter().copied().filter(|bug| !bug.is_checker_only())
+    }
+
     const fn bit(self) -> u64 {
         1 << self as u8
     }
 }
 
-crate::named! {
-    /// A bug that only the model checker plants. Released programs match [`Bug`] exhaustively, so that list cannot grow.
-    #[non_exhaustive]
-    pub enum CheckerBug
-    /// The id on the command line.
-    by id {
-        StaleEligibleLeader = "stale-eligible-leader", "replicas stay eligible to lead when a lower min.insync.replicas lets the ISR commit without them";
-    }
-}
+const _: () = assert!(Bug::ALL.len() <= u64::BITS as usize, "`Bugs` needs a bit for each bug");
 
 /// The bugs planted in one broker, and the guards that are switched off. They are part of its configuration, so that two
 /// runs in one process do not share them.
@@ -101,26 +104,15 @@ crate::named! {
 pub struct Bugs {
     planted: u64,
     off: u64,
-    of_checker: u8,
 }
 
 impl Bugs {
     /// No bug: the correct broker.
-    pub const NONE: Bugs = Bugs { planted: 0, off: 0, of_checker: 0 };
+    pub const NONE: Bugs = Bugs { planted: 0, off: 0 };
 
     /// These bugs and one more.
     pub const fn with(self, bug: Bug) -> Bugs {
         Bugs { planted: self.planted | bug.bit(), ..self }
-    }
-
-    /// These bugs and one of the model checker's.
-    pub const fn with_checker_bug(self, bug: CheckerBug) -> Bugs {
-        Bugs { of_checker: self.of_checker | 1 << bug as u8, ..self }
-    }
-
-    /// Whether `bug` is planted. Always false without the feature `planted-bugs`.
-    pub const fn has_checker_bug(self, bug: CheckerBug) -> bool {
-        cfg!(feature = "planted-bugs") && self.of_checker & 1 << bug as u8 != 0
     }
 
     /// These bugs, and one guard less.

@@ -31,6 +31,7 @@ impl BrokerConfig {
         self.give(FLUSH_INDEXES, "true");
     }
 
+    /// Whether [`BrokerConfig::flush_indexes`] has been called.
     #[doc(hidden)]
     pub fn flushes_indexes(&self) -> bool {
         self.given(FLUSH_INDEXES).is_some()

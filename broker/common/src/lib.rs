@@ -40,7 +40,7 @@ pub mod syncs;
 mod ticket;
 pub mod timers;
 
-pub use bugs::{Bug, Bugs, CheckerBug};
+pub use bugs::{Bug, Bugs};
 pub use config::{
     BrokerConfig, CleanerDefaults, CleanupPolicy, ConsumerGroupDefaults, FlushPolicy, GroupDefaults, LogDefaults,
     MigrationPolicy, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,

@@ -102,16 +102,6 @@ impl ObsKind {
         obs.kind()
     }
 
-    /// Another name for [`ObsKind::from_name`].
-    pub fn new(name: &str) -> Option<ObsKind> {
-        ObsKind::from_name(name)
-    }
-
-    /// Another name for [`ObsKind::name`].
-    pub fn as_str(self) -> &'static str {
-        self.name()
-    }
-
     /// The kind with this name.
     pub fn from_name(name: &str) -> Option<ObsKind> {
         ObsKind::ALL.iter().copied().find(|kind| kind.name() == name)

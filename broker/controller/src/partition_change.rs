@@ -90,13 +90,13 @@ impl<'a, A: Fn(i32) -> bool> PartitionChange<'a, A> {
     }
 
     /// Sets the target recovery state.
-    pub fn target_recovery(mut self, state: LeaderRecoveryState) -> Self {
+    pub(crate) fn target_recovery(mut self, state: LeaderRecoveryState) -> Self {
         self.target_recovery = state;
         self
     }
 
     /// Removes a replica that may have lost acknowledged records from ISR and ELR (KIP-966).
-    pub fn unclean_shutdown(mut self, replica: i32) -> Self {
+    pub(crate) fn unclean_shutdown(mut self, replica: i32) -> Self {
         self.target_isr.retain(|id| *id != replica);
         self.unclean_shutdown = Some(replica);
         self

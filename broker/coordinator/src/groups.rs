@@ -101,7 +101,7 @@ impl Tenant for Groups {
     type Alarm = Alarm;
     type Then = Then;
     type Reply = Reply;
-    type Desk = GroupsShared;
+    type Shared = GroupsShared;
 
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const TIMERS: Timers =

@@ -38,13 +38,11 @@ mod tenant;
 mod transaction_requests;
 mod transactions;
 
-/// The released name of [`GroupsShared`].
-pub use groups::GroupsShared as Desk;
 pub use groups::{Coordinator, GroupsShared};
 pub use markers::Leader;
 pub use partition::partition_of;
 pub use requests::refused;
 pub use runtime::Runtime;
-pub use tenant::{At, Batch, Shared, Steps, Tenant, Timers};
+pub use tenant::{At, Batch, Steps, Tenant, Timers};
 pub use transactions::TransactionCoordinator;
 pub use tribunal_groups::Timing;

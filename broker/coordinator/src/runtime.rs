@@ -10,7 +10,7 @@ use tribunal_replica::{Notices, Replicas};
 use crate::alarms::Alarms;
 use crate::partition_of;
 use crate::shard::{Parked, Phase, Shard};
-use crate::tenant::{Shared, Steps, Tenant};
+use crate::tenant::{Steps, Tenant};
 
 /// The number of bytes of a log that are read in one step.
 const LOAD_BYTES: usize = 1 << 20;
@@ -23,7 +23,7 @@ const READ_AGAIN: Span = Span::from_secs(1);
 pub struct Runtime<T: Tenant> {
     pub(crate) shards: SortedMap<i32, Shard<T>>,
     alarms: Alarms<T>,
-    pub(crate) shared: Shared<T>,
+    pub(crate) shared: T::Shared,
     expires: bool,
 }
 

@@ -28,8 +28,8 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     type Then: Clone + Debug + PartialEq + Eq + Hash;
     /// The type of an answer, or of a part of one.
     type Reply;
-    /// The state that the shards of one broker share. An associated type can have no alias, so it keeps its released name.
-    type Desk: Clone + Debug + Default + PartialEq + Eq + Hash;
+    /// The state that the shards of one broker share.
+    type Shared: Clone + Debug + Default + PartialEq + Eq + Hash;
 
     /// The name of the internal topic.
     const TOPIC: &'static str;
@@ -57,18 +57,18 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     fn unloaded_obs(id: TopicIdPartition, epoch: i32) -> Option<Obs>;
 
     /// Ends the replay of the log.
-    fn loaded<D: Disk, F: Fx>(&mut self, at: At, shared: &mut Shared<Self>, io: &Io<'_, D, F>) -> Steps<Self>;
+    fn loaded<D: Disk, F: Fx>(&mut self, at: At, shared: &mut Self::Shared, io: &Io<'_, D, F>) -> Steps<Self>;
     /// Handles an alarm. `replicas` knows the cluster's topics.
     fn on_alarm<D: Disk, F: Fx>(
         &mut self,
         alarm: &Self::Alarm,
         at: At,
-        shared: &mut Shared<Self>,
+        shared: &mut Self::Shared,
         replicas: &Replicas,
         io: &Io<'_, D, F>,
     ) -> Steps<Self>;
     /// Searches for expired entries.
-    fn expire<D: Disk, F: Fx>(&mut self, at: At, shared: &mut Shared<Self>, io: &Io<'_, D, F>) -> Steps<Self>;
+    fn expire<D: Disk, F: Fx>(&mut self, at: At, shared: &mut Self::Shared, io: &Io<'_, D, F>) -> Steps<Self>;
     /// Handles the deletion of topics, which are given by name and id.
     fn topics_deleted<D: Disk, F: Fx>(&mut self, _topics: &[(Str, Uuid)], _io: &Io<'_, D, F>) -> Steps<Self> {
         Steps::default()
@@ -82,7 +82,7 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
         &mut self,
         then: Self::Then,
         at: At,
-        shared: &mut Shared<Self>,
+        shared: &mut Self::Shared,
         io: &Io<'_, D, F>,
     ) -> Steps<Self>;
     /// Handles the failure to append the records of a write, with the log's error.
@@ -91,16 +91,16 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
         then: Self::Then,
         error: ErrorCode,
         at: At,
-        shared: &mut Shared<Self>,
+        shared: &mut Self::Shared,
         io: &Io<'_, D, F>,
     ) -> Steps<Self>;
     /// The answer to a request that has waited too long, if there is one.
     fn too_late(then: &mut Self::Then, error: ErrorCode) -> Option<(Ticket, Self::Reply)>;
     /// Ends the state, because the broker no longer leads the partition. `error` is the answer to waiting requests.
-    fn unload(&mut self, error: ErrorCode, at: At, shared: &mut Shared<Self>) -> Steps<Self>;
+    fn unload(&mut self, error: ErrorCode, at: At, shared: &mut Self::Shared) -> Steps<Self>;
     /// Answers a request, or collects a part of its answer.
     fn deliver<D: Disk, F: Fx>(
-        shared: &mut Shared<Self>,
+        shared: &mut Self::Shared,
         ticket: Ticket,
         reply: Self::Reply,
         replicas: &Replicas,
@@ -139,6 +139,3 @@ impl<T: Tenant> Default for Steps<T> {
         Steps { observed: Vec::new(), alarms: Vec::new(), replies: Vec::new(), writes: Vec::new() }
     }
 }
-
-/// The state that the shards of a tenant share in one broker.
-pub type Shared<T> = <T as Tenant>::Desk;

@@ -59,7 +59,7 @@ impl Tenant for Transactions {
     type Alarm = Alarm;
     type Then = Then;
     type Reply = Reply;
-    type Desk = TransactionsShared;
+    type Shared = TransactionsShared;
 
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
     const TIMERS: Timers =

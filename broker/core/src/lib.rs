@@ -43,8 +43,6 @@ pub use broker::{Broker, BrokerInput};
 pub use forward::{offsets_topic, transactions_topic};
 pub use publish::{Unpublished, observation_of, observe_change, set_strays_aside};
 pub use transactions::TransactionParts;
-/// The released name of [`TransactionParts`].
-pub use transactions::TransactionParts as Desk;
 pub use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Obs, TruncationMode};
 pub use tribunal_controller::MetadataImage;
 /// The partition of `__consumer_offsets` that a group belongs to.

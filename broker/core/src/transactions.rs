@@ -44,7 +44,7 @@ impl Parts {
 }
 
 impl Verifying for Parts {
-    fn desk(&mut self) -> TransactionParts<'_> {
+    fn transaction_parts(&mut self) -> TransactionParts<'_> {
         TransactionParts {
             image: &self.image,
             replicas: &mut self.replicas,

@@ -147,13 +147,8 @@ fn may_pass(error: ErrorCode) -> bool {
 /// A composition of parts that has transactions confirmed before it appends to them: a broker, or the replicas of the model
 /// checker.
 pub trait Verifying: Member {
-    /// The released name of [`Verifying::transaction_parts`], and the one to implement.
-    fn desk(&mut self) -> TransactionParts<'_>;
-
     /// The parts that take part in transactions.
-    fn transaction_parts(&mut self) -> TransactionParts<'_> {
-        self.desk()
-    }
+    fn transaction_parts(&mut self) -> TransactionParts<'_>;
 
     /// Serves a Produce that names a transactional id.
     fn produce_in_transaction<D: Disk, F: Fx>(

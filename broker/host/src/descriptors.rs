@@ -114,12 +114,6 @@ impl Drop for Descriptors {
 }
 
 impl Handle {
-    /// A file that belongs to no disk. It has no name to be opened by, so it keeps its descriptor.
-    pub(crate) fn unnamed(file: Arc<File>) -> Handle {
-        let entries = vec![Entry { file: Some(file), ..Entry::default() }];
-        Handle { table: Arc::new(Mutex::new(Table { entries, ..Table::default() })), id: 0 }
-    }
-
     /// The file, for one operation. The error is `NotFound` only if the owner of the disk has removed it.
     pub(crate) fn file(&self) -> io::Result<Arc<File>> {
         lock(&self.table).file(self.id)

@@ -218,7 +218,7 @@ impl Host {
 
     /// Waits on the thread that syncs, after a sync that took `took`: for as long as a slow disk would need in addition,
     /// and while the disk is stalled.
-    pub fn after_sync(&self, took: Duration) {
+    pub(crate) fn after_sync(&self, took: Duration) {
         if !self.is_faulty() {
             return;
         }

@@ -17,7 +17,6 @@
 compile_error!("Tribunal needs Linux or macOS. On Windows, build and run it in WSL 2.");
 
 mod client;
-mod compat;
 mod descriptors;
 mod disk;
 mod file_limit;
@@ -26,7 +25,6 @@ mod sync;
 mod timers;
 
 pub use client::{ClientHost, Versions, wall_clock};
-pub use compat::Job;
 pub use disk::Files;
 pub use file_limit::{raise_file_limit, restore_file_limit, with_advice};
 pub use host::{DiskOperation, Host, lock};

@@ -180,7 +180,7 @@ impl Listener {
     }
 
     /// Whether records of a partition are not dealt with yet.
-    pub fn has_records_of(&self, partition: &TopicPartition) -> bool {
+    pub(crate) fn has_records_of(&self, partition: &TopicPartition) -> bool {
         self.lanes.get(partition).is_some_and(|lane| !lane.records.is_empty())
     }
 

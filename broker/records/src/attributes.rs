@@ -102,12 +102,12 @@ impl Attributes {
     }
 
     /// These attributes, control or not.
-    pub const fn with_control(self, on: bool) -> Attributes {
+    pub(crate) const fn with_control(self, on: bool) -> Attributes {
         self.with(Attributes::CONTROL, on)
     }
 
     /// These attributes, with a delete horizon or not.
-    pub const fn with_delete_horizon(self, on: bool) -> Attributes {
+    pub(crate) const fn with_delete_horizon(self, on: bool) -> Attributes {
         self.with(Attributes::DELETE_HORIZON, on)
     }
 

@@ -383,7 +383,7 @@ impl State {
     }
 
     /// The versions with this id.
-    pub fn versions_of_id(&self, context: &str, id: i32) -> impl Iterator<Item = &Arc<Entry>> {
+    pub(crate) fn versions_of_id(&self, context: &str, id: i32) -> impl Iterator<Item = &Arc<Entry>> {
         let versions = self.ids.get(context).into_iter().flat_map(move |ids| ids.uses(id));
         versions.filter_map(|(subject, version)| self.entry(subject, version))
     }
@@ -399,7 +399,7 @@ impl State {
     }
 
     /// The versions that refer to this one.
-    pub fn referrers(&self, subject: &str, version: i32, which: Which) -> impl Iterator<Item = &Arc<Entry>> {
+    pub(crate) fn referrers(&self, subject: &str, version: i32, which: Which) -> impl Iterator<Item = &Arc<Entry>> {
         let referrers = self.referrers.get(&(subject.to_owned(), version)).into_iter().flatten();
         referrers
             .filter_map(|(subject, version)| self.entry(subject, *version))
@@ -417,7 +417,7 @@ impl State {
     }
 
     /// The settings that apply to a subject: its own, those of its context, the global ones.
-    pub fn config_for(&self, subject: Option<&str>) -> ConfigValue {
+    pub(crate) fn config_for(&self, subject: Option<&str>) -> ConfigValue {
         let alias = self.config(subject).and_then(|own| own.alias.clone());
         let mut merged = ConfigValue { alias, ..ConfigValue::default() };
         for scope in scopes(subject) {
@@ -436,7 +436,7 @@ impl State {
     }
 
     /// The mode that applies to a subject.
-    pub fn mode_for(&self, subject: Option<&str>) -> Mode {
+    pub(crate) fn mode_for(&self, subject: Option<&str>) -> Mode {
         scopes(subject).into_iter().find_map(|scope| self.modes.get(&scope).copied()).unwrap_or_default()
     }
 }

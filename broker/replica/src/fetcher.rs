@@ -333,7 +333,7 @@ impl Replicas {
     }
 
     /// Handles a failed call to a leader.
-    pub fn on_fetch_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_fetch_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         erase!(io);
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.fetching = None;

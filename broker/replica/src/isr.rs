@@ -203,7 +203,7 @@ impl Replicas {
     }
 
     /// Handles a failed call. The change may have been made, so the proposal stays pending and is sent again.
-    pub fn on_alter_partition_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_alter_partition_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         erase!(io);
         if let Some((_, sent)) = self.alter.sent.take() {
             self.alter_retry(sent, io);

@@ -80,7 +80,7 @@ impl Progress {
     }
 
     /// Whether the follower is behind and has been so for `replica.lag.time.max`.
-    pub fn is_out_of_sync(&self, leader_end: i64) -> bool {
+    pub(crate) fn is_out_of_sync(&self, leader_end: i64) -> bool {
         self.end != leader_end && self.ticks >= OUT_OF_SYNC_TICKS
     }
 }

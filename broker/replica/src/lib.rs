@@ -14,7 +14,7 @@
 //! | the high watermark, and the replicas in sync | `leader.rs`, `isr.rs` |
 //! | a follower's fetches and truncations | `fetcher.rs`, `follower.rs`, `lookup.rs` |
 //! | creating, leading, following and deleting partitions | `metadata.rs` |
-//! | a coordinator's access to its partition | `internal.rs` |
+//! | a coordinator's access to its partition | `coordinator_log.rs` |
 //! | DeleteRecords, and the condition for its answer | `deletion.rs` |
 //! | parked requests, as checks see them | `parked_view.rs` |
 //! | DescribeProducers | `producers.rs` |
@@ -28,6 +28,7 @@ mod admin;
 mod by_conn;
 mod checkpoints;
 mod cleaning;
+mod coordinator_log;
 mod deletion;
 mod events;
 mod expiry;
@@ -39,7 +40,6 @@ mod folders;
 mod follower;
 mod follower_sessions;
 mod guard;
-mod internal;
 mod isr;
 mod leader;
 mod log_starts;
@@ -59,8 +59,8 @@ mod sessions;
 mod validate;
 mod waiting;
 
+pub use coordinator_log::{Notices, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 pub use guard::{Beginner, Guard, Guarded};
-pub use internal::{Notices, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 pub use markers::WrittenMarker;
 pub use parked_view::{Awaited, ParkedPart};
 pub use partition::{Partition, Role, TopicSettings};

@@ -214,7 +214,7 @@ impl Replicas {
     }
 
     /// Handles a failed lookup at a leader.
-    pub fn on_lookup_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_lookup_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         erase!(io);
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.looking_up = None;

@@ -9,7 +9,7 @@ use tribunal_protocol::messages::write_txn_markers_response::{
 use tribunal_protocol::{Bytes, ErrorCode, Str};
 use tribunal_records::{Batch, BatchBuilder, BatchHeader, BatchOptions, ControlType, control_key};
 
-use crate::internal::is_internal;
+use crate::coordinator_log::is_internal;
 use crate::partition::Role;
 use crate::produce::{AppendedBatch, ParkedProduce, Reply, Wait};
 use crate::replicas::Replicas;

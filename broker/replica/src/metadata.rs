@@ -180,7 +180,7 @@ impl Replicas {
         self.partitions.push(Some(Partition {
             id,
             topic: settings.name.clone(),
-            internal: crate::internal::is_internal(&settings.name),
+            internal: crate::coordinator_log::is_internal(&settings.name),
             log,
             high_watermark,
             written_start,

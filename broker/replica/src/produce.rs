@@ -16,7 +16,7 @@ use tribunal_protocol::messages::write_txn_markers_response::WriteTxnMarkersResp
 use tribunal_protocol::{ErrorCode, ResponseBody, Str, Uuid};
 use tribunal_records::{BatchHeader, Decompression, is_transactional};
 
-use crate::internal::is_internal;
+use crate::coordinator_log::is_internal;
 use crate::merge::merge;
 use crate::partition::{Partition, Role};
 use crate::replicas::{Replicas, start_sync};

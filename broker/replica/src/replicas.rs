@@ -9,13 +9,13 @@ use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::by_conn::ByConn;
 use crate::checkpoints::Checkpoints;
+use crate::coordinator_log::Notices;
 use crate::deletion::ParkedDeletion;
 use crate::expiry::{PRODUCER_EXPIRY, arm_retention};
 use crate::fetcher::Fetcher;
 use crate::flush::{FLUSH_SCHEDULER, arm_flush_scheduler};
 use crate::folders::Folders;
 use crate::follower_sessions::FollowerSession;
-use crate::internal::Notices;
 use crate::isr::AlterIsr;
 use crate::parked_fetch::ParkedFetch;
 use crate::partition::{Partition, Phase, Role, TopicSettings};

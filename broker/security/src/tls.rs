@@ -126,10 +126,6 @@ impl Identity {
 #[derive(Clone)]
 pub struct ClientTls(Arc<ClientConfig>);
 
-// The settings never change, and rustls keeps its session cache behind a mutex. Released types that hold them are unwind safe.
-impl std::panic::UnwindSafe for ClientTls {}
-impl std::panic::RefUnwindSafe for ClientTls {}
-
 impl ClientTls {
     /// Trusts the system's CAs and those in the PEM file `ca`. `identity` is for mutual TLS.
     ///

@@ -49,6 +49,10 @@ pub struct ClusterConfig {
     pub give_memory_back: fn(),
     /// The number of brokers that vote in the controller quorum, those with the smallest ids. `None` for all.
     pub controllers: Option<usize>,
+    /// The number of nodes that are controllers and no brokers, those with the largest ids.
+    pub dedicated_controllers: usize,
+    /// TLS and SASL. With either, [`crate::admin`] reaches the cluster after `security.connector().install()`.
+    pub security: Acceptor,
     /// Whether brokers may stop and start again while the others run. Their ports are kept for them.
     pub restarts: bool,
     /// Where the brokers report what happens. `None` costs nothing.
@@ -108,6 +112,8 @@ impl ClusterConfig {
             max_idle: Duration::from_secs(600),
             give_memory_back: || (),
             controllers: None,
+            dedicated_controllers: 0,
+            security: Acceptor::default(),
             restarts: false,
             witness: None,
             recording: None,
@@ -128,21 +134,6 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the brokers. They serve after [`Cluster::ready`].
     pub fn start(config: ClusterConfig) -> Result<Cluster, StartError> {
-        Cluster::start_secured(config, &Acceptor::default())
-    }
-
-    /// Like [`Cluster::start`], with TLS or SASL. [`crate::admin`] reaches it after `security.connector().install()`.
-    pub fn start_secured(config: ClusterConfig, security: &Acceptor) -> Result<Cluster, StartError> {
-        Cluster::start_with_controllers(config, security, 0)
-    }
-
-    /// The same, where the `dedicated` nodes with the largest ids are controllers and no brokers.
-    #[doc(hidden)]
-    pub fn start_with_controllers(
-        config: ClusterConfig,
-        security: &Acceptor,
-        dedicated: usize,
-    ) -> Result<Cluster, StartError> {
         let mut cluster_id = config.cluster_id.clone();
         let fresh = Str::from(random_uuid().to_string());
         let mut listeners = Vec::new();
@@ -158,7 +149,7 @@ impl Cluster {
             addresses.insert(member.id, listener.local_addr().map_err(StartError::System)?.to_string());
         }
         let ids = Vec::from_iter(addresses.keys().copied());
-        let (brokers, dedicated) = ids.split_at(ids.len().saturating_sub(dedicated));
+        let (brokers, dedicated) = ids.split_at(ids.len().saturating_sub(config.dedicated_controllers));
         let voters =
             Vec::from_iter(brokers.iter().take(config.controllers.unwrap_or(usize::MAX)).chain(dedicated).copied());
         let with_data = members_with_data(&config, voters.len())?;
@@ -216,7 +207,7 @@ impl Cluster {
                     idle: config.max_idle,
                     unstable: config.settings.unstable_versions,
                 },
-                security: security.clone(),
+                security: config.security.clone(),
                 give_memory_back: config.give_memory_back,
                 host: Arc::default(),
                 recording: config.recording.clone(),

@@ -56,12 +56,12 @@ impl State {
     }
 
     /// The state with this number in a record. `None` for a number that no record has.
-    pub fn from_number(number: i8) -> Option<State> {
+    pub(crate) fn from_number(number: i8) -> Option<State> {
         State::ALL[..State::Dead as usize].iter().copied().find(|state| *state as i8 == number)
     }
 
     /// Whether Kafka permits this state after `before`.
-    pub fn may_follow(self, before: State) -> bool {
+    pub(crate) fn may_follow(self, before: State) -> bool {
         use State::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
         match self {
             Empty | State::Dead => matches!(before, Empty | CompleteCommit | CompleteAbort),

@@ -1,6 +1,5 @@
 //! Configuration files: what to check, and within which budgets.
 
-mod bugs;
 mod choices;
 pub(crate) mod cluster;
 pub(crate) mod file;
@@ -14,7 +13,7 @@ use std::ops::Range;
 
 use serde::Deserialize;
 use toml::Spanned;
-use tribunal_common::{BrokerConfig, Bug, Bugs, CheckerBug, Guard, ObsKind, timers};
+use tribunal_common::{BrokerConfig, Bug, Bugs, Guard, ObsKind, timers};
 use tribunal_contract::NodeId;
 use tribunal_model::Property;
 
@@ -22,12 +21,11 @@ use crate::judge::Truth;
 use crate::node::{Kind, Rules};
 use crate::world::{Budget, Budgets, UNLIMITED, World};
 
-pub use bugs::PlantedBug;
 pub use choices::{Clients, Machines, Replication, Syncs, Until};
 use cluster::{Cluster, Uses};
 use file::Source;
 #[doc(hidden)]
-pub use keys::{KEYS, MODE_KEYS};
+pub use keys::KEYS;
 use operations::StartStep;
 pub use operations::{Brokers, Operation};
 
@@ -70,9 +68,8 @@ pub struct CheckConfig {
     pub liveness_every: u64,
     /// Whether the configuration is too large for every run of CI.
     pub nightly: bool,
-    /// The planted bugs that scenarios can have too. [`CheckConfig::planted`] has all.
+    /// The planted bugs.
     pub bugs: Vec<Bug>,
-    checker_bugs: Vec<CheckerBug>,
     /// The guard that is switched off in every machine.
     pub without: Option<Guard>,
     /// Whether the invariants see the observations.
@@ -291,28 +288,10 @@ impl CheckConfig {
             liveness_every: file.expect.liveness_every,
             nightly: file.nightly,
             bugs: Vec::new(),
-            checker_bugs: Vec::new(),
             without: file.without.as_ref().map(guard).transpose()?,
             is_judged: true,
         };
         Ok((config, file.start.iter().map(Spanned::span).collect()))
-    }
-
-    /// The same configuration with these bugs planted too.
-    pub fn with_planted(mut self, bugs: &[PlantedBug]) -> CheckConfig {
-        for bug in bugs {
-            match *bug {
-                PlantedBug::Checker(bug) => self.checker_bugs.push(bug),
-                PlantedBug::Scenario(bug) => self.bugs.push(bug),
-            }
-        }
-        self
-    }
-
-    /// The planted bugs.
-    pub fn planted(&self) -> impl Iterator<Item = PlantedBug> {
-        let own = self.checker_bugs.iter().copied().map(PlantedBug::Checker);
-        self.bugs.iter().copied().map(PlantedBug::Scenario).chain(own)
     }
 
     /// The steps before the search.
@@ -324,17 +303,17 @@ impl CheckConfig {
     }
 
     /// Whether any bug is planted.
-    pub fn has_bugs(&self) -> bool {
-        self.planted().next().is_some()
+    pub(crate) fn has_bugs(&self) -> bool {
+        !self.bugs.is_empty()
     }
 
-    /// The same configuration with bugs planted in every machine.
+    /// Plants these bugs in every machine, in addition to those that it has.
     pub fn with_bugs(mut self, bugs: &[Bug]) -> CheckConfig {
-        self.bugs = bugs.to_vec();
+        self.bugs.extend(bugs);
         self
     }
 
-    /// The same configuration with a guard switched off in every machine.
+    /// Switches a guard off in every machine.
     pub fn without(mut self, guard: Guard) -> CheckConfig {
         self.without = Some(guard);
         self
@@ -346,7 +325,7 @@ impl CheckConfig {
     }
 
     /// The budget that timers of this class use; none if they are not limited.
-    pub fn timer_budget(&self, class: u8) -> Option<Budget> {
+    pub(crate) fn timer_budget(&self, class: u8) -> Option<Budget> {
         budget_of(class).filter(|budget| !self.free.contains(budget))
     }
 
@@ -425,7 +404,7 @@ impl CheckConfig {
 
     fn broker(&self, id: i32, voters: &[i32]) -> BrokerConfig {
         let mut cfg = BrokerConfig::new(id, voters.to_vec());
-        cfg.bugs = self.planted().fold(Bugs::NONE, |bugs, bug| bug.add_to(bugs));
+        cfg.bugs = self.bugs.iter().copied().fold(Bugs::NONE, Bugs::with);
         cfg.bugs = self.without.map_or(cfg.bugs, |guard| cfg.bugs.without(guard));
         self.cluster.apply(&mut cfg);
         if !self.clients.topics().is_empty() {

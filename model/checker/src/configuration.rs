@@ -1,9 +1,10 @@
 //! A configuration file of either kind, and its variants.
 
 use toml::{Table, Value};
+use tribunal_common::Bug;
 
 use crate::config::file::Source;
-use crate::config::{ConfigError, Machines, PlantedBug};
+use crate::config::{ConfigError, Machines};
 use crate::{CheckConfig, brokers};
 
 /// The machines of a configuration, with everything else that its file says.
@@ -56,15 +57,15 @@ impl Configuration {
         Ok(Configuration { subject, text: text.to_owned(), changes: Vec::new() })
     }
 
-    /// The same configuration with these bugs planted too.
+    /// Plants these bugs in every machine, in addition to those that it has.
     #[must_use]
-    pub fn with_planted(mut self, bugs: &[PlantedBug]) -> Configuration {
+    pub fn with_bugs(mut self, bugs: &[Bug]) -> Configuration {
         self.subject = match self.subject {
             Subject::Brokers(mut config) => {
                 config.planted.extend(bugs);
                 Subject::Brokers(config)
             }
-            Subject::Parts(config) => Subject::Parts(config.with_planted(bugs)),
+            Subject::Parts(config) => Subject::Parts(config.with_bugs(bugs)),
         };
         self
     }
@@ -110,8 +111,8 @@ impl Configuration {
     }
 
     /// The planted bugs.
-    pub fn planted(&self) -> Vec<PlantedBug> {
-        self.either(|config| config.planted.clone(), |config| config.planted().collect())
+    pub fn bugs(&self) -> &[Bug] {
+        self.either(|config| &config.planted, |config| &config.bugs)
     }
 
     /// `min.insync.replicas` of its topic.
@@ -146,6 +147,6 @@ impl Configuration {
         let comment = String::from_iter(self.promise().lines().map(|line| format!("# {line}\n")));
         let variant = Configuration::parse(&format!("{}.toml", self.name()), &format!("{comment}{file}")).ok()?;
         let changes = changes.iter().map(|(key, value)| format!("{key} = {value}")).collect();
-        Some(Configuration { changes, ..variant.with_planted(&self.planted()) })
+        Some(Configuration { changes, ..variant.with_bugs(self.bugs()) })
     }
 }

@@ -42,13 +42,13 @@ pub struct CheckedDisk {
 
 impl CheckedDisk {
     /// The positions of the syncs that may complete next: the oldest of each file.
-    pub fn open_syncs(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn open_syncs(&self) -> impl Iterator<Item = usize> {
         let first = |at: &usize| !self.syncs[..*at].iter().any(|before| before.path == self.syncs[*at].path);
         (0..self.syncs.len()).filter(first)
     }
 
     /// The operation and the file of the sync at a position.
-    pub fn open_sync(&self, at: usize) -> Option<(SyncOp, &str)> {
+    pub(crate) fn open_sync(&self, at: usize) -> Option<(SyncOp, &str)> {
         self.syncs.get(at).map(|sync| (sync.op, &*sync.path))
     }
 
@@ -67,7 +67,7 @@ impl CheckedDisk {
     }
 
     /// The next completion that needs no action.
-    pub fn take_done(&mut self) -> Option<(SyncOp, Result<(), DiskError>)> {
+    pub(crate) fn take_done(&mut self) -> Option<(SyncOp, Result<(), DiskError>)> {
         if self.done.is_empty() { None } else { Some(self.done.remove(0)) }
     }
 
@@ -92,11 +92,6 @@ impl CheckedDisk {
             file.data.truncate(file.synced);
             file.forgotten = None;
         }
-    }
-
-    /// Whether a power loss now would lose anything.
-    pub fn has_unsynced(&self) -> bool {
-        self.files.values().any(|file| file.synced < file.data.len())
     }
 
     /// A log segment in this folder that a power loss now would shorten.

@@ -17,7 +17,7 @@
 //! | configurations, and their variants | `config.rs`, `configuration.rs`, `config/cluster.rs` |
 //! | whole brokers, with larger steps | `brokers/mod.rs` |
 //! | the wrong beliefs in a counterexample | `beliefs.rs` |
-//! | operations in a fixed order | `config/operations.rs`, `world/operations.rs`, `compat.rs` |
+//! | operations in a fixed order | `config/operations.rs`, `world/operations.rs` |
 //! | searches and their results | `search.rs`, `estimate.rs`, `explore.rs` |
 //! | the fewest faults that harm a user's topic | `tolerance/mod.rs` |
 //! | counterexamples as steps for another world | `script.rs` |
@@ -26,7 +26,6 @@ mod beliefs;
 #[doc(hidden)]
 pub mod brokers;
 pub mod cluster;
-mod compat;
 pub mod config;
 #[doc(hidden)]
 pub mod configuration;
@@ -47,7 +46,7 @@ pub mod search;
 pub mod tolerance;
 pub mod world;
 
-pub use config::{CheckConfig, ConfigError, PlantedBug, SHIPPED, shipped};
+pub use config::{CheckConfig, ConfigError, SHIPPED, shipped};
 pub use estimate::Estimate;
 pub use explore::explore;
 pub use judge::Truth;

@@ -77,6 +77,13 @@ pub enum Step {
         /// The broker.
         node: u32,
     },
+    /// An administrator's request arrives.
+    Operation {
+        /// The node that receives it.
+        node: u32,
+        /// What it asks for.
+        operation: Operation,
+    },
     /// A host loses power.
     PowerLoss {
         /// The node.
@@ -130,7 +137,7 @@ pub enum Step {
         /// The path of the file.
         path: String,
     },
-    /// A timer fires, or the administrator's request arrives that [`Operation::of_timer`] gives.
+    /// A timer fires.
     Timer {
         /// The node.
         node: u32,
@@ -157,6 +164,7 @@ impl core::fmt::Display for Step {
             Step::Heal { a, b } => Action::Heal(NodeId(a), NodeId(b)),
             Step::Heartbeat { node } => Action::Heartbeat(NodeId(node)),
             Step::Metadata { node } => Action::Metadata(NodeId(node)),
+            Step::Operation { operation, .. } => Action::Operation(operation),
             Step::PowerLoss { node } => Action::PowerLoss(NodeId(node)),
             Step::Produce { node, .. } => Action::Produce(NodeId(node)),
             Step::Request { from, to, lane, .. } => Action::Deliver(conn(from, to, lane), true, 0),
@@ -254,8 +262,8 @@ fn step(state: &State, ages: &Ages, action: Action) -> Step {
         Action::Heal(a, b) => Step::Heal { a: a.0, b: b.0 },
         Action::Heartbeat(node) => Step::Heartbeat { node: node.0 },
         Action::Metadata(node) => Step::Metadata { node: node.0 },
-        Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(id) => {
-            let request_to = |node| Step::Timer { node, class: id.class, index: id.index };
+        Action::Operation(operation) => {
+            let request_to = |node| Step::Operation { node, operation };
             // Its node follows those of the brokers.
             let controller = state.feeds.len() as u32;
             match operation {
@@ -263,7 +271,10 @@ fn step(state: &State, ages: &Ages, action: Action) -> Step {
                 Operation::Fence(id) => Step::Timer { node: controller, class: timers::SESSION, index: id.into() },
                 Operation::Produce(id) => Step::Produce { node: id.into(), record: state.ordered_record() },
                 Operation::Unfence(id) => Step::Heartbeat { node: id.into() },
-                _ => request_to(controller),
+                Operation::CancelReassignment
+                | Operation::ElectPreferred
+                | Operation::MinInsync(_)
+                | Operation::Reassign(_) => request_to(controller),
             }
         }
         Action::PowerLoss(node) => Step::PowerLoss { node: node.0 },

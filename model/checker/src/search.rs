@@ -148,23 +148,23 @@ impl Model for Checked {
 }
 
 fn holds<const P: usize>(checked: &Checked, state: &State) -> bool {
-    let broken = match Property::ALL[P] {
+    let broken = match Property::OF_CLUSTER[P] {
         Property::NoProgress => checked.world.stuck(state),
         _ => state.violation.clone(),
     };
-    broken.is_none_or(|violation| violation.property != Property::ALL[P])
+    broken.is_none_or(|violation| violation.property != Property::OF_CLUSTER[P])
 }
 
 macro_rules! claims {
     ($($n:literal)*) => {
         /// Every property that can break in a checked world, as a stateright property of the same name.
         fn claims() -> Vec<Claim<Checked>> {
-            const { assert!(Property::ALL.len() <= [$($n),*].len(), "a property is not claimed") };
+            const { assert!(Property::OF_CLUSTER.len() <= [$($n),*].len(), "a property is not claimed") };
             let mut claims = Vec::new();
-            $(if $n < Property::ALL.len() {
-                let property = Property::ALL[$n];
+            $(if $n < Property::OF_CLUSTER.len() {
+                let property = Property::OF_CLUSTER[$n];
                 claims.push(Claim::always(property.name(), {
-                    const N: usize = if $n < Property::ALL.len() { $n } else { 0 };
+                    const N: usize = if $n < Property::OF_CLUSTER.len() { $n } else { 0 };
                     holds::<N>
                 }));
             })*
@@ -194,7 +194,7 @@ impl World {
         Found { estimate, ..found }
     }
 
-    /// The same without the estimate, which takes seconds.
+    /// Searches the states, but does not estimate how many are left, which takes seconds.
     #[doc(hidden)]
     pub fn search_without_estimate(self: &Arc<World>, search: Search) -> Found {
         self.search_and_sample(search).0

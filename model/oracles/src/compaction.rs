@@ -154,7 +154,7 @@ fn compare(
                 (None, Some(new)) => {
                     let closed = before.rolls.iter().find(|(end, _)| end > offset).map_or(i64::MAX, |(_, at)| *at);
                     let least = record.timestamp.min(before.now_ms).min(closed).saturating_add(retention_ms)
-                        - view.skew.unwrap_or_default().as_millis() as i64;
+                        - view.skew.as_millis() as i64;
                     new >= least || view.excuses_age(Property::CompactionSpec, least.saturating_sub(new))
                 }
                 _ => true,

@@ -186,8 +186,7 @@ impl Producers {
 
     /// The milliseconds for which no leader may forget a producer yet.
     fn expires_in(&self, view: &View<'_>, producer: i64) -> Option<i64> {
-        let age =
-            view.now_ms.saturating_sub(*self.oldest.get(&producer)?).saturating_add(view.skew?.as_millis() as i64);
+        let age = view.now_ms.saturating_sub(*self.oldest.get(&producer)?).saturating_add(view.skew.as_millis() as i64);
         Some((view.broker.config().producer_id_expiration.as_millis() as i64).saturating_sub(age))
     }
 

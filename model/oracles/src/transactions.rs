@@ -177,7 +177,7 @@ fn change<'e>(
 ) -> Finding {
     let (old, is_idle) = (&before.entry, |entry: &Entry| matches!(entry.state, Empty | CompleteCommit | CompleteAbort));
     let is_older = |since: i64, millis: i64| {
-        let early_by = millis - (view.now_ms + view.skew.unwrap_or_default().as_millis() as i64 + 1 - since);
+        let early_by = millis - (view.now_ms + view.skew.as_millis() as i64 + 1 - since);
         early_by <= 0 || view.excuses_age(Property::TransactionSpec, early_by)
     };
     let Some(Transaction { entry: new, pending, .. }) = after else {
@@ -284,8 +284,7 @@ impl Transactions {
         let partitions = view.broker.transaction_coordinator().into_iter().flat_map(|runtime| runtime.partitions());
         for (log, epoch, _) in partitions.filter(|(log, _, is_settled)| *is_settled && view.is_writable(*log)) {
             for (id, Known { state, changed, opened }) in self.0.get(&(log.partition, epoch)).into_iter().flatten() {
-                let (retry, skew) =
-                    (cfg.abort_interval.as_millis() as i64, view.skew.unwrap_or_default().as_millis() as i64);
+                let (retry, skew) = (cfg.abort_interval.as_millis() as i64, view.skew.as_millis() as i64);
                 let is_overdue = |view: &View<'_>, calm| match state.entry.state {
                     _ if !state.unmarked.is_empty() => false,
                     _ if state.pending.is_some() => view.is_overdue(calm, *changed, retry),

@@ -29,8 +29,8 @@ pub struct View<'a> {
     pub files: Files<'a>,
     /// Whether a fault has damaged that disk or made it fail.
     pub is_harmed: bool,
-    /// How far the clocks of the run may differ; none if that is not known, so that no time is checked.
-    pub skew: Option<Span>,
+    /// How far the clocks of the run may differ.
+    pub skew: Span,
     /// The logs and roles of all brokers.
     pub truth: &'a Truth,
 }
@@ -87,22 +87,20 @@ impl<'a> View<'a> {
         (self.files)(self.replica(id).filter(|_| !self.is_harmed)?.log.dir(), suffix, MAX_READ)
     }
 
-    /// Whether a fault of the broker's disk excuses an anomaly. A released caller notes no events in the truth.
+    /// Whether a fault of the broker's disk excuses an anomaly.
     pub(crate) fn excuses_disk(&self, property: Property) -> bool {
-        self.truth.excuses(property, Case::Disk(self.node)) || self.is_harmed
+        self.truth.excuses(property, Case::Disk(self.node))
     }
 
     /// Whether a moved clock excuses that a timer of so many milliseconds, which was set at `since`, has fired already.
     pub(crate) fn excuses_timer(&self, property: Property, since: Time, millis: i32) -> bool {
         let early_by = span(i64::from(millis) - 1) - self.at.since(since);
         self.truth.excuses_during(property, Case::TimerError(self.node, early_by), since..=self.at)
-            || self.skew.is_none()
     }
 
     /// Whether the brokers' clocks have moved enough to excuse an age that is wrong by so many milliseconds.
     pub(crate) fn excuses_age(&self, property: Property, millis: i64) -> bool {
         self.truth.excuses_during(property, Case::AgeError(None, span(millis)), self.at..=self.at)
-            || self.skew.is_none()
     }
 
     /// Whether they excuse something overdue. `is_overdue` gets this view and `calm`, both set back by as much as clocks have moved.
@@ -115,7 +113,7 @@ impl<'a> View<'a> {
         let error = self.truth.age_error(None, self.at);
         let millis = error.as_millis() as i64;
         let earlier = View { at: Time(self.at.0.saturating_sub(error.0)), now_ms: self.now_ms - millis, ..*self };
-        !is_overdue(&earlier, calm - error) && self.excuses_age(property, millis) || self.skew.is_none()
+        !is_overdue(&earlier, calm - error) && self.excuses_age(property, millis)
     }
 
     /// Whether a timer of so many milliseconds that was set at `since` may have fired.
@@ -145,7 +143,7 @@ pub(crate) fn with_view(test: impl FnOnce(&View<'_>)) {
         broker,
         files: &|_, _, _| None,
         is_harmed: false,
-        skew: Some(Span::ZERO),
+        skew: Span::ZERO,
         truth: invariants.truth(),
     });
 }

@@ -5,7 +5,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 
 use super::{Anomaly, Compared, shown};
 use crate::ProgramCheck;
-use crate::ProgramProperty::{DeliveryChecked, LastValue};
+use crate::Property::{DeliveryChecked, LastValue};
 
 /// The records of one delivery with `last_value`, and the words for it in sentences.
 #[derive(Debug, Default)]

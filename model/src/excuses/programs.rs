@@ -12,7 +12,7 @@ use std::fmt;
 
 use tribunal_contract::SortedMap;
 
-use crate::ProgramProperty::{self, AtLeastOnce, DeliveryChecked, LastValue, OrderPerKey, Verify};
+use crate::Property::{self, AtLeastOnce, DeliveryChecked, LastValue, OrderPerKey, Verify};
 
 /// A command that ends sooner after a fault has begun has not run into a deadline of its own.
 const SHORTEST_DEADLINE: f64 = 4.5;
@@ -63,7 +63,7 @@ pub struct FailedCommand {
 #[derive(Clone, Debug, Default)]
 pub struct RefusedSend {
     /// The violated properties.
-    pub violated: Vec<ProgramProperty>,
+    pub violated: Vec<Property>,
     /// Whether a process has failed, or has exited early.
     pub has_stopped: bool,
     /// Whether the run has reached its time limit.
@@ -167,8 +167,7 @@ impl FailedCommand {
 impl RefusedSend {
     /// The reaction for which the excuse `refused-send` applies. No retry helps after a refusal, so only silence is wrong.
     pub fn excused(&self) -> Option<Reaction> {
-        let shows_gap =
-            |property: &ProgramProperty| [AtLeastOnce, DeliveryChecked, LastValue, Verify].contains(property);
+        let shows_gap = |property: &Property| [AtLeastOnce, DeliveryChecked, LastValue, Verify].contains(property);
         let is_explained = self.violated.iter().all(|property| shows_gap(property) || *property == OrderPerKey);
         // A library may also fail the records that waited behind the refused ones. The service must then report each.
         let is_too_large = self.failed.is_some_and(|failed| self.lost > failed.max(self.printed));

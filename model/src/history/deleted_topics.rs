@@ -37,7 +37,7 @@ impl History {
                 early.compacted.extend(promises.compacted.get(id).map(|lives| (topic, *lives)));
             }
             let later = self.ops.split_off(self.ops.partition_point(|op| op.at < asked));
-            let found = self.judge_and_count(&early, names, evidence, None).0.violations;
+            let found = self.judge_and_count(&early, names, evidence, None).violations;
             self.ops.extend(later);
             violations.extend(found.into_iter().filter(|one| is_own(one) && one.at < asked));
         }

@@ -126,12 +126,7 @@ impl Acknowledgements {
         }
     }
 
-    /// A violation for each epoch whose last acknowledged record the newest leader lacks. Deleted records do not count.
-    pub fn lost(&self, truth: &Truth) -> Vec<Violation> {
-        self.lost_by_epoch(truth).into_iter().map(|(_, lost)| lost).collect()
-    }
-
-    /// The same, each with its leader epoch.
+    /// Each leader epoch whose last acknowledged record the newest leader lacks, with its violation. Deleted records do not count.
     #[doc(hidden)]
     pub fn lost_by_epoch(&self, truth: &Truth) -> Vec<(i32, Violation)> {
         let lost = self.0.iter().filter_map(|(&(id, epoch), &OfEpoch { last: (offset, at), ref runs })| {

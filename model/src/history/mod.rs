@@ -142,6 +142,8 @@ pub struct Judgement {
     /// Number of acknowledged records, by partition, that were deleted before any client read them. This breaks no
     /// promise, but hardly any user wants it. Counted only if consumers polled to the end.
     pub deleted_unread: BTreeMap<TopicIdPartition, u64>,
+    /// The result of [`History::count_sends`], if [`crate::Finish::prober`] has asked for it.
+    pub sends: Option<SendCounts>,
 }
 
 /// What is known of a run besides its history.
@@ -210,7 +212,7 @@ impl History {
     }
 
     /// Notes that the records below `start` were deleted on purpose. Only a run without ground truth needs this.
-    pub fn note_log_start(&mut self, partition: TopicIdPartition, start: i64) {
+    pub(crate) fn note_log_start(&mut self, partition: TopicIdPartition, start: i64) {
         let known = self.log_starts.entry(partition).or_default();
         *known = start.max(*known);
     }
@@ -330,26 +332,20 @@ impl History {
         &self.values
     }
 
-    /// Judges a history without ground truth. A `lost-write` then shows that a partition has lost records, after which its
-    /// offsets and sequence numbers may begin again.
-    pub fn judge_alone(&mut self, promises: &Promises, names: &Names) -> Judgement {
-        self.judge(promises, names, None)
-    }
-
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations
     /// explain how records were lost.
     pub fn judge(&self, promises: &Promises, names: &Names, truth: Option<&Truth>) -> Judgement {
-        self.judge_and_count(promises, names, Evidence { truth, events: truth, excuses: None }, None).0
+        self.judge_and_count(promises, names, Evidence { truth, events: truth, excuses: None }, None)
     }
 
-    /// The same. With a `prober` it also counts the sends of every other client, from the same analysis.
+    /// Judges the whole history by `evidence`. With a `prober` it also counts the sends of every other client, from the same analysis.
     pub(crate) fn judge_and_count(
         &self,
         promises: &Promises,
         names: &Names,
         evidence: Evidence<'_>,
         prober: Option<NodeId>,
-    ) -> (Judgement, Option<SendCounts>) {
+    ) -> Judgement {
         let mut analysis = Analysis::new(self, names, evidence, &promises.compacted);
         if evidence.truth.is_none() {
             analysis.find_lost_offsets(promises);
@@ -378,6 +374,7 @@ impl History {
         if promises.final_polls {
             exactly_once::check(&analysis, promises, violations);
         }
-        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, has_loss)))
+        judgement.sends = prober.map(|prober| self.count(&analysis, promises, prober, has_loss));
+        judgement
     }
 }

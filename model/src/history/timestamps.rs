@@ -18,7 +18,7 @@ impl History {
             return;
         }
         let evidence = Evidence { truth: has_truth.then_some(events), events: Some(events), excuses: None };
-        let anomalies = |promises: &Promises| self.judge_and_count(promises, names, evidence, None).0.violations;
+        let anomalies = |promises: &Promises| self.judge_and_count(promises, names, evidence, None).violations;
         let all = anomalies(&strict);
         let left = if all.is_empty() { Vec::new() } else { anomalies(promises) };
         let cases = |one: &Violation| one.subjects.len().max(1);

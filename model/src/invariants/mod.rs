@@ -135,14 +135,9 @@ impl Invariants {
     }
 
     /// A batch for this partition number reaches a broker whose wall clock shows `clock`. Old timestamps make a producer
-    /// expire sooner, and observations do not have them.
-    pub fn on_batch(&mut self, partition: i32, header: &BatchHeader, clock: Time) {
-        self.on_batch_at(None, partition, header, clock);
-    }
-
-    /// Like [`Invariants::on_batch`]. With the time of the run, the batch gets older until it is appended.
+    /// expire sooner, and observations do not have them. With `at`, the time of the run, the batch gets older until it is appended.
     #[doc(hidden)]
-    pub fn on_batch_at(&mut self, at: Option<Time>, partition: i32, header: &BatchHeader, clock: Time) {
+    pub fn on_batch(&mut self, at: Option<Time>, partition: i32, header: &BatchHeader, clock: Time) {
         let age = clock.as_millis().saturating_sub(header.max_timestamp.max(0)).max(0);
         self.truth.expiry.ages.insert((header.producer_id, partition), (Span::from_millis(age as u64), at));
     }

@@ -74,7 +74,7 @@ impl Incident {
     pub const BACKOFFS: Span = Span::from_secs(15);
 
     /// What is wrong, if neither the brokers nor `faults` explain what the client of this name has reported at `at`.
-    pub fn check_against(
+    pub fn check(
         &self,
         at: Time,
         name: &str,

@@ -13,7 +13,6 @@ pub use self::given_up::GivenUp;
 pub use self::handovers::Handovers;
 pub use self::incidents::{Incident, LibraryError};
 pub use self::outages::{Outage, OutageProgress, Timeouts};
-pub use crate::compat::Disturbance;
 pub use crate::excuses::incidents::FaultImpact;
 
 /// committed-offsets-kept: an offset that a library reports as committed is among those that a coordinator has `stored` for it.

@@ -46,8 +46,6 @@ pub trait Scene {
     fn calm_since(&self, nodes: &[NodeId]) -> Option<Time>;
     /// The time since which nothing that `from` sends reaches `to`. `None` if messages arrive.
     fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time>;
-    /// Whether a fault has ever harmed what the node's disk holds or returns.
-    fn is_harmed(&self, node: NodeId) -> bool;
     /// Whether a fault may have made the node's disk return an error or wrong bytes, at `since` or later.
     fn has_failed_since(&self, node: NodeId, since: Time) -> bool;
     /// The time at which the node was last told to stop, if it was.
@@ -380,9 +378,9 @@ impl<'l, S: Scene> Look<'l, S> {
         }
     }
 
-    /// Whether a fault of the node's disk excuses a log start that goes back. A released scene notes no events in the truth.
+    /// Whether a fault of the node's disk excuses a log start that goes back.
     fn excuses_disk(&self, node: NodeId) -> bool {
-        self.excuses(Property::DeletedAsAsked, Case::Disk(node)) || self.scene.is_harmed(node)
+        self.excuses(Property::DeletedAsAsked, Case::Disk(node))
     }
 
     /// The `min.insync.replicas` of a partition that `leader` leads.

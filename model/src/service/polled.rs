@@ -99,10 +99,6 @@ impl Scene for PolledCluster<'_> {
         None
     }
 
-    fn is_harmed(&self, _: NodeId) -> bool {
-        true
-    }
-
     fn has_failed_since(&self, _: NodeId, _: Time) -> bool {
         true
     }

@@ -112,7 +112,7 @@ fn acknowledged(id: u64, partition: TopicIdPartition, offset: i64) -> Obs {
 fn finish(mut run: Run, inside: bool, promises: &Promises, property: Property) {
     let promises = &mut promises.clone();
     run.0.excuse_ages(promises, &names());
-    run.0.finish(run.1, false, Some(promises), &names());
+    run.finish(false, Some(promises));
     Excuses::sift_history(&mut run.0.found.violations, run.0.invariants.truth());
     expect_among(run.2, inside, &run.0.excused(), property, &run.0.found.violations);
 }
@@ -270,7 +270,7 @@ fn polled_deletions(inside: bool) {
 /// A log that is certainly below `retention.bytes` must keep its young records.
 fn unknown_segments(inside: bool) {
     let (mut run, promises) = deleted(Excuse::UnknownSegments, 60, Some(if inside { 100 } else { 1 << 20 }));
-    run.0.finish(run.1, false, Some(&promises), &names());
+    run.finish(false, Some(&promises));
     let is_used = run.0.excused().iter().any(|one| one.rule == Excuse::UnknownSegments);
     assert_eq!((is_used, run.0.found.violations.len()), (inside, usize::from(!inside)));
     saw(Excuse::UnknownSegments, inside);
@@ -284,7 +284,7 @@ fn a_record_that_polled_brokers_keep_beyond_its_retention_is_counted() {
         run.tell(PRODUCER, [sent(1, "b"), acknowledged(1, ORDERS, 1)]);
         run.1 = Time::from_millis(seconds * 1_000);
         run.tell(20, [polled(1, "b")]);
-        run.0.finish(run.1, false, Some(&promises), &names());
+        run.finish(false, Some(&promises));
         assert_eq!((run.0.excused().len(), run.0.found.violations.len()), (uses, 0));
     }
 }
@@ -293,7 +293,7 @@ fn a_record_that_polled_brokers_keep_beyond_its_retention_is_counted() {
 fn polled_brokers_may_delete_by_age_or_by_size() {
     for (age, bytes, violations) in [(5, None, 0), (7, None, 1), (7, Some(100), 0), (7, Some(1 << 20), 1)] {
         let (mut run, promises) = deleted(Excuse::AskedDeletion, age, bytes);
-        run.0.finish(run.1, false, Some(&promises), &names());
+        run.finish(false, Some(&promises));
         assert_eq!(run.0.found.violations.len(), violations, "{age} {bytes:?}");
     }
 }
@@ -424,7 +424,7 @@ fn outboxes(inside: bool) {
             }
         }
         run.tell(PRODUCER, [sent(1, "a")]);
-        run.0.finish(run.1, false, None, &names());
+        run.finish(false, None);
         let is_used = run.0.excused().iter().any(|one| one.rule == rule);
         assert_eq!((is_used, run.0.found.violations.is_empty()), (inside, inside), "{rule:?}");
         saw(rule, inside);
@@ -541,7 +541,7 @@ fn a_deletion_does_not_cover_a_duplicate_that_was_read_before_it() {
         run.0.invariants.note(Time(run.1.0 + u64::from(is_read_before)), RunEvent::DeletingTopic(ORDERS.topic));
         run.0.invariants.note(run.1, RunEvent::DeletedTopic(ORDERS.topic));
         let promises = Promises { idempotent: [NodeId(PRODUCER)].into(), ..Promises::default() };
-        run.0.finish(run.1, false, Some(&promises), &names());
+        run.finish(false, Some(&promises));
         Excuses::sift_history(&mut run.0.found.violations, run.0.invariants.truth());
         assert_eq!(run.0.found.violations.iter().any(|one| one.property == Property::Duplicate), is_read_before);
     }

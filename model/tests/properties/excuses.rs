@@ -44,6 +44,10 @@ impl Drop for Run {
 }
 
 impl Run {
+    pub(crate) fn finish(&mut self, is_complete: bool, promises: Option<&Promises>) {
+        self.0.finish(tribunal_model::Finish { at: self.1, is_complete, promises, names: &names(), prober: None });
+    }
+
     /// Broker 1 leads with offsets 0 to 3, of which broker 2 has two.
     pub(crate) fn new(rule: Excuse) -> Run {
         let mut checks =
@@ -312,7 +316,7 @@ fn an_unconfirmed_commit_covers_only_the_records_of_its_transaction() {
     run.tell(9, [fetched(1), polled(1, "b"), Obs::Client(ClientObs::TransactionBegun { number: 0 })]);
     run.tell(20, [polled(0, "a"), polled(1, "b")]);
     run.0.groups.awaited([(ORDERS, 2)]);
-    run.0.finish(run.1, true, None, &names());
+    run.finish(true, None);
     assert_eq!(Vec::from_iter(run.0.found.excused.iter().map(|one| one.rule)), [Excuse::UnconfirmedCommit]);
     assert!(run.failure(Property::GroupSkipped).unwrap().detail.contains("never processed 1 record"));
 }
@@ -323,7 +327,7 @@ pub(crate) fn sent(id: u64, value: &'static str) -> Obs {
 
 /// How many cases of a property are excused, and whether it is violated.
 fn outcome(mut run: Run, promises: &Promises, property: Property) -> (usize, bool) {
-    run.0.finish(run.1, false, Some(promises), &names());
+    run.finish(false, Some(promises));
     (run.0.found.excused.iter().filter(|one| one.property == property).count(), run.failure(property).is_some())
 }
 

@@ -1,7 +1,7 @@
 //! When a library is to blame for a replaced client or a blocked call.
 
 use tribunal_contract::{Span, Time};
-use tribunal_model::libraries::{Disturbance, FaultImpact, GivenUp, Incident, LibraryError};
+use tribunal_model::libraries::{FaultImpact, GivenUp, Incident, LibraryError};
 use tribunal_model::{AppCall, Excuse, ExcuseUses, Property};
 use tribunal_protocol::ErrorCode;
 
@@ -23,7 +23,7 @@ fn fault(began: u64, ended: u64) -> FaultImpact {
 /// The incident ends at 100 s, and a request times out after 2 s.
 fn blamed(incident: &Incident, faults: &[FaultImpact]) -> Option<Property> {
     incident
-        .check_against(at(100), "producer 0", Span::from_secs(2), faults, &ExcuseUses::default())
+        .check(at(100), "producer 0", Span::from_secs(2), faults, &ExcuseUses::default())
         .map(|(property, _)| property)
 }
 
@@ -61,22 +61,11 @@ fn a_call_may_block_as_long_as_its_causes_explain() {
     assert_eq!(blamed(&blocked(21, 21), &[fault(10, 20), fault(101, 200)]), late);
 }
 
-#[test]
-fn a_released_disturbance_explains_a_blocked_call() {
-    let took = Span::from_secs(21);
-    let blocked = Incident::Blocked { call: AppCall::Commit, took, quiet: took, own_waits: Span::ZERO };
-    let is_explained = |loses_requests| {
-        let fault = Disturbance { began: at(79), ended: at(79), loses_requests, refuses: false };
-        blocked.check(at(100), "member 0", Span::from_secs(2), &[fault], &ExcuseUses::default()).is_none()
-    };
-    assert_eq!([true, false].map(is_explained), [true, false]);
-}
-
 /// A call blocks from 70 s on. A fault does not explain the wait before it.
 pub(crate) fn disturbed_client(inside: bool) {
     let (took, uses) = (Span::from_secs(30), ExcuseUses::default());
     let blocked = Incident::Blocked { call: AppCall::Commit, took, quiet: took, own_waits: Span::ZERO };
-    let wrong = blocked.check_against(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
+    let wrong = blocked.check(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
     assert_eq!((wrong.is_none(), uses.all().len()), (inside, usize::from(inside)));
     crate::excuse_rows::saw(Excuse::DisturbedClient, inside);
 }

@@ -75,7 +75,7 @@ impl Fixture {
     fn end(&self) -> Vec<Property> {
         let mut names = Names::default();
         names.topic(ORDERS.topic, "orders");
-        self.0.finish(&names).iter().map(|violation| violation.property).collect()
+        self.0.finish(&names, None).iter().map(|violation| violation.property).collect()
     }
 }
 
@@ -198,6 +198,6 @@ fn only_a_value_that_was_refused_for_its_size_can_be_excused() {
             5,
             [origin(), vec![header("tribunal_omitted-value-size", &size.to_be_bytes())]].concat(),
         );
-        assert_eq!(fixture.0.finish(&names)[0].subjects.len(), subjects, "{refused} {error:?} {key} {size}");
+        assert_eq!(fixture.0.finish(&names, None)[0].subjects.len(), subjects, "{refused} {error:?} {key} {size}");
     }
 }

@@ -41,7 +41,7 @@ fn elect(run: &mut Run, node: u32, epoch: i32, unclean: bool) {
 fn reported(run: &mut Run, values: &[&str], promises: Promises, property: Property) -> usize {
     run.tell(AUDITOR, values.iter().zip(0..).map(|(value, offset)| polled(offset, value)));
     let promises = Promises { final_polls: true, auditor: Some(NodeId(AUDITOR)), ..promises };
-    run.0.finish(run.1, false, Some(&promises), &names());
+    run.finish(false, Some(&promises));
     let (checks, mut cases) = (&mut run.0, 0);
     for mut one in std::mem::take(&mut checks.found.violations).into_iter().filter(|one| one.property == property) {
         let is_left = checks.excuses.sift_judged(&mut one, checks.invariants.truth(), &mut Vec::new());

@@ -1,6 +1,6 @@
 //! Each excuse of program hunts applies just inside its limits, and not just outside them.
 
-use tribunal_model::ProgramProperty::*;
+use tribunal_model::Property::*;
 use tribunal_model::program_excuses::{FailedCommand, Held, Reaction, RefusedSend, Work};
 
 fn read(partition: i32) -> Work {

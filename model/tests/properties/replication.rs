@@ -578,7 +578,7 @@ fn a_batch_gets_older_while_its_request_waits() {
         invariants.set_producer_expiration(Span::from_millis(1_000));
         let mut builder = BatchBuilder::new(BatchOptions { producer_id: 9, ..Default::default() });
         builder.append(0, None, None, &[]);
-        invariants.on_batch_at(Some(Time(0)), 0, &BatchHeader::parse(&builder.build()).unwrap(), Time(0));
+        invariants.on_batch(Some(Time(0)), 0, &BatchHeader::parse(&builder.build()).unwrap(), Time(0));
         [(0, 600), (1, again)].into_iter().all(|(offset, at)| {
             let batch = BatchMark { base: offset, last: offset, epoch: 1, crc: 0 };
             let sequence = Some(Sequence { producer: 9, epoch: 0, first: 0, last: 0 });
@@ -596,7 +596,7 @@ fn a_batch_is_taken_twice_only_after_its_producer_may_have_expired() {
         limit.into_iter().for_each(|limit| invariants.set_producer_expiration(Span::from_millis(limit)));
         let mut builder = BatchBuilder::new(BatchOptions { producer_id: 9, ..Default::default() });
         builder.append(0, None, None, &[]);
-        invariants.on_batch(0, &BatchHeader::parse(&builder.build()).unwrap(), Time::from_millis(age));
+        invariants.on_batch(None, 0, &BatchHeader::parse(&builder.build()).unwrap(), Time::from_millis(age));
         // The follower gets both batches at once.
         [(1, 0, 0), (1, 1, silence), (2, 0, silence), (2, 1, silence)].into_iter().all(|(node, offset, at)| {
             let batch = BatchMark { base: offset, last: offset, epoch: 1, crc: 0 };

@@ -1,6 +1,6 @@
 //! Service during faults: for each promise, a cluster that keeps it, or has an excuse, and one that does not.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tribunal_common::{ClientObs, METADATA_LOG, Obs, QuorumRole, TopicIdPartition, TransactionState};
 use tribunal_contract::{NodeId, Span, Time};
@@ -14,7 +14,6 @@ use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, 
 struct World {
     /// The nodes that nobody hears, and since when.
     silent: BTreeMap<NodeId, Time>,
-    harmed: BTreeSet<NodeId>,
     /// The disks that have failed, and until when.
     failed: BTreeMap<NodeId, Time>,
     told: BTreeMap<NodeId, Time>,
@@ -29,9 +28,6 @@ impl Scene for World {
     }
     fn silent_since(&self, from: NodeId, _: NodeId) -> Option<Time> {
         self.silent.get(&from).copied()
-    }
-    fn is_harmed(&self, node: NodeId) -> bool {
-        self.harmed.contains(&node)
     }
     fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
         self.failed.get(&node).is_some_and(|until| *until >= since)
@@ -547,7 +543,7 @@ fn a_log_start_survives_a_restart_once_there_was_time_to_write_it() {
     restarted(10, 0)
         .breaks(Property::DeletedAsAsked, "orders/0: the log start of b2 goes back from 7 to 0 at a restart");
     let mut wiped = restarted(10, 0);
-    wiped.world.harmed.insert(NodeId(2));
+    wiped.trial.invariants.note(Time(0), RunEvent::HarmedDisk(NodeId(2)));
     wiped.keeps();
 }
 
@@ -592,7 +588,7 @@ fn a_later_leader_has_an_acknowledged_log_start() {
     let detail = "orders/0: b3 leads with log start 0, and the deletion before 1 is acknowledged";
     assert_eq!(undeleted(led_by(3)).as_deref(), Some(detail));
     let mut harmed = led_by(3);
-    harmed.world.harmed.insert(NodeId(3));
+    harmed.trial.invariants.note(Time(0), RunEvent::HarmedDisk(NodeId(3)));
     assert_eq!(undeleted(harmed), None);
 }
 

@@ -111,7 +111,7 @@ fn a_committed_transaction_breaks_nothing() {
     run.holds(1, marker);
     run.moved(1, TransactionState::Complete);
     run.holds(READER, Run::polled(0));
-    assert_eq!(run.transactions.hanging(|_| true, &names()), None);
+    assert_eq!(run.transactions.first_hanging(Time(0), |_, _| true, &names()), None);
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn a_transaction_without_its_marker_is_neither_complete_nor_forgotten() {
     run.writes(0);
     run.moved(1, TransactionState::Committing);
     run.breaks(1, moved(1, TransactionState::Complete), Property::TransactionMarkers);
-    let hanging = run.transactions.hanging(|_| true, &names()).expect("it hangs");
+    let hanging = run.transactions.first_hanging(Time(0), |_, _| true, &names()).expect("it hangs").detail;
     assert!(hanging.starts_with("orders/0: the transaction of producer 7 is open since offset 0"), "{hanging}");
 }
 
@@ -247,7 +247,7 @@ fn records_that_a_new_leader_does_not_have_are_forgotten() {
     run.writes(0);
     run.holds(1, committed(2, 2, 2, &[2]));
     run.holds(2, leads(2, 0));
-    assert_eq!(run.transactions.hanging(|_| true, &names()), None);
+    assert_eq!(run.transactions.first_hanging(Time(0), |_, _| true, &names()), None);
     run.holds(2, appended(ORDERS, 0, 2, 1));
     run.holds(READER, Run::polled(0));
 }

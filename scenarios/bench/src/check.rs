@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tribunal_checker::config::Machines;
-use tribunal_checker::{CheckConfig, Found, Order, PlantedBug, Search, Stopped, World, shipped};
+use tribunal_checker::{CheckConfig, Found, Order, Search, Stopped, World, shipped};
 use tribunal_common::Bug;
 use tribunal_contract::StableSort;
 
@@ -18,7 +18,7 @@ const LOOKED_FOR: (u64, u64) = (1_000_000, 4_000_000);
 /// `bugs`, only looks for these.
 pub(super) fn measure(rounds: usize, bugs: &[Bug], tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     if !bugs.is_empty() {
-        return find_with_checker(&Vec::from_iter(bugs.iter().copied().map(PlantedBug::Scenario)), tell);
+        return find_with_checker(bugs, tell);
     }
     let configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
     let speed = configs.iter().find(|config| config.name == SPEED);
@@ -39,14 +39,14 @@ pub(super) fn measure(rounds: usize, bugs: &[Bug], tell: &mut dyn FnMut(&Figure)
     }
     tell(&Figure::new(name.clone(), "generated states/s of one core", core, Some(Goal::AtLeast(300_000.0))));
     tell(&Figure::new(name, "generated states/wall s", wall, None));
-    find_with_checker(&Vec::from_iter(PlantedBug::all()), tell)
+    find_with_checker(Bug::ALL, tell)
 }
 
 /// Looks for each bug in every configuration whose machines contain it.
 ///
 /// # Errors
 /// If a built-in configuration is invalid.
-pub fn find_with_checker(bugs: &[PlantedBug], tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+pub fn find_with_checker(bugs: &[Bug], tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     let configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
     bugs.iter().for_each(|bug| zoo(*bug, &configs, tell));
     Ok(())
@@ -54,16 +54,16 @@ pub fn find_with_checker(bugs: &[PlantedBug], tell: &mut dyn FnMut(&Figure)) -> 
 
 /// Searches the configurations, the smallest first, for a bug. Reports the states and the seconds of the search that
 /// found it.
-fn zoo(bug: PlantedBug, configs: &[CheckConfig], tell: &mut dyn FnMut(&Figure)) {
+fn zoo(bug: Bug, configs: &[CheckConfig], tell: &mut dyn FnMut(&Figure)) {
     let machines = match bug {
-        PlantedBug::Scenario(Bug::Kip996 | Bug::VotePersistence) => Machines::Quorum,
+        Bug::Kip996 | Bug::VotePersistence => Machines::Quorum,
         _ => Machines::Replicas,
     };
     let mut able: Vec<&CheckConfig> = configs.iter().filter(|config| config.machines == machines).collect();
     able.stable_sort_by_key(|config| config.states);
     let mut seconds = 0.0;
     for config in &able {
-        let world = Arc::new(World::new((*config).clone().with_planted(&[bug])));
+        let world = Arc::new(World::new((*config).clone().with_bugs(&[bug])));
         let limit = if config.nightly { LOOKED_FOR.1 } else { LOOKED_FOR.0 };
         let found = world.search(Search { order: Order::Breadth, limit, time: None });
         seconds += found.took.as_secs_f64();

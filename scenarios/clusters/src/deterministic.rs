@@ -26,7 +26,7 @@ use tribunal_hosts::{
     local_address_of,
 };
 use tribunal_language::internal::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_process::{Following, Processes, Resumable, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_service::cluster::ServedCluster;
@@ -300,7 +300,7 @@ impl DeterministicWorld {
             ran.trial.notes.push(format!("programs inherited only the `variables` of [serve]: {names:?}"));
         }
         let fails = |ran: &Ran| {
-            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
+            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.property.is_of_program())
         };
         let again = |plan: &Plan| self.again(plan, how.bugs, None, &Inspection::default());
         let has_hung =
@@ -595,8 +595,7 @@ impl DeterministicWorld {
         let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
         let ran = self.once(plan, how, wants_answer, echo);
         let ran = ran.map_err(error_of(plan))?;
-        let is_own =
-            matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
+        let is_own = matches!(&ran.trial.violations[..], [one] if one.property == Property::Program);
         self.shared.has_only_program_failed.store(is_own, Ordering::Relaxed);
         Ok((ran.trial, ran.answer))
     }

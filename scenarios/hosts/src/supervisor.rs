@@ -24,8 +24,6 @@ pub(crate) const UNDISTURBED: NodeId = NodeId(0);
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
 
-type Accept = Box<dyn Fn(Stream)>;
-
 pub struct Supervisor {
     pub plan: Plan,
     /// The topics to create besides those of the plan.
@@ -36,8 +34,6 @@ pub struct Supervisor {
     pub ending: RefCell<Outcome>,
     /// The start of the workload, once the run has ended.
     pub zero: Cell<Time>,
-    /// The address of one more server, and what serves a connection to it. A release has offered this; use [`Programs::listen`].
-    pub own_server: OnceCell<(std::net::SocketAddrV4, Accept)>,
     /// The number of connections that processes have begun.
     connections: Cell<u64>,
     /// The commands whose thread is yet to be delayed, each with the note for the case that none is.
@@ -65,7 +61,7 @@ pub type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
     pub fn new(plan: Plan, topics: Vec<CreatableTopic>, programs: Rc<Programs>) -> Rc<Supervisor> {
-        let (links, cluster, ending, zero, own_server, connections, undelayed, has_had_request) = Default::default();
+        let (links, cluster, ending, zero, connections, undelayed, has_had_request) = Default::default();
         let of_start = plan.live.is_only_command().then(SortedSet::new).into();
         Rc::new(Supervisor {
             plan,
@@ -75,7 +71,6 @@ impl Supervisor {
             cluster,
             ending,
             zero,
-            own_server,
             connections,
             undelayed,
             of_start,
@@ -225,12 +220,6 @@ impl Supervisor {
             Event::Connecting(_, socket, to) if let Some(listener) = self.programs.listeners.borrow().get(&to) => {
                 self.programs.change(|processes| processes.connected(socket));
                 _ = listener.send(Stream::new(socket, UNDISTURBED));
-            }
-            Event::Connecting(_, socket, to)
-                if let Some((_, accept)) = self.own_server.get().filter(|(own, _)| *own == to) =>
-            {
-                self.programs.change(|processes| processes.connected(socket));
-                accept(Stream::new(socket, UNDISTURBED));
             }
             Event::Connecting(tree, socket, to) => self.connect(tree, socket, to)?,
             Event::Sent(socket) if is_carried(socket) => {

@@ -9,10 +9,10 @@ use super::nearest::nearest;
 /// # Errors
 /// If there is no such bug; the text has the nearest one.
 pub fn parse_bug(id: &str) -> Result<Bug, String> {
-    if let Some(bug) = tribunal_common::CheckerBug::ALL.iter().find(|bug| bug.id().eq_ignore_ascii_case(id)) {
+    if let Some(bug) = Bug::from_id(id).filter(|bug| bug.is_checker_only()) {
         return Err(format!("only the model checker plants this bug: tribunal check --bug {}", bug.id()));
     }
-    Bug::from_id(id).ok_or_else(|| match nearest(id, Bug::ALL.iter().map(|bug| bug.id())) {
+    Bug::from_id(id).ok_or_else(|| match nearest(id, Bug::of_scenarios().map(Bug::id)) {
         Some(near) => format!("unknown bug; did you mean {near}?"),
         None => "unknown bug; `tribunal list bugs` lists them".into(),
     })

@@ -262,8 +262,8 @@ string_value! {
         |text| if text == "never" { Ok(After::Never) } else { parse_span(text).map(After::Span) },
         |after: &After| match after { After::Span(span) => show_span(*span), After::Never => "never".into() };
     Property, "the name of a property",
-        |text| Property::from_name(text)
-            .ok_or_else(|| suggestion(text, &Property::ALL.iter().map(|p| p.name()).collect::<Vec<_>>())),
+        |text| Property::from_name(text).filter(|property| !property.is_of_program())
+            .ok_or_else(|| suggestion(text, &Property::OF_CLUSTER.iter().map(|p| p.name()).collect::<Vec<_>>())),
         |property: &Property| property.name().to_owned();
     RarePath, "the name of a rare path",
         |text| RarePath::from_name(text)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use tribunal_hosts::files::copy_tree;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
-use tribunal_model::{ProgramProperty, Property};
+use tribunal_model::Property;
 use tribunal_reports::{Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{How, RunOutcome, Trial, findings_text};
@@ -124,9 +124,9 @@ impl Conclusion {
         run.wall = tribunal_hosts::clock::duration(run.simulated);
         // Other commands judge `must` and `sometimes` over all seeds. Here the one run's folder must show that they failed.
         for detail in self.verdict.missing.iter().cloned() {
-            let (property, end) = (ProgramProperty::Expect, (folder.read_run()?.end_s * 1e9) as i64);
+            let (property, end) = (Property::Expect, (folder.read_run()?.end_s * 1e9) as i64);
             answer.findings.push(Finding::of_violation(property.name(), &detail, &[]));
-            run.violations.push(Violation::new(Property::OwnProperty, detail.clone(), end).of_program(property));
+            run.violations.push(Violation::new(property, detail.clone(), end));
             run.verdict = run::Verdict::Violated;
             properties.insert(
                 0,

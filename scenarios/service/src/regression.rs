@@ -107,8 +107,7 @@ impl<'p> Variations<'p> {
             let plan = self.get(number);
             let trial = probe_caught(world, &plan, how)?;
             let [violations, ..] = judge(&plan.expect, trial.violations);
-            // A verdict has the name of a program's property, and a plan's signature has `own-property`.
-            let mut names = violations.iter().flat_map(|violation| [violation.name(), violation.property.name()]);
+            let mut names = violations.iter().map(|violation| violation.property.name());
             if names.any(|name| number == 0 || self.property.as_ref().is_none_or(|own| own == name)) {
                 return Ok(Some((number, plan)));
             }

@@ -5,7 +5,7 @@
 
 use tribunal_contract::StableSort;
 use tribunal_language::internal::{RequestEvent, RequestFault};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_protocol::ErrorCode;
 use tribunal_world::internal::Remedy;
 
@@ -13,10 +13,10 @@ use crate::run::observed::{Observed, Request};
 
 /// The remedies for the first violation, or for the failed command. `faults` are those at requests that the failure needs.
 pub fn of_run(run: &Observed, faults: &[&RequestFault], has_registry_outage: bool) -> Vec<String> {
-    use ProgramProperty::*;
+    use Property::*;
     let is_unfenced = |one: &Request| one.api == "TxnOffsetCommit" && !one.is_member;
     let is_only_paused = !faults.is_empty() && faults.iter().all(|one| one.event == Some(RequestEvent::Pause));
-    match run.violations.first().and_then(|(name, _)| ProgramProperty::from_name(name)) {
+    match run.violations.first().and_then(|(name, _)| Property::of_program(name)) {
         _ if let Some(remedy) = &run.diagnosis.remedy_of_path => vec![remedy.clone()],
         Some(AtMostOnce)
             if run.diagnosis.remedies.is_empty() && is_only_paused && run.requests.iter().any(is_unfenced) =>

@@ -1,7 +1,7 @@
 //! What a live run has shown, against what its file expects.
 
 use tribunal_language::internal::Expect;
-use tribunal_model::{ProgramProperty, Property};
+use tribunal_model::Property;
 use tribunal_reports::REAL_BROKERS;
 use tribunal_reports::words::spell_brokers;
 use tribunal_world::run::{RunOutcome, Tally, Violation};
@@ -41,7 +41,7 @@ impl Verdict {
             false => format!("{} ({})", one.detail, spell_brokers(&one.cause, &[])),
         };
         // The caller knows how the program has ended, and has an exit code for that.
-        let is_listed = |one: &&Violation| one.program_property() != Some(ProgramProperty::Program);
+        let is_listed = |one: &&Violation| one.property != Property::Program;
         Verdict {
             judged: true,
             violations: run

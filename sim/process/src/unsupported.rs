@@ -41,7 +41,7 @@ impl Processes {
         match self {}
     }
 
-    pub fn with_effects<R>(&mut self, _: impl FnOnce(&mut Processes) -> R) -> (R, Vec<(Tree, crate::Effect)>) {
+    pub(crate) fn with_effects<R>(&mut self, _: impl FnOnce(&mut Processes) -> R) -> (R, Vec<(Tree, crate::Effect)>) {
         match *self {}
     }
 
@@ -99,7 +99,6 @@ impl Processes {
         occupy(&mut Self, Host) -> ();
         place(&mut Self, Tree, Host) -> ();
         programs_from_path(&Self) -> Vec<String>;
-        quit(&mut Self, Tree) -> ();
         receive(&mut Self, Socket, &[u8]) -> ();
         reset(&mut Self, Socket) -> ();
         restore(&mut Self, Tree, &Path) -> std::io::Result<()>;

@@ -409,16 +409,6 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         &mut self.judge
     }
 
-    /// The released name of [`Kernel::observer`].
-    pub const fn judge(&self) -> &J {
-        self.observer()
-    }
-
-    /// The released name of [`Kernel::observer_mut`].
-    pub const fn judge_mut(&mut self) -> &mut J {
-        self.observer_mut()
-    }
-
     /// The judge and the reason that the run ended.
     pub fn into_parts(self) -> (J, Option<Stop<J::Violation>>) {
         (self.judge, self.stop)

@@ -201,7 +201,11 @@ fn serializers_work_with_a_real_registry() {
                 ctx.admin().create_topic(topic).await.expect("it is created");
             }
             let listen = "127.0.0.1:0".parse().expect("an address");
-            let registry = tribunal_registry_server::Running::start(listen, None, addresses).await.expect("it listens");
+            let registry = tribunal_registry_server::Running::start(tribunal_registry_server::RegistryConfig::new(
+                listen, addresses,
+            ))
+            .await
+            .expect("it listens");
             registry.ready().await.expect("it reads its topic");
             let http = Http::new(&format!("http://{}/", registry.address())).expect("a URL");
             guide::orders(ctx.clone(), Schemas::new(http.clone())).await.expect("the guide's program runs");

@@ -1,8 +1,8 @@
 //! IncrementalAlterConfigs (KIP-339) changes settings of existing topics, brokers and groups. AlterConfigs (KIP-133), which older
 //! clients send, replaces all of them.
 
-use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Kind, items};
+use tribunal_common::{BrokerConfig, planted};
 use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::alter_configs_response::AlterConfigsResourceResponse as ReplacedResponse;
 use tribunal_protocol::messages::incremental_alter_configs_request::{
@@ -101,7 +101,7 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
-        if !cfg.bugs.has_checker_bug(tribunal_common::CheckerBug::StaleEligibleLeader) {
+        if !planted!(cfg.bugs, StaleEligibleLeader) {
             records.extend(self.cleared_elrs(&records, cfg));
         }
         (records, responses)

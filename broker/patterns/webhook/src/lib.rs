@@ -11,12 +11,6 @@ use tribunal_outbox::Stored;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Webhook(Endpoint);
 
-// A release has promised these auto traits.
-const _: () = {
-    const fn crosses_catch_unwind<T: std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
-    crosses_catch_unwind::<Webhook>();
-};
-
 impl Webhook {
     /// A webhook by its URL: `http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH]`.
     ///

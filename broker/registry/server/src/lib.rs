@@ -30,6 +30,26 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 pub use tribunal_registry::TOPIC;
 
+/// Where a registry listens, and where it keeps its schemas.
+#[derive(Clone, Debug)]
+pub struct RegistryConfig {
+    /// The address at which it listens.
+    pub listen: SocketAddr,
+    /// Where other registries reach it; `None` for `listen`. Port 0 stands for the port at which it listens.
+    pub advertised: Option<String>,
+    /// One or more brokers of the cluster that keeps its schemas, as `host:port`.
+    pub bootstrap: Vec<String>,
+    /// What it requires of its callers.
+    pub access: Access,
+}
+
+impl RegistryConfig {
+    /// A registry with the default access, which others reach where it listens.
+    pub fn new(listen: SocketAddr, bootstrap: Vec<String>) -> RegistryConfig {
+        RegistryConfig { listen, advertised: None, bootstrap, access: Access::default() }
+    }
+}
+
 /// A registry that runs on the current runtime, until it is dropped.
 #[derive(Debug)]
 pub struct Running {
@@ -54,25 +74,12 @@ pub enum Status {
 }
 
 impl Running {
-    /// Starts a registry that listens here and keeps its schemas in the cluster of `bootstrap`: `host:port`, of one or
-    /// more brokers. The topic has to exist. Other registries reach it at `advertised`, or else where it listens.
-    /// Port 0 in `advertised` stands for the port at which it listens.
+    /// Starts a registry. Its topic has to exist.
     ///
     /// # Errors
-    /// If nobody can listen there.
-    pub async fn start(listen: SocketAddr, advertised: Option<String>, bootstrap: Vec<String>) -> io::Result<Running> {
-        Running::start_with(Access::default(), listen, advertised, bootstrap).await
-    }
-
-    /// Like [`Running::start`], with requirements for its callers.
-    ///
-    /// # Errors
-    /// The same.
-    pub async fn start_with(
-        mut access: Access,
-        listen: SocketAddr,
-        advertised: Option<String>,
-        bootstrap: Vec<String>,
+    /// If it cannot listen at its address.
+    pub async fn start(
+        RegistryConfig { listen, advertised, bootstrap, mut access }: RegistryConfig,
     ) -> io::Result<Running> {
         let listener = TcpListener::bind(listen).await?;
         let address = listener.local_addr()?;

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use toml::Spanned;
-use tribunal_common::{Bugs, ObsKind};
+use tribunal_common::{Bug, Bugs, ObsKind};
 use tribunal_contract::{NodeId, Span};
 
 use super::clients::Role;
 use super::events::{Event, Move, Target};
 use super::machines::PERIOD;
+use crate::config::ConfigError;
 use crate::config::cluster::{Cluster, Uses};
 use crate::config::file::Source;
-use crate::config::{ConfigError, PlantedBug};
 
 /// The keys that differ from those of other configurations, with their defaults and meanings.
 pub const KEYS: [(&str, &str, &str); 6] = [
@@ -78,7 +78,7 @@ pub struct Config {
     pub(crate) limit: u64,
     pub(super) sometimes: Vec<ObsKind>,
     pub(crate) nightly: bool,
-    pub(crate) planted: Vec<PlantedBug>,
+    pub(crate) planted: Vec<Bug>,
 }
 
 #[derive(Deserialize)]
@@ -222,7 +222,7 @@ impl Config {
     }
 
     pub(super) fn bugs(&self) -> Bugs {
-        self.planted.iter().fold(Bugs::NONE, |bugs, bug| bug.add_to(bugs))
+        self.planted.iter().copied().fold(Bugs::NONE, Bugs::with)
     }
 
     pub(crate) fn uses(&self) -> Uses {

@@ -23,7 +23,7 @@ impl Cluster {
             if let Some(machine) = self.broker(node) {
                 let (clock, disk) = (self.kernel.clock(node), self.kernel.disk(node));
                 let step = Step { at, clock, node, machine, disk, is_harmed: false };
-                super::with_view(step, self.truth(), Some(Default::default()), |view| {
+                super::with_view(step, self.truth(), tribunal_contract::Span::ZERO, |view| {
                     oracles.look(view, at.since(since))
                 });
             }

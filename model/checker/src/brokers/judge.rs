@@ -57,7 +57,7 @@ pub fn unsynced_segment(disk: &NodeDisk, folder: &str) -> Option<String> {
 
 /// Calls `read` with what the specifications may see of a broker of the kernel.
 #[inline]
-pub fn with_view(step: Step<'_, Broker>, truth: &Truth, skew: Option<Span>, read: impl FnOnce(&View<'_>)) {
+pub fn with_view(step: Step<'_, Broker>, truth: &Truth, skew: Span, read: impl FnOnce(&View<'_>)) {
     let Step { at, clock, node, machine: broker, disk, is_harmed } = step;
     let files = &|folder: &str, suffix: &str, most: u64| {
         let paths = || disk.paths_in(folder).filter(|path| path.ends_with(suffix));
@@ -72,7 +72,7 @@ pub fn with_view(step: Step<'_, Broker>, truth: &Truth, skew: Option<Span>, read
 pub fn note_batches(invariants: &mut Invariants, request: &ProduceRequest, at: Option<Time>, clock: Time) {
     for data in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
         if let Some(header) = data.records.as_ref().and_then(|bytes| BatchHeader::parse(bytes).ok()) {
-            invariants.on_batch_at(at, data.index, &header, clock);
+            invariants.on_batch(at, data.index, &header, clock);
         }
     }
 }
@@ -129,7 +129,7 @@ impl Judge {
     pub(super) fn consult(&mut self, step: &Step<'_, Process>, ask: impl FnOnce(&mut Oracles, &View<'_>)) {
         let Step { at, clock, node, machine: Process::Broker(machine), disk, is_harmed } = *step else { return };
         let (step, truth) = (Step { at, clock, node, machine, disk, is_harmed }, self.checks.invariants.truth());
-        with_view(step, truth, Some(Span::ZERO), |view| ask(&mut self.oracles, view));
+        with_view(step, truth, Span::ZERO, |view| ask(&mut self.oracles, view));
         let violation = self.oracles.take();
         self.found(violation);
     }

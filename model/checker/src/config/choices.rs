@@ -49,7 +49,7 @@ impl Clients {
     }
 
     /// Whether the clients are members of a consumer group.
-    pub fn are_members(self) -> bool {
+    pub(crate) fn are_members(self) -> bool {
         matches!(self, Clients::ClassicMembers | Clients::ConsumerMembers)
     }
 

@@ -1,7 +1,7 @@
 //! The keys of a configuration file, for the reference. `Budget` has those of `[budgets]`.
 
 /// Each key with its table, its default and its meaning. A test compares them with the keys that a file can have.
-pub const KEYS: [(&str, &str, &str, &str); 19] = [
+pub const KEYS: &[(&str, &str, &str, &str)] = &[
     (
         "",
         "machines",
@@ -42,19 +42,6 @@ pub const KEYS: [(&str, &str, &str, &str); 19] = [
     ),
     ("cluster", "flush_every_write", "false", "Whether a record counts only once it is synced."),
     ("cluster", "unclean_election", "false", "unclean.leader.election.enable"),
-    ("expect", "states", "", "Number of distinct states of an exhaustive search. Another number gets a note."),
-    ("expect", "limit", "", "(required) Number of generated states after which the search gives up."),
-    ("expect", "sometimes", "[]", "Observations that an exhaustive search must reach."),
-    (
-        "expect",
-        "liveness_every",
-        "0",
-        "From one state in so many, all faults end and a write must be committed. 0 checks none.",
-    ),
-];
-
-/// The further keys of `[cluster]`, in the same form. The length of `KEYS` is part of its released type.
-pub const MODE_KEYS: &[(&str, &str, &str, &str)] = &[
     ("cluster", "eligible_leaders", "true", "Whether the controller keeps eligible leader replicas (KIP-966)."),
     ("cluster", "fetch_sessions", "false", "Whether fetches use sessions (KIP-227)."),
     ("cluster", "small_segments", "false", "Whether a segment holds only two batches."),
@@ -70,4 +57,13 @@ pub const MODE_KEYS: &[(&str, &str, &str, &str)] = &[
     ),
     ("cluster", "torn_writes", "false", "With brokers: whether a power loss keeps parts of what is not synced."),
     ("cluster", "fixed", "[]", "The keys of this table that no variant may change."),
+    ("expect", "states", "", "Number of distinct states of an exhaustive search. Another number gets a note."),
+    ("expect", "limit", "", "(required) Number of generated states after which the search gives up."),
+    ("expect", "sometimes", "[]", "Observations that an exhaustive search must reach."),
+    (
+        "expect",
+        "liveness_every",
+        "0",
+        "From one state in so many, all faults end and a write must be committed. 0 checks none.",
+    ),
 ];

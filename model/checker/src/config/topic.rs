@@ -35,7 +35,6 @@ impl CheckConfig {
             liveness_every: 0,
             nightly: false,
             bugs: Vec::new(),
-            checker_bugs: Vec::new(),
             without: None,
             is_judged: false,
         }

@@ -16,7 +16,6 @@ use tribunal_replica::Replicas;
 
 use super::client::MEMBER_METADATA;
 use super::{MetadataBatch, Open, PartInput, admin, batch};
-use crate::config::Operation;
 
 /// The partition replicas of a broker, its coordinators, and the metadata that it has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -100,7 +99,7 @@ impl Replica {
 }
 
 impl Verifying for Replica {
-    fn desk(&mut self) -> TransactionParts<'_> {
+    fn transaction_parts(&mut self) -> TransactionParts<'_> {
         TransactionParts {
             image: &self.image,
             replicas: &mut self.replicas,
@@ -139,12 +138,6 @@ impl Member for Replica {
             }
             timers::TRANSACTION_CHECK => self.on_check_timed_out(id.index, io),
             timers::TRANSACTION_EARLY => self.on_early_waited(id.index, io),
-            _ if let Some((version, body)) = Operation::of_timer(id).and_then(admin::request) => {
-                // The table does not know this connection, so the response is dropped.
-                let (initiator, acceptor) = (NodeId(controller_of(io.cfg) as u32), io.cfg.node());
-                let conn = ConnId { initiator, acceptor, lane: lanes::CLIENT, attempt: 0 };
-                let _ = self.on_request(conn, version, body, io);
-            }
             _ => self.replicas.on_timer(id, io),
         }
     }
@@ -231,6 +224,12 @@ impl Member for Replica {
     fn on_input<D: Disk, F: Fx>(&mut self, input: PartInput, io: &mut Io<'_, D, F>) {
         match input {
             PartInput::Metadata(records) => self.apply(&records, io),
+            PartInput::Operation(operation) if let Some((version, body)) = admin::request(operation) => {
+                // The table does not know this connection, so the response is dropped.
+                let (initiator, acceptor) = (NodeId(controller_of(io.cfg) as u32), io.cfg.node());
+                let conn = ConnId { initiator, acceptor, lane: lanes::CLIENT, attempt: 0 };
+                let _ = self.on_request(conn, version, body, io);
+            }
             PartInput::Produce(number) => self.produce(number, io),
             PartInput::Registered(epoch, image) => {
                 self.broker_epoch = epoch;

@@ -162,7 +162,7 @@ impl Client {
     }
 
     /// Whether it has nothing to do: a member has its assignment, a producer has delivered every record.
-    pub fn is_at_rest(&self) -> bool {
+    pub(crate) fn is_at_rest(&self) -> bool {
         match &self.machine {
             Machine::Member(member) => member.is_stable() && member.generation() >= 0,
             Machine::Producer(producer) | Machine::Reporting(producer, _) => producer.undelivered() == 0,
@@ -176,7 +176,7 @@ impl Client {
     }
 
     /// Whether it is a member that owns a partition, as far as it knows.
-    pub fn owns_something(&self) -> bool {
+    pub(crate) fn owns_something(&self) -> bool {
         matches!(&self.machine, Machine::Member(member) if member.assignment().next().is_some())
     }
 

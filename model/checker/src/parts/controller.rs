@@ -15,7 +15,6 @@ use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequ
 use tribunal_protocol::{MetadataRecord, RequestBody, ResponseBody, Str, Uuid};
 
 use super::{MetadataBatch, Open, PartInput, admin};
-use crate::config::Operation;
 
 /// The active controller.
 #[derive(Clone, Debug)]
@@ -176,9 +175,6 @@ impl Member for Active {
     type Input = PartInput;
 
     fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
-        if let Some((version, body)) = Operation::of_timer(id).and_then(admin::request) {
-            return self.ask(version, body, io);
-        }
         let Active { controller, end, published, .. } = self;
         controller.on_timer(id, &mut Writer { end, published }, io);
     }
@@ -227,7 +223,9 @@ impl Member for Active {
                     self.register(broker, STRANGER, -1, io);
                 }
             }
-            PartInput::ElectPreferred => self.on_timer(Operation::ElectPreferred.timer(), io),
+            PartInput::Operation(operation) if let Some((version, body)) = admin::request(operation) => {
+                self.ask(version, body, io)
+            }
             PartInput::Create(name, leader) => self.create(name, leader, io),
             _ => {}
         }

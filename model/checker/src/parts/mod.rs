@@ -19,6 +19,7 @@ use tribunal_oracles::PartState;
 use tribunal_protocol::{Message, MetadataRecord};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
+use crate::config::Operation;
 use crate::hash::Fingerprint;
 use crate::remembered::Once;
 
@@ -51,8 +52,8 @@ pub enum PartInput {
     Register(i32, u8, i64),
     /// To the controller: a heartbeat of a broker that has applied the metadata below this offset.
     Heartbeat(i32, i64),
-    /// To the controller: an administrator asks for the preferred leader.
-    ElectPreferred,
+    /// To the controller or a replica: an administrator's request arrives.
+    Operation(Operation),
     /// To a voter: take a snapshot.
     Snapshot,
 }
@@ -119,7 +120,7 @@ impl<T> Host<Option<T>> {
 
 impl Part {
     /// The client; none if this is another part.
-    pub fn as_client(&self) -> Option<&Client> {
+    pub(crate) fn as_client(&self) -> Option<&Client> {
         if let Part::Client(client) = self { Some(client) } else { None }
     }
 
@@ -160,7 +161,7 @@ impl Part {
     }
 
     /// The controller; none if this is another part or has not started.
-    pub fn as_controller(&self) -> Option<&Active> {
+    pub(crate) fn as_controller(&self) -> Option<&Active> {
         if let Part::Controller(host) = self { host.get() } else { None }
     }
 
@@ -170,7 +171,7 @@ impl Part {
     }
 
     /// The voter; none if this is another part or has not started.
-    pub fn as_voter(&self) -> Option<&Voter> {
+    pub(crate) fn as_voter(&self) -> Option<&Voter> {
         if let Part::Voter(host) = self { host.get() } else { None }
     }
 }

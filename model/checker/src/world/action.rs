@@ -30,6 +30,8 @@ pub enum Action {
     Heal(NodeId, NodeId),
     /// A broker applies the next committed metadata.
     Metadata(NodeId),
+    /// The next operation of `start` and `sequence` happens.
+    Operation(Operation),
     /// The host of a node loses power.
     PowerLoss(NodeId),
     /// A client produces a record to this broker, which believes to be the leader; or this producer sends one.
@@ -42,7 +44,7 @@ pub enum Action {
     Start(NodeId),
     /// The sync at this position of a node's disk completes.
     Sync(NodeId, u8),
-    /// A timer of a node fires, or the operation happens that [`Operation::of_timer`] gives.
+    /// A timer of a node fires.
     Timer(NodeId, TimerId, u16),
 }
 
@@ -65,7 +67,7 @@ impl fmt::Display for Action {
             Action::Heartbeat(node) => write!(f, "the controller hears from b{}", node.0),
             Action::Heal(a, b) => write!(f, "b{} and b{} reach each other again", a.0, b.0),
             Action::Metadata(node) => write!(f, "b{} applies the next metadata", node.0),
-            Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(*id) => operation.fmt(f),
+            Action::Operation(operation) => operation.fmt(f),
             Action::PowerLoss(node) => write!(f, "b{} loses power", node.0),
             Action::Produce(node) => write!(f, "a client produces to b{}", node.0),
             Action::Reset(on, lost) => {

@@ -9,7 +9,6 @@ use tribunal_quorum::{Quorum, QuorumView};
 use tribunal_replica::{Partition, Replicas};
 
 use super::{Action, Budget, State, UNLIMITED, Wire, World, lane, timer};
-use crate::config::Operation;
 use crate::node::Node;
 use crate::parts::{Active, Part};
 
@@ -199,7 +198,7 @@ fn in_words(state: &State, action: Action) -> Option<String> {
         Action::Timer(node, id, _) if id.class == timers::SESSION => {
             format!("the session of b{} expires at the controller b{}", id.index, node.0)
         }
-        Action::Timer(node, id, _) if Operation::of_timer(id).is_none() => format!("b{}: {}", node.0, timer(id.class)),
+        Action::Timer(node, id, _) => format!("b{}: {}", node.0, timer(id.class)),
         _ => return None,
     })
 }

@@ -129,6 +129,7 @@ impl World {
             wires: Vec::new(),
             feeds: vec![Vec::new(); self.config.nodes.into()],
             cuts: 0,
+            operations: 0,
             budgets: self.config.budgets,
             truth: Hashed::new(self.config.truth()),
             violation: None,

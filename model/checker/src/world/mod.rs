@@ -129,7 +129,12 @@ impl World {
             }
             Action::ElectPreferred => {
                 spend(state, Budget::PreferredElections)?;
-                self.happen(state, self.controller()?, Happening::Input(PartInput::ElectPreferred), 0);
+                self.happen(
+                    state,
+                    self.controller()?,
+                    Happening::Input(PartInput::Operation(Operation::ElectPreferred)),
+                    0,
+                );
             }
             Action::FailSync(node, at) => {
                 spend(state, Budget::FailedSyncs)?;
@@ -151,9 +156,7 @@ impl World {
                 let batch = feed.remove(0);
                 self.happen(state, node, Happening::Input(PartInput::Metadata(batch)), 0);
             }
-            Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(id) => {
-                self.operate(state, operation)?
-            }
+            Action::Operation(operation) => self.operate(state, operation)?,
             Action::PowerLoss(node) => {
                 spend(state, Budget::PowerLosses)?;
                 self.end_process(state, node, Some(true));

@@ -14,14 +14,14 @@ use crate::parts::PartInput;
 impl State {
     /// The number of the record that the next operation writes. Those of the budget `records` are low.
     pub(crate) fn ordered_record(&self) -> u8 {
-        u8::MAX - self.operations()
+        u8::MAX - self.operations
     }
 }
 
 impl World {
     /// The next operation, if it is possible now.
     pub(super) fn next_operation(&self, state: &State) -> Option<Action> {
-        let (operation, cluster) = (*self.config.operations.get(usize::from(state.operations()))?, self.cluster(state));
+        let (operation, cluster) = (*self.config.operations.get(usize::from(state.operations))?, self.cluster(state));
         let led = |id: u8| {
             cluster.part(NodeId(id.into()))?.as_replica()?.replicas().iter().find(|one| one.leading().is_some())
         };
@@ -32,23 +32,26 @@ impl World {
             Operation::Unfence(id) => cluster.may_be_unfenced(NodeId(id.into())),
             _ => true,
         };
-        is_possible.then_some(Action::Timer(self.controller()?, operation.timer(), 0))
+        is_possible.then_some(Action::Operation(operation))
     }
 
     pub(super) fn operate(&self, state: &mut State, operation: Operation) -> Option<()> {
         let controller = self.controller()?;
         let (node, what) = match operation {
-            Operation::DeleteRecords(id) => (NodeId(id.into()), Happening::Timer(operation.timer())),
+            Operation::DeleteRecords(id) => (NodeId(id.into()), Happening::Input(PartInput::Operation(operation))),
             Operation::Fence(id) => {
                 (controller, Happening::Timer(TimerId { class: timers::SESSION, index: id.into() }))
             }
             Operation::Produce(id) => (NodeId(id.into()), Happening::Input(PartInput::Produce(state.ordered_record()))),
             Operation::Unfence(id) => (controller, super::heartbeat(state, NodeId(id.into()))?),
-            _ => (controller, Happening::Timer(operation.timer())),
+            Operation::CancelReassignment
+            | Operation::ElectPreferred
+            | Operation::MinInsync(_)
+            | Operation::Reassign(_) => (controller, Happening::Input(PartInput::Operation(operation))),
         };
         self.happen(state, node, what, 0);
-        state.count_operation();
-        self.most_operations.fetch_max(state.operations(), Ordering::Relaxed);
+        state.operations += 1;
+        self.most_operations.fetch_max(state.operations, Ordering::Relaxed);
         Some(())
     }
 

@@ -107,7 +107,7 @@ impl World {
     }
 
     fn of_links(&self, state: &State, actions: &mut Vec<Action>) {
-        if !state.has_cuts() && state.left(Budget::Cuts) == 0 {
+        if state.cuts == 0 && state.left(Budget::Cuts) == 0 {
             return;
         }
         let nodes = state.nodes.len() as u32;

@@ -59,7 +59,7 @@ impl Clock {
 
 impl World {
     /// Returns the violation if the world makes no progress from `state` once its faults have ended.
-    pub fn gets_on(&self, state: &State) -> Option<Arc<Violation>> {
+    pub(crate) fn gets_on(&self, state: &State) -> Option<Arc<Violation>> {
         self.goes_on(state, |_, _| ())
     }
 
@@ -70,7 +70,7 @@ impl World {
 
     fn runs_on(&self, state: &State, mut happens: impl FnMut(&State, Action)) -> Option<Arc<Violation>> {
         let mut state = Self::unlimited(state);
-        state.heal_cuts();
+        state.cuts = 0;
         let (mut progress, mut clock) = (Progress::default(), Clock::default());
         for turn in 0..Progress::BOUND {
             // Violations of other properties are left to the search.

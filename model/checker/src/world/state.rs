@@ -95,8 +95,10 @@ pub struct State {
     pub wires: Vec<Wire>,
     /// For each broker, the committed metadata that it has not received yet.
     pub feeds: Vec<Vec<MetadataBatch>>,
-    /// The cut links: bit `lower * 8 + higher` for a pair of nodes. The highest byte counts the operations of `start` and `sequence`.
+    /// The cut links: bit `lower * 8 + higher` for a pair of nodes.
     pub cuts: u64,
+    /// The number of operations of `start` and `sequence` that have happened.
+    pub operations: u8,
     /// The remaining budgets.
     pub budgets: Budgets,
     /// The state of the properties.
@@ -157,7 +159,8 @@ impl Hash for State {
             let first = feed.first().and_then(|batch| batch.first()).map_or(-1, |(offset, _)| *offset);
             hasher.write_u64((first as u64) << 16 | feed.len() as u64);
         }
-        hasher.write_u64(self.cuts);
+        // The lower node of a cut link is at most 6, so one word holds both.
+        hasher.write_u64(self.cuts | u64::from(self.operations) << 56);
         self.budgets.hash(hasher);
         self.truth.hash(hasher);
         hasher.write_u8(self.violation.is_some().into());
@@ -169,7 +172,7 @@ impl PartialEq for State {
         self.nodes == other.nodes
             && self.wires == other.wires
             && self.feeds == other.feeds
-            && (self.cuts, self.budgets) == (other.cuts, other.budgets)
+            && (self.cuts, self.operations, self.budgets) == (other.cuts, other.operations, other.budgets)
             && self.truth == other.truth
             && self.violation.is_some() == other.violation.is_some()
     }

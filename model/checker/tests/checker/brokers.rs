@@ -2,7 +2,8 @@
 
 use tribunal_checker::brokers::{Config, Found, Story, search};
 use tribunal_checker::configuration::{Configuration, Subject};
-use tribunal_checker::{Order, PlantedBug, Search};
+use tribunal_checker::{Order, Search};
+use tribunal_common::Bug;
 
 fn file(keys: &str, budgets: &str) -> String {
     format!("machines = 'brokers'\nnodes = 2\n{keys}\n[budgets]\n{budgets}\n[expect]\nlimit = 100_000\n")
@@ -51,7 +52,7 @@ fn planted_bugs_are_found_and_their_stories_end_with_the_same_violation() {
     for (name, bug) in
         [("leader-changes", "KAFKA-13141"), ("broker-lifecycle", "lost-producers"), ("group-coordinator", "KIP-447")]
     {
-        let config = shipped(name).with_planted(&[PlantedBug::from_id(bug).unwrap()]);
+        let config = shipped(name).with_bugs(&[Bug::from_id(bug).unwrap()]);
         let Subject::Brokers(config) = config.subject() else { panic!("{name} has parts") };
         let (violation, path) = searched(config, Order::Breadth, 1_000).violation.expect(bug);
         assert_eq!(Story::of(config, &path).unwrap().violation, Some(violation), "{bug}");

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use tribunal_checker::config::{KEYS, MODE_KEYS};
+use tribunal_checker::config::KEYS;
 use tribunal_checker::{CheckConfig, Found, Order, SHIPPED, Search, Stopped, World, shipped};
 use tribunal_common::Bug;
 
@@ -187,7 +187,7 @@ fn the_reference_has_every_key() {
     {
         let mut known = CheckConfig::parse("mine.toml", text).unwrap_err().known;
         known.retain(|key| !["budgets", "cluster", "expect"].contains(&key.as_str()));
-        let listed = KEYS.iter().chain(MODE_KEYS).filter(|(of, ..)| *of == table);
+        let listed = KEYS.iter().filter(|(of, ..)| *of == table);
         assert_eq!(known, Vec::from_iter(listed.map(|(_, key, ..)| *key)));
     }
 }

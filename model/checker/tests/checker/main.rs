@@ -4,5 +4,4 @@ mod beliefs;
 mod brokers;
 mod configurations;
 mod kip320;
-mod released;
 mod tolerance;

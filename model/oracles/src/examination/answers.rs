@@ -65,7 +65,7 @@ pub fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
     lookups_unless(replica, stored, ask, &|_| false)
 }
 
-/// The same, but a wrong offset is accepted for a timestamp that `is_excused`.
+/// Checks [`lookups`], but accepts a wrong offset for a timestamp that `is_excused`.
 pub fn lookups_unless(replica: &Replica, stored: &Stored, ask: Ask<'_>, is_excused: &dyn Fn(i64) -> bool) -> Finding {
     if !replica.leads {
         return Ok(());

@@ -51,7 +51,7 @@ pub fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
 }
 
 /// Compares the indexes of aborted transactions with the batches. A marker whose offset `is_excused` needs no entry.
-pub fn transaction_indexes(folder: &Folder, stored: &Stored, is_excused: &dyn Fn(i64) -> bool) -> Finding {
+pub(crate) fn transaction_indexes(folder: &Folder, stored: &Stored, is_excused: &dyn Fn(i64) -> bool) -> Finding {
     let mut open = SortedSet::new();
     stored.0.iter().try_for_each(|segment| {
         let name = format!("{:020}.txnindex", segment.base);

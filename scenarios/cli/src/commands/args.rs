@@ -4,7 +4,6 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use tribunal_checker::PlantedBug;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
@@ -289,7 +288,7 @@ pub(crate) struct CheckArgs {
     pub(crate) nightly: bool,
     /// Plant a historical bug in every state machine; may be given several times (see `list bugs`)
     #[arg(long = "bug", value_name = "ID", value_parser = parse_any_bug, help_heading = "Checking")]
-    pub(crate) bugs: Vec<PlantedBug>,
+    pub(crate) bugs: Vec<Bug>,
     /// Order in which states are visited [default: depth; breadth with --bug]
     #[arg(long, value_enum, help_heading = "Checking")]
     pub(crate) order: Option<CheckOrder>,
@@ -443,7 +442,7 @@ pub(crate) struct BenchArgs {
     pub(crate) no_references: bool,
     /// With `check` and `zoo`: these bugs only
     #[arg(long = "bug", value_name = "ID", value_parser = parse_any_bug, help_heading = "Running")]
-    pub(crate) bugs: Vec<PlantedBug>,
+    pub(crate) bugs: Vec<Bug>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
 }
@@ -558,8 +557,8 @@ impl ReplayArgs {
     }
 }
 
-fn parse_any_bug(id: &str) -> Result<PlantedBug, String> {
-    PlantedBug::from_id(id).map_or_else(|| parse_bug(id).map(PlantedBug::Scenario), Ok)
+fn parse_any_bug(id: &str) -> Result<Bug, String> {
+    Bug::from_id(id).map_or_else(|| parse_bug(id), Ok)
 }
 
 /// The bugs without duplicates, because a bug cannot be planted twice.

@@ -156,7 +156,7 @@ struct FindRecord<'f> {
 
 /// Hunts for planted bugs.
 fn zoo_of(args: &BenchArgs, bugs: &[Bug], world: &dyn World) -> Exit {
-    let bugs = if bugs.is_empty() { Bug::ALL } else { bugs };
+    let bugs = if bugs.is_empty() { &Vec::from_iter(Bug::of_scenarios()) } else { bugs };
     let human = args.output.message_format == MessageFormat::Human;
     if human {
         print(&format!(

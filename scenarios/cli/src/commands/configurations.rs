@@ -58,7 +58,7 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
             "--tolerate and --world go with a scenario or --from, not with a configuration".to_owned(),
         ));
     }
-    Ok((configs.into_iter().map(|config| config.with_planted(&args.bugs)).collect(), subjects))
+    Ok((configs.into_iter().map(|config| config.with_bugs(&args.bugs)).collect(), subjects))
 }
 
 /// Whether a file has keys of a scenario and none that only a configuration has, even if it has mistakes.

@@ -103,7 +103,7 @@ fn every_mentioned_command_exists_with_its_options() {
 #[test]
 fn the_zoo_lists_every_bug() {
     let zoo = fs::read_to_string(root().join("scenarios/zoo.md")).unwrap();
-    for bug in tribunal_checker::PlantedBug::all() {
+    for bug in tribunal_common::Bug::ALL {
         assert!(zoo.contains(&format!("| {} | ", bug.id())), "zoo.md lacks {}", bug.id());
     }
 }

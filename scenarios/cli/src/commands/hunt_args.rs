@@ -143,7 +143,9 @@ pub(crate) struct MergeArgs {
 pub(crate) struct Part(pub(crate) u64, pub(crate) u64);
 
 fn parse_property(name: &str) -> Result<Property, String> {
-    Property::from_name(name).ok_or_else(|| "unknown property; `tribunal list properties` lists them".into())
+    Property::from_name(name)
+        .filter(|property| !property.is_of_program())
+        .ok_or_else(|| "unknown property; `tribunal list properties` lists them".into())
 }
 
 fn parse_part(text: &str) -> Result<Part, String> {

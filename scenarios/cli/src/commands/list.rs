@@ -1,11 +1,11 @@
 //! `tribunal list`.
 
 use serde::Serialize;
-use tribunal_common::{Bug, CheckerBug, ObsKind, RarePath};
+use tribunal_common::{Bug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::{faults, reference};
-use tribunal_model::{ProgramProperty, Property, PropertyKind};
+use tribunal_model::{Property, PropertyKind};
 
 use super::args::MessageFormat;
 use super::lookup_args::{ListArgs, Listed};
@@ -90,10 +90,11 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
     let item = |r#type, name: &str, about: &str| Item { r#type, name: name.to_owned(), about: about.to_owned() };
     match what {
         Listed::Bugs => {
-            let of_checker =
-                |bug: &CheckerBug| item("checker-bug", bug.id(), &format!("{} (only with `check`)", bug.about()));
-            let of_all = Bug::ALL.iter().map(|bug| item("bug", bug.id(), bug.about()));
-            of_all.chain(CheckerBug::ALL.iter().map(of_checker)).collect()
+            let entry = |bug: &Bug| match bug.is_checker_only() {
+                true => item("checker-bug", bug.id(), &format!("{} (only with `check`)", bug.about())),
+                false => item("bug", bug.id(), bug.about()),
+            };
+            Bug::ALL.iter().map(entry).collect()
         }
         Listed::Checks => tribunal_checker::configuration::Configuration::shipped()
             .map(|config| item("check", config.name(), config.promise().lines().next().unwrap_or_default()))
@@ -111,17 +112,15 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
                     PropertyKind::Liveness => "after healing",
                     PropertyKind::Service => "during faults",
                     PropertyKind::Validation => "at the end",
+                    PropertyKind::Program => {
+                        let enabled_by = property.enabled_by().unwrap_or_default();
+                        let about = format!("{} (not for [expect]; enabled by {enabled_by})", property.about());
+                        return item("program-property", property.name(), &about);
+                    }
                 };
                 let always = if property.always_on() { ", always" } else { "" };
                 item("property", property.name(), &format!("{} ({judged}{always})", property.about()))
             })
-            .chain(ProgramProperty::ALL.iter().map(|own| {
-                item(
-                    "program-property",
-                    own.name(),
-                    &format!("{} (not for [expect]; enabled by {})", own.about(), own.enabled_by()),
-                )
-            }))
             .collect(),
         Listed::RarePaths => RarePath::ALL.iter().map(|path| item("rare-path", path.name(), path.about())).collect(),
         Listed::Regressions => regressions()

@@ -55,8 +55,7 @@ pub(super) fn compare(
     let trial = run_caught(world, &plan, &How { bugs, ..How::default() })?;
     request.recorded.take_if(|hash| *hash != trial.trace_hash);
     let [violations, ..] = judge(&plan.expect, trial.violations);
-    // A verdict has the name of a program's property, and a plan's signature has `own-property`.
-    let mut names = violations.iter().flat_map(|violation| [violation.name(), violation.property.name()]);
+    let mut names = violations.iter().map(|violation| violation.property.name());
     let mut fails_again = names.any(|name| Some(name) == property.as_deref());
     if !fails_again && property.is_some() && request.recorded.is_none() && world.starts_programs() {
         let all = Variations::new(&plan, property.clone());

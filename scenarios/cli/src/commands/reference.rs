@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
 use tribunal_checker::brokers;
-use tribunal_checker::config::{KEYS, MODE_KEYS};
+use tribunal_checker::config::KEYS;
 use tribunal_checker::world::Budget;
 use tribunal_clusters::processes::Brokers;
 use tribunal_drill::key_use::{self, Reason, Use};
@@ -137,9 +137,9 @@ fn properties_page() -> String {
         });
         page += &format!("\n## {title}\n{}", table(["Property", "Enabled", "Meaning"], rows));
     }
-    let rows = tribunal_model::ProgramProperty::ALL
+    let rows = Property::OF_PROGRAM
         .iter()
-        .map(|own| [code(own.name()), escaped(own.enabled_by()), escaped(own.about())]);
+        .map(|own| [code(own.name()), escaped(own.enabled_by().unwrap_or_default()), escaped(own.about())]);
     page += &format!("\n## Your own program\n{}", table(["Property", "Enabled by", "Meaning"], rows));
     let rows = tribunal_model::Excuse::ALL.iter().map(|rule| {
         let ([event, covers, source], properties) =
@@ -166,7 +166,7 @@ fn checker_page() -> String {
         table(["Key", "Default", "Meaning"], keys.into_iter().map(row))
     };
     for (name, title) in [("", "Top level"), ("cluster", "`[cluster]`"), ("expect", "`[expect]`")] {
-        let keys = KEYS.iter().chain(MODE_KEYS).filter(|(table, ..)| *table == name);
+        let keys = KEYS.iter().filter(|(table, ..)| *table == name);
         page += &format!(
             "\n## {title}\n{}",
             of_keys(keys.map(|(_, key, default, about)| (*key, *default, *about)).collect())

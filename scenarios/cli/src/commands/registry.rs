@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::{ErrorCode, ResponseBody};
-use tribunal_registry_server::{Access, Running, TOPIC};
+use tribunal_registry_server::{Access, RegistryConfig, Running, TOPIC};
 use tribunal_security::{Connector, variables};
 use tribunal_server::admin::{CreateError, NewTopic, call, create_topics};
 
@@ -92,7 +92,7 @@ pub(super) async fn start(
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),
     });
-    let running = Running::start_with(access, listen, advertised, bootstrap).await;
+    let running = Running::start(RegistryConfig { listen, advertised, bootstrap, access }).await;
     let running = running.map_err(|error| format!("the registry cannot listen at {listen}: {error}"))?;
     match tokio::time::timeout(READY_WITHIN, running.ready()).await {
         Ok(ready) => ready.map(|()| running),

@@ -255,7 +255,9 @@ fn launch(
     let (reports, witness) =
         checked.then(Reports::new).transpose().map_err(|error| format!("cannot start a thread: {error}"))?.unzip();
     config.witness = witness;
-    let cluster = Cluster::start_with_controllers(config, &security.acceptor, dedicated);
+    config.dedicated_controllers = dedicated;
+    config.security = security.acceptor.clone();
+    let cluster = Cluster::start(config);
     Ok((Served::Plain(cluster.map_err(|error| error.to_string())?), reports))
 }
 
@@ -443,7 +445,7 @@ fn report_verdict(conclusion: &Conclusion, exit: Exit, results: &mut Results) ->
         .missing
         .iter()
         .filter(|_| exit == Exit::AllHeld)
-        .map(|what| (tribunal_model::ProgramProperty::Expect.to_string(), what.clone()));
+        .map(|what| (tribunal_model::Property::Expect.to_string(), what.clone()));
     results.observed.violations = verdict.violations.iter().cloned().chain(unmet).collect();
     let mut say = |line: String| {
         note(&line);

@@ -136,7 +136,7 @@ fn lists_are_complete_in_both_forms() {
     }
     let machine = out(&tribunal(&folder, &["list", "bugs", "--message-format", "json"]));
     let lines: Vec<serde_json::Value> = machine.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    assert_eq!(lines.len(), tribunal_checker::PlantedBug::all().count());
+    assert_eq!(lines.len(), tribunal_common::Bug::ALL.len());
     assert_eq!(lines[0]["name"], "KIP-101");
     let keys = out(&tribunal(&folder, &["list", "keys"]));
     for key in

@@ -5,7 +5,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::Role;
 use tribunal_hosts::process::scratch;
 use tribunal_language::internal::Plan;
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_process::{Following, ProcessStacks};
 use tribunal_reports::RecordPath;
 use tribunal_service::path::Explanation;
@@ -68,7 +68,7 @@ impl DeterministicWorld {
             self.explains(how),
         )?;
         let stacks = ran.repeats.then(|| self.stacks_at_calls(plan, how.bugs, &explanation)).flatten();
-        let is_of_program = |name: &String| ProgramProperty::from_name(name).is_some();
+        let is_of_program = |name: &String| Property::of_program(name).is_some();
         let finding = ran.answer.findings.iter_mut().find(|one| one.properties.iter().any(is_of_program))?;
         finding
             .details

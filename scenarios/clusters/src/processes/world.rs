@@ -120,7 +120,7 @@ impl RealWorld {
 /// Sets what tells the violations of a run from others of the same property.
 pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
     let injected = injected(plan, trial);
-    for violation in trial.violations.iter_mut().filter(|one| one.program_property().is_none()) {
+    for violation in trial.violations.iter_mut().filter(|one| !one.property.is_of_program()) {
         // Many faults lead a library to the same wrong records or the same end, whereas a stall follows from its request.
         let is_of_role =
             violation.property.kind() == PropertyKind::Validation || violation.property == Property::NoNeedlessStop;
@@ -140,7 +140,7 @@ pub(crate) fn set_library_signatures(plan: &Plan, trial: &mut Trial) {
     let groups =
         plan.workloads.iter().filter_map(|one| if let Workload::Group(own) = one { Some(&own.group) } else { None });
     let names = Vec::from_iter(plan.topics.iter().map(|topic| &topic.name).chain(groups));
-    for violation in trial.violations.iter_mut().filter(|one| one.program_property().is_none()) {
+    for violation in trial.violations.iter_mut().filter(|one| !one.property.is_of_program()) {
         // These have several checks each.
         let has_kinds =
             [Property::NoNeedlessStop, Property::NoProgress, Property::ServedInTime].contains(&violation.property);

@@ -6,7 +6,7 @@ use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::quoted;
 use tribunal_language::internal::{Circumstance, PlaceFault};
 use tribunal_language::live::App;
-use tribunal_model::ProgramProperty::Verify;
+use tribunal_model::Property::Verify;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::Observed;
 use tribunal_service::unconnected::CONNECT;

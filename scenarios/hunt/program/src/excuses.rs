@@ -2,7 +2,7 @@
 
 use tribunal_contract::StableSort;
 use tribunal_hosts::excerpt::headline;
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_model::program_excuses::{FailedCommand, Held, Recovery, RefusedSend, Work};
 use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
@@ -45,10 +45,7 @@ pub(crate) fn has_recovered(run: &Observed) -> bool {
         (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0);
     run.diagnosis.of_deliveries == Some(Absence::Late)
         && run.diagnosis.late_by as f64 <= recovery.seconds()
-        && run
-            .violations
-            .iter()
-            .all(|(name, _)| ProgramProperty::from_name(name).is_some_and(ProgramProperty::awaits_output))
+        && run.violations.iter().all(|(name, _)| Property::of_program(name).is_some_and(Property::awaits_output))
 }
 
 /// Why a command's failure shows only that it did not wait long enough, or did not get to its tests.
@@ -101,7 +98,7 @@ pub(crate) fn refusal_excuse(options: &Options, baseline: &Baseline, fault: &Fau
     let has_exited = run.exits.len() > baseline.exits && !trial.proves_loss();
     let refused = RefusedSend {
         // The properties of the brokers hold whatever the service does.
-        violated: run.violations.iter().map(|(name, _)| ProgramProperty::from_name(name)).collect::<Option<_>>()?,
+        violated: run.violations.iter().map(|(name, _)| Property::of_program(name)).collect::<Option<_>>()?,
         has_stopped: run.has_app_failed || has_exited || matches!(run.ending, Ending::Failed(_)),
         hangs: matches!(run.ending, Ending::Hung(_)),
         must_stop: options.all_faults,

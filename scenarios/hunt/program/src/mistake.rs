@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use tribunal_model::ProgramProperty::{self, *};
+use tribunal_model::Property::{self, *};
 use tribunal_service::diagnosis::Absence;
 
 use crate::fault::{Fault, Generator};
@@ -46,7 +46,7 @@ impl Mistake {
             return Some(Mistake { harm: line.to_owned(), site: Site::Cluster });
         }
         trial.observed.violations.first()?;
-        let property = ProgramProperty::from_name(&symptom.kind);
+        let property = Property::of_program(&symptom.kind);
         if let (Some(SilentLoss), Some(records)) = (property, &diagnosis.records) {
             let calls = Vec::from_iter(records.given_up_at.iter().map(|call| options.template.hide(call)));
             return Some(Mistake { harm: "silent loss".to_owned(), site: Site::Calls(calls) });

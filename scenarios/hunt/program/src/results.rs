@@ -1,7 +1,7 @@
 //! Gives the faults of a trial their results. The others return to the queue.
 
 use tribunal_contract::SortedSet;
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_reports::program_hunt::{Attempt, Outcome};
 use tribunal_service::run::episodes::Begun;
 
@@ -157,11 +157,9 @@ impl Results<'_, '_> {
         let begun = numbered(episodes).map_while(|(number, _)| run.episodes.iter().find(|one| one.number == number));
         let begun = Vec::from_iter(begun);
         // The checks between two episodes do not see the brokers' properties, or `[expect]`.
-        let properties = Vec::from_iter(run.violations.iter().map(|(name, _)| ProgramProperty::from_name(name)));
-        let is_located = properties.iter().all(|own| own.is_some_and(|own| own != ProgramProperty::Expect))
-            && begun
-                .last()
-                .is_some_and(|last| last.ended.is_none() || properties.contains(&Some(ProgramProperty::Verify)));
+        let properties = Vec::from_iter(run.violations.iter().map(|(name, _)| Property::of_program(name)));
+        let is_located = properties.iter().all(|own| own.is_some_and(|own| own != Property::Expect))
+            && begun.last().is_some_and(|last| last.ended.is_none() || properties.contains(&Some(Property::Verify)));
         let cleared = match trial.failure() {
             None => begun.iter().filter(|one| !one.is_abandoned).count(),
             Some(_) if is_located => begun.len() - 1,

@@ -117,6 +117,7 @@ impl Search<'_> {
     fn is_same(&self, violation: &Violation) -> bool {
         // With real brokers, most signatures depend on the faults, which shrinking removes.
         let names_cause = violation.property == Property::OwnProperty
+            || violation.property.is_of_program()
             || (violation.property == Property::NoNeedlessStop || !self.world.starts_brokers())
                 && !self.world.runs_in_real_time();
         match self.bugs {

@@ -45,7 +45,12 @@ pub(super) fn measure(
         Ok(judge(&plan.expect, trial.violations)[0].iter().any(|one| one.property == property).into())
     };
     let seen = Span(shrunk.violation.at.max(0) as u64);
-    let end = RESOLUTION + if property.kind() == PropertyKind::Invariant { seen } else { seen.max(plan.duration) };
+    let end = RESOLUTION
+        + if matches!(property.kind(), PropertyKind::Invariant | PropertyKind::Program) {
+            seen
+        } else {
+            seen.max(plan.duration)
+        };
     let mut all: SortedMap<Span, Reruns> = SortedMap::new();
     for turn in 0..=PARTS + HALVINGS {
         if !SEEDS.contains(&seeds) || is_stopped() {

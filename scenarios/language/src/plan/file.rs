@@ -120,6 +120,12 @@ pub fn is_plan(source: &Source) -> bool {
     has("format") || has("tribunal") && has("clock_offsets")
 }
 
+/// Plans up to release ec4018cc put `own-property: ` before the name of a program's property.
+fn current_signature(stored: String) -> String {
+    let of_program = stored.strip_prefix("own-property: ").and_then(tribunal_model::Property::of_program);
+    of_program.map_or(stored, |property| property.name().to_owned())
+}
+
 impl Plan {
     /// The plan as a file. Parsing the file gives the same plan.
     pub fn to_toml(&self) -> String {
@@ -223,7 +229,7 @@ impl PlanKeys {
             cx.error_at(there, format!("a regression without `{missing}`"), "these three go together");
         }
         let found = self.signature.zip(self.bugs).zip(self.trace_hash).map(|((signature, bugs), hash)| Found {
-            signature,
+            signature: current_signature(signature),
             bugs: bugs.into_iter().map(|bug| bug.0).collect(),
             trace_hash: hash.0,
         });
@@ -259,5 +265,16 @@ fn once(fault: ScenarioFault) -> Option<crate::internal::Fault> {
     match fault {
         ScenarioFault::Once(fault) => Some(fault),
         ScenarioFault::Random(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::current_signature;
+
+    #[test]
+    fn a_stored_signature_begins_with_its_property() {
+        assert_eq!(current_signature("own-property: at-least-once".into()), "at-least-once");
+        assert_eq!(current_signature("own-property: Append".into()), "own-property: Append");
     }
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::live::{Delivery, Guarantee, Identity};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_model::delivery::{Arrival, Compared, Comparison, LastValues};
 use tribunal_records::Record;
 
@@ -106,9 +106,9 @@ fn arrivals(delivery: &Delivery, input: &Topic, given: &[Given], output: &Topic,
         .for_each(|(partition, record)| comparison.output(identify(record, of_output), partition, record.key.clone()));
     records(dead).for_each(|(_, record)| comparison.dead_letter(identify(record, matched_by)));
     let promised = [
-        (*guarantee != Guarantee::AtMostOnce).then_some(ProgramProperty::AtLeastOnce),
-        (*guarantee != Guarantee::AtLeastOnce).then_some(ProgramProperty::AtMostOnce),
-        delivery.order_per_key.then_some(ProgramProperty::OrderPerKey),
+        (*guarantee != Guarantee::AtMostOnce).then_some(Property::AtLeastOnce),
+        (*guarantee != Guarantee::AtLeastOnce).then_some(Property::AtMostOnce),
+        delivery.order_per_key.then_some(Property::OrderPerKey),
     ];
     comparison.finish(&Vec::from_iter(promised.into_iter().flatten()))
 }

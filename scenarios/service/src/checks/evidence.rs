@@ -3,7 +3,7 @@
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::clock::duration;
 use tribunal_language::live::Delivery;
-use tribunal_model::ProgramProperty::AtMostOnce;
+use tribunal_model::Property::AtMostOnce;
 use tribunal_model::delivery::{Anomaly, Compared};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::GroupView;

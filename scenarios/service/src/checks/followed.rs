@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_language::live::{Delivery, Identity};
-use tribunal_model::ProgramProperty::{AtLeastOnce, AtMostOnce, LastValue, OrderPerKey};
+use tribunal_model::Property::{AtLeastOnce, AtMostOnce, LastValue, OrderPerKey};
 use tribunal_model::delivery::{Anomaly, Compared};
 
 use super::delivery::{identify, records};

@@ -20,7 +20,7 @@ use tribunal_hosts::clock::sleep;
 use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::Workload;
 use tribunal_language::live::{App, Delivery, Guarantee};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_model::delivery::Compared;
 use tribunal_process::Slowed;
 use tribunal_server::GroupView;
@@ -163,7 +163,7 @@ impl Service {
 
     /// Whether a topic has records that violate a delivery whatever follows. What a query prints may still be repaired.
     fn has_lasting_harm(&self, compared: &[Compared]) -> bool {
-        use ProgramProperty::{AtMostOnce, FilteredOut, OrderPerKey};
+        use Property::{AtMostOnce, FilteredOut, OrderPerKey};
         compared.iter().enumerate().filter(|(index, _)| self.deliveries[*index].to_command.is_none()).any(
             |(index, one)| {
                 one.violated().filter(|property| !self.is_accepted(index, *property)).any(|property| {
@@ -173,7 +173,7 @@ impl Service {
         )
     }
 
-    fn is_accepted(&self, delivery: usize, property: ProgramProperty) -> bool {
+    fn is_accepted(&self, delivery: usize, property: Property) -> bool {
         self.accepted.iter().any(|(index, name)| (*index, &**name) == (delivery, property.name()))
     }
 

@@ -14,7 +14,7 @@ use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::{Action, Fault, Trigger};
 use tribunal_language::live::App;
 use tribunal_model::delivery::Compared;
-use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_model::{ProgramCheck, Property};
 use tribunal_process::{Slowed, TEMPORARY};
 use tribunal_server::GroupView;
 use tribunal_world::external::Control;
@@ -97,7 +97,7 @@ impl Service {
             one.checks.retain(|check| {
                 delivery.to_command.is_none()
                     && !check.property.awaits_output()
-                    && check.property != ProgramProperty::DeliveryChecked
+                    && check.property != Property::DeliveryChecked
             });
             (one.absent, one.missing) = (Vec::new(), 0);
             one.summary += "; the run has ended at its first harm, so missing records may still have been on their way";
@@ -107,7 +107,7 @@ impl Service {
         for app in if settled.is_cut_short { &[][..] } else { &self.verified } {
             let may_be_early = compared.iter().all(|one| one.violated().next().is_none()) && overtime.silence.is_none();
             let objection = self.objection(app, (&inputs, count), &mut settled, may_be_early).await?;
-            verified.push(ProgramCheck::new(ProgramProperty::Verify, count.max(1), objection));
+            verified.push(ProgramCheck::new(Property::Verify, count.max(1), objection));
         }
         let conclude = self.cluster.with(move |context, run| {
             let Settled { reader, groups, is_read, .. } = &settled;

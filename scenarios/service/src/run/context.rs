@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_local;
 use tribunal_contract::SortedSet;
 use tribunal_language::internal::{After, Plan, RequestFault};
-use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_model::{ProgramCheck, Property};
 use tribunal_world::external::{Control, Program, Serving, Signal};
 
 use super::activity::Activity;
@@ -200,7 +200,7 @@ impl Context {
             self.cluster.keep_data();
         }
         if let Ending::Failed(why) | Ending::Hung(why) | Ending::NotStarted(why) = ending {
-            run.results().checks.push(ProgramCheck::new(ProgramProperty::Program, 1, Some(why)));
+            run.results().checks.push(ProgramCheck::new(Property::Program, 1, Some(why)));
         }
         self.ended.replace(Some(run.plan().clone()));
     }

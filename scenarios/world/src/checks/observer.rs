@@ -46,7 +46,7 @@ pub(crate) struct Observer {
     /// Sees nothing if there are `rules`, which include these.
     pub(crate) beliefs: BeliefRules,
     /// How far clocks may differ without a fault.
-    pub(crate) skew: Option<Span>,
+    pub(crate) skew: Span,
     /// The clients of applications.
     pub(crate) clients: AppClients,
     /// The applications that have ended by themselves.
@@ -105,7 +105,7 @@ pub(crate) struct Ended;
 
 /// Calls `read` with what the specifications may see of a broker.
 #[inline]
-pub(crate) fn with_view(step: Step<'_, Node>, truth: &Truth, skew: Option<Span>, read: impl FnOnce(&View<'_>)) {
+pub(crate) fn with_view(step: Step<'_, Node>, truth: &Truth, skew: Span, read: impl FnOnce(&View<'_>)) {
     let Step { at, clock, node, machine: Node::Broker(machine), disk, is_harmed } = step else { return };
     tribunal_checker::brokers::with_view(Step { at, clock, node, machine, disk, is_harmed }, truth, skew, read);
 }
@@ -145,7 +145,7 @@ impl Observer {
             commit_waits: CommitWaits::default(),
             rules: (plan.expect.protocol_rules == Some(true)).then(|| Rules::new(plan.cluster.nodes()).into()),
             beliefs: BeliefRules::default(),
-            skew: Some(plan.cluster.clock_skew.times(2)),
+            skew: plan.cluster.clock_skew.times(2),
             clients: AppClients::default(),
             returned: SortedSet::new(),
             auditor: None,

@@ -215,7 +215,8 @@ impl Observer {
         self.outside
             .reported
             .iter()
-            .flat_map(|reported| reported.acknowledgements.lost(self.checks.invariants.truth()))
+            .flat_map(|reported| reported.acknowledgements.lost_by_epoch(self.checks.invariants.truth()))
+            .map(|(_, lost)| lost)
             .collect()
     }
 

@@ -42,10 +42,6 @@ impl Scene for World<'_> {
         self.0.silent_since(from, to)
     }
 
-    fn is_harmed(&self, node: NodeId) -> bool {
-        self.0.is_harmed(node)
-    }
-
     fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
         self.0.has_failed_since(node, since)
     }

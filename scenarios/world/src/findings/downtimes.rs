@@ -136,6 +136,7 @@ impl<'r> Facts<'r> {
     fn has_part(&self, one: &Scoped<'_>, own: &Downtime<'_>) -> bool {
         let Process::Node(node) = own.process else {
             return one.told.property == Property::OwnProperty
+                || one.told.property.is_of_program()
                 || !one.is_wrong_step() && self.loss(one.found).is_none();
         };
         let is_controller = self.plan.cluster.controller_ids().any(|id| id == node.0);

@@ -38,6 +38,7 @@ pub(super) fn rank(property: Property) -> u8 {
     use Property as P;
     match property {
         P::LostWrite | P::Panic | P::OwnProperty | P::OutageObjective | P::ServedInTime => 0,
+        _ if property.is_of_program() => 0,
         P::ExactlyOnce
         | P::GroupMissed
         | P::GroupRepeated
@@ -52,7 +53,7 @@ pub(super) fn rank(property: Property) -> u8 {
 impl Facts<'_> {
     pub(super) fn class(&self, found: &Violation) -> Class {
         use Property as P;
-        if let Some((missed, _)) = self.missed(found) {
+        if let Some(missed) = self.missed(found) {
             return match missed.objective.measure {
                 Measure::Availability | Measure::Latency(_) | Measure::Outage => Class::WriteWait,
                 Measure::Delivery(_) | Measure::Lag | Measure::Rebalance => Class::ReadWait,
@@ -70,7 +71,7 @@ impl Facts<'_> {
             other => match other.kind() {
                 PropertyKind::Invariant => Class::Risk,
                 PropertyKind::Liveness | PropertyKind::Service => Class::Stop,
-                PropertyKind::Validation => Class::WrongResult,
+                PropertyKind::Program | PropertyKind::Validation => Class::WrongResult,
             },
         }
     }
@@ -80,7 +81,7 @@ impl Facts<'_> {
         if lead.class == Class::Loss {
             return Some(self.lost(cause));
         }
-        if let Some((missed, _)) = self.missed(lead.found) {
+        if let Some(missed) = self.missed(lead.found) {
             return Some(self.waited(lead, missed));
         }
         let property = lead.told.property;

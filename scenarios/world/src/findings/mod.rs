@@ -82,8 +82,8 @@ pub(crate) struct Measures {
     pub(crate) deleted_early: u64,
     pub(crate) losses: SortedMap<TopicIdPartition, LostRecords>,
     pub(crate) waits: Option<Waits>,
-    /// Each missed objective, and since when its worst value has built up.
-    pub(crate) missed: Vec<(tribunal_model::Measured, Time)>,
+    /// The missed objectives.
+    pub(crate) missed: Vec<tribunal_model::Measured>,
     /// How often each property was violated in each partition.
     pub(crate) cases: SortedMap<(Property, Option<TopicIdPartition>), u64>,
 }
@@ -105,7 +105,10 @@ impl Scoped<'_> {
     /// Whether it is a defect of the brokers, and no harm that settings allow.
     fn is_wrong_step(&self) -> bool {
         self.class != Class::Loss
-            && matches!(self.told.property.kind(), PropertyKind::Invariant | PropertyKind::Service)
+            && matches!(
+                self.told.property.kind(),
+                PropertyKind::Invariant | PropertyKind::Program | PropertyKind::Service
+            )
     }
 
     fn is_specification(&self) -> bool {
@@ -148,7 +151,8 @@ impl<'r> Facts<'r> {
         let mut wrong = Vec::from_iter(cause.iter().filter(|one| one.is_wrong_step()));
         wrong.stable_sort_by_key(|one| one.found.at);
         let mut seen = SortedSet::new();
-        wrong.retain(|one| seen.insert(one.told.property));
+        // A program's violations count as one here, because its results add all of them later.
+        wrong.retain(|one| seen.insert(Some(one.told.property).filter(|property| !property.is_of_program())));
         // An invariant has the better causal chain.
         let first_wrong = wrong.iter().find(|one| !one.is_specification()).or(wrong.first()).copied();
         // The steps end in the harm on the partition of the first wrong step, if it has one.
@@ -185,8 +189,8 @@ impl<'r> Facts<'r> {
         let mut partition = found.partition;
         if let Some((id, lost)) = self.loss(found).filter(|_| class == Class::Loss) {
             (from, to) = (lost.acknowledged[0], self.end_of_loss(id, lost).unwrap_or(to));
-        } else if let Some((missed, onset)) = self.missed(found) {
-            (from, to) = (*onset, found.at);
+        } else if let Some(missed) = self.missed(found) {
+            (from, to) = (missed.onset, found.at);
             let waits = self.measures.waits.as_ref();
             let longest = waits.and_then(|waits| if class == Class::WriteWait { waits.outage } else { waits.stall });
             // A share or a lag has no wait of its own, but the longest wait explains it if it is a part of it.
@@ -349,8 +353,8 @@ impl<'r> Facts<'r> {
         found.partition.and_then(|id| Some((id, self.measures.losses.get(&id)?)))
     }
 
-    fn missed(&self, found: &tribunal_model::Violation) -> Option<&'r (tribunal_model::Measured, Time)> {
-        self.measures.missed.iter().find(|(missed, _)| missed.violation.as_ref() == Some(found))
+    fn missed(&self, found: &tribunal_model::Violation) -> Option<&'r tribunal_model::Measured> {
+        self.measures.missed.iter().find(|missed| missed.violation.as_ref() == Some(found))
     }
 
     /// The state of a partition just before `at`.

@@ -33,13 +33,14 @@ impl Measures {
             subjects,
         };
         let missed = Measured {
+            onset: wait.since,
             objective: Objective { measure, allowed: 0 },
             cases: 1,
             value: wait.length.0,
             series,
             violation: Some(found.clone()),
         };
-        self.missed.push((missed, wait.since));
+        self.missed.push(missed);
         Some(found)
     }
 }
@@ -48,7 +49,7 @@ impl Facts<'_> {
     pub(crate) fn outage(&self, wait: &tribunal_model::Violation) -> Option<Finding> {
         let told = Violation::new(wait.property, String::new(), 0);
         let (scoped, mut finding) = (self.scope(wait, &told), Finding::default());
-        let (place, length) = (self.place(wait.partition?), duration(Span(self.missed(wait)?.0.value).as_secs_f64()));
+        let (place, length) = (self.place(wait.partition?), duration(Span(self.missed(wait)?.value).as_secs_f64()));
         finding.harm = match scoped.class {
             Class::WriteWait => format!("the longest outage: {place} acknowledged no write for {length}"),
             _ => format!("the longest consumer stall: a record of {place} waited for {length}"),

@@ -14,7 +14,7 @@ use super::{Facts, Scoped};
 
 impl Facts<'_> {
     pub(super) fn wait(&self, one: &Scoped<'_>) -> Vec<Candidate> {
-        let Some((missed, onset)) = self.missed(one.found) else { return Vec::new() };
+        let Some(missed) = self.missed(one.found) else { return Vec::new() };
         let place = one.partition.map(|id| self.place(id));
         let phases = one.partition.and_then(|id| self.phases(id, one.from..one.to));
         let lacks_memory = phases.as_ref().is_some_and(|phases| phases.longest() == Phase::Buffer);
@@ -28,7 +28,7 @@ impl Facts<'_> {
                 (format!("a record is sent to {place}"), Some("that record is polled".to_owned()))
             }
             (measure @ Measure::Latency(_), Some(place))
-                if self.typical_send(missed, *onset..one.found.at).is_some() =>
+                if self.typical_send(missed, missed.onset..one.found.at).is_some() =>
             {
                 (format!("a send to {place} with the {} begins", measure.name()), Some("that send ends".to_owned()))
             }

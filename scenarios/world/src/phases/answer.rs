@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_language::internal::{Producer, Workload};
-use tribunal_model::{Account, Deliveries, ProgramProperty, Promises, Property, SendCounts, Wait, WaitLog};
+use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait, WaitLog};
 use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
 use super::Run;
@@ -149,7 +149,7 @@ impl<'p> Run<'p> {
         (answer.figures, answer.figures_so_far) =
             (figures, figures_so_far.filter(|figures| figures.acknowledged + figures.failed > 0));
         let has_begun = self.looks.next_look.is_some();
-        let has_failed = self.served.results.violations().any(|(property, _)| property == ProgramProperty::Program);
+        let has_failed = self.served.results.violations().any(|(property, _)| property == Property::Program);
         // Only a run with a program may end without its final reads.
         let is_stopped =
             has_failed || !self.ending.audited && (self.kernel.stop().is_some() || self.serving().is_none());

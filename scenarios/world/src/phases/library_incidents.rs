@@ -24,7 +24,7 @@ impl Run<'_> {
         let uses = self.kernel.observer().checks.invariants.truth().excused();
         for one in &attached.facts().borrow().incidents {
             let at = one.at.unwrap_or(self.kernel.now());
-            let wrong = one.what.check_against(at, &self.names.of_node(one.node), one.request_timeout, &faults, uses);
+            let wrong = one.what.check(at, &self.names.of_node(one.node), one.request_timeout, &faults, uses);
             self.extra.extend(wrong.map(|(property, detail)| Violation {
                 node: Some(one.node),
                 ..Violation::new(property, None, at, detail)

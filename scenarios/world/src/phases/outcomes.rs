@@ -90,7 +90,7 @@ impl Run<'_> {
             }
             PropertyRecord { property: property.name().to_owned(), outcome, cases, detail }
         };
-        let mut records: Vec<PropertyRecord> = Property::ALL.iter().map(record).collect();
+        let mut records: Vec<PropertyRecord> = Property::OF_CLUSTER.iter().map(record).collect();
         records.stable_sort_by_key(|record| record.outcome);
         records
     }

@@ -99,13 +99,14 @@ impl Run<'_> {
         let mut seen_at = std::mem::take(&mut observer.failures.seen_at);
         observer.finish_watches(now);
         violations.append(&mut observer.failures.violations);
-        let (judgement, sends) = observer.checks.finish_and_count(
-            now,
-            self.ending.audited && !self.ending.is_stuck,
-            self.limit.is_none().then_some(&promises),
-            &self.names,
-            self.output.answer.as_ref().map(|_| self.nodes.prober),
-        );
+        let mut judgement = observer.checks.finish(tribunal_model::Finish {
+            at: now,
+            is_complete: self.ending.audited && !self.ending.is_stuck,
+            promises: self.limit.is_none().then_some(&promises),
+            names: &self.names,
+            prober: self.output.answer.as_ref().map(|_| self.nodes.prober),
+        });
+        let sends = judgement.sends.take();
         let (mut late, mut of_calls) = (std::mem::take(&mut observer.checks.found.violations), Vec::new());
         observer.calls.finish(&mut of_calls);
         // These know a record only by its offset. The history finds the same harm by its value.
@@ -185,9 +186,9 @@ impl Run<'_> {
         let mut objectives = self.kernel.observer_mut().checks.objectives.take();
         let waits = objectives.as_mut().map(|objectives| objectives.take_log(now));
         let objectives = objectives.filter(|_| !self.is_cut_short());
-        measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish_with_onsets(now, &self.names));
-        let measured = Vec::from_iter(measures.missed.iter().map(|(one, _)| one.clone()));
-        measures.missed.retain(|(one, _)| one.violation.is_some());
+        measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish(now, &self.names));
+        let measured = measures.missed.clone();
+        measures.missed.retain(|one| one.violation.is_some());
         violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
         let idle = measured.iter().filter(|one| one.cases == 0);
         notes.extend(
@@ -206,8 +207,8 @@ impl Run<'_> {
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         let of_cluster = told.len();
         for (property, why) in self.served.results.violations() {
-            let violation = crate::checks::observer::own(why.clone(), now, None);
-            told.push(self.tell(&violation, &judgement.cycles).of_program(property));
+            let violation = tribunal_model::Violation::new(property, None, now, why.clone());
+            told.push(self.tell(&violation, &judgement.cycles));
             violations.push(violation);
         }
         let folder = folder(&told)?;

@@ -3,11 +3,16 @@
 use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
 use tribunal_checker::brokers::Move;
+use tribunal_checker::config::{Brokers, Operation};
 use tribunal_checker::configuration::{Configuration, Subject};
-use tribunal_checker::{Action, CheckConfig, PlantedBug, Step, World};
+use tribunal_checker::{Action, CheckConfig, Step, World};
+use tribunal_common::Bug;
 use tribunal_language::Source;
 use tribunal_language::plan::FORMAT;
 use tribunal_model::{Property, Violation};
+
+/// The class of the timers as which files up to release ec4018cc store an administrator's requests.
+const OPERATION_TIMER: u8 = 255;
 
 /// A schedule that is followed step by step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,21 +54,21 @@ impl Script {
     pub fn of(world: &World, text: &str, path: &[Action], violation: &Violation) -> Script {
         let after = if violation.property == Property::NoProgress { world.script_after(path) } else { Vec::new() };
         let config = &world.config;
-        Script { steps: world.script(path), after, ..Script::empty(&config.name, config.planted(), text, violation) }
+        Script { steps: world.script(path), after, ..Script::empty(&config.name, &config.bugs, text, violation) }
     }
 
     /// The script of a path of whole brokers.
     #[doc(hidden)]
     pub fn of_brokers(config: &Configuration, path: &[Move], violation: &Violation) -> Script {
-        Script { events: path.to_vec(), ..Script::empty(config.name(), config.planted(), config.text(), violation) }
+        Script { events: path.to_vec(), ..Script::empty(config.name(), config.bugs(), config.text(), violation) }
     }
 
-    fn empty(name: &str, bugs: impl IntoIterator<Item = PlantedBug>, text: &str, violation: &Violation) -> Script {
+    fn empty(name: &str, bugs: &[Bug], text: &str, violation: &Violation) -> Script {
         Script {
             format: FORMAT,
             tribunal: tribunal_language::build::id().to_owned(),
             check: name.to_owned(),
-            bugs: bugs.into_iter().map(|bug| bug.id().to_owned()).collect(),
+            bugs: bugs.iter().map(|bug| bug.id().to_owned()).collect(),
             property: violation.property.name().to_owned(),
             detail: violation.detail.clone(),
             protocol_rules: true,
@@ -97,7 +102,7 @@ impl Script {
     ///
     /// A sentence that says what is wrong, and where.
     pub fn parse(text: &str) -> Result<Script, String> {
-        let script: Script = toml::from_str(text).map_err(|wrong| wrong.to_string().trim_end().to_owned())?;
+        let mut script: Script = toml::from_str(text).map_err(|wrong| wrong.to_string().trim_end().to_owned())?;
         if script.format != FORMAT {
             return Err(format!(
                 "a plan of format {}, made by tribunal {}; tribunal {} reads format {FORMAT}",
@@ -108,6 +113,12 @@ impl Script {
         }
         if Property::from_name(&script.property).is_none() {
             return Err(format!("`{}` is no property; `tribunal list properties` lists them", script.property));
+        }
+        for step in script.steps.iter_mut().chain(&mut script.after) {
+            if let Step::Timer { node, class: OPERATION_TIMER, index } = *step {
+                let operation = operation_of_timer(index).ok_or_else(|| format!("{index} is no operation's index"))?;
+                *step = Step::Operation { node, operation };
+            }
         }
         match script.configuration()?.subject() {
             Subject::Brokers(_) if !script.steps.is_empty() => {
@@ -132,15 +143,65 @@ impl Script {
     }
 
     pub(super) fn configuration(&self) -> Result<Configuration, String> {
-        let bugs = self.bugs.iter().map(|id| PlantedBug::from_id(id).ok_or_else(|| format!("`{id}` is no bug")));
-        let bugs: Vec<PlantedBug> = bugs.collect::<Result<_, _>>()?;
+        let bugs = self.bugs.iter().map(|id| Bug::from_id(id).ok_or_else(|| format!("`{id}` is no bug")));
+        let bugs: Vec<Bug> = bugs.collect::<Result<_, _>>()?;
         let config = Configuration::parse(&self.check, &self.configuration).map_err(|wrong| wrong.to_string())?;
-        Ok(config.with_planted(&bugs))
+        Ok(config.with_bugs(&bugs))
     }
 
     /// The script as a file.
     pub fn to_toml(&self) -> String {
         let text = toml::to_string(self).unwrap_or_default();
         format!("# What happens, step by step, until a property is violated. Follow it: tribunal replay FILE\n{text}")
+    }
+}
+
+/// The request for which the index of an [`OPERATION_TIMER`] stands. Its lowest octal digit is the kind, and the rest is the
+/// argument. A reassignment has a digit for each broker, which is its id plus 1.
+fn operation_of_timer(index: u32) -> Option<Operation> {
+    let (kind, mut argument) = (index % 8, index / 8);
+    match kind {
+        0 => Some(Operation::CancelReassignment),
+        1 => u8::try_from(argument).ok().map(Operation::DeleteRecords),
+        2 => Some(Operation::ElectPreferred),
+        4 => u8::try_from(argument).ok().map(Operation::MinInsync),
+        6 => {
+            let mut ids = Vec::new();
+            while let Some(id) = (argument % 8).checked_sub(1) {
+                ids.push(id as u8);
+                argument /= 8;
+            }
+            Brokers::try_from(ids).ok().map(Operation::Reassign)
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_timer(index: u32) -> Result<Script, String> {
+        Script::parse(&format!(
+            "format = {FORMAT}\ntribunal = 'ec4018cc'\ncheck = 'mine'\nproperty = 'strong-isr'\ndetail = ''\n\
+             configuration = \"machines = 'replicas'\\nnodes = 3\\nexpect.limit = 1\"\n\
+             [[step]]\ndo = 'timer'\nnode = 3\nclass = 255\nindex = {index}\n"
+        ))
+    }
+
+    #[test]
+    fn a_stored_timer_becomes_its_operation() {
+        for (index, operation) in [
+            (0o0, Operation::CancelReassignment),
+            (0o21, Operation::DeleteRecords(2)),
+            (0o2, Operation::ElectPreferred),
+            (0o14, Operation::MinInsync(1)),
+            (0o2136, Operation::Reassign(vec![2, 0, 1].try_into().unwrap())),
+        ] {
+            let script = with_timer(index).unwrap();
+            assert_eq!(script.steps, [Step::Operation { node: 3, operation }]);
+            assert_eq!(Script::parse(&script.to_toml()), Ok(script));
+        }
+        assert_eq!(with_timer(0o3), Err("3 is no operation's index".to_owned()));
     }
 }

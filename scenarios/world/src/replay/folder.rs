@@ -201,7 +201,7 @@ impl ReplayedRun<'_> {
             limit: None,
             notes: Vec::new(),
             reached: recorded.observations.reached().into_keys().collect(),
-            bugs: self.config.planted().iter().map(|bug| bug.id().to_owned()).collect(),
+            bugs: self.config.bugs().iter().map(|bug| bug.id().to_owned()).collect(),
             replay: CommandLine::new("replay").word(path).finish(),
             folder: Some(folder.path().display().to_string()),
         })

@@ -330,7 +330,7 @@ impl Stage {
             Step::Crash { node } => self.kernel.apply(Fault::Crash { node: NodeId(*node) }),
             Step::Cut { a, b } => self.kernel.apply(Fault::Partition { from: NodeId(*a), to: NodeId(*b), both: true }),
             Step::ElectPreferred {} => {
-                self.kernel.input(self.controller()?, PartInput::ElectPreferred);
+                self.kernel.input(self.controller()?, PartInput::Operation(Operation::ElectPreferred));
                 true
             }
             Step::FailSync { node, path } => self.kernel.complete_sync(NodeId(*node), path, false),
@@ -344,6 +344,10 @@ impl Stage {
             Step::Metadata { node } => {
                 let batch = self.next_metadata(NodeId(*node)).ok_or("there is nothing new")?;
                 self.kernel.input(NodeId(*node), PartInput::Metadata(batch));
+                true
+            }
+            Step::Operation { node, operation } => {
+                self.kernel.input(NodeId(*node), PartInput::Operation(*operation));
                 true
             }
             Step::PowerLoss { node } => {
@@ -370,13 +374,7 @@ impl Stage {
             }
             Step::Sync { node, path } => self.kernel.complete_sync(NodeId(*node), path, true),
             Step::Timer { node, class, index } => {
-                let (node, id) = (NodeId(*node), TimerId { class: *class, index: *index });
-                if Operation::of_timer(id).is_some() {
-                    self.kernel.inject(node, Event::Timer(id));
-                    true
-                } else {
-                    self.kernel.fire(node, id)
-                }
+                self.kernel.fire(NodeId(*node), TimerId { class: *class, index: *index })
             }
         };
         self.settle();

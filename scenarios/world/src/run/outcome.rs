@@ -9,7 +9,7 @@ use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
-use tribunal_model::{ProgramProperty, Property};
+use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
 
@@ -283,22 +283,9 @@ impl Violation {
         }
     }
 
-    /// Makes it a violation of a program's property. Its `property` stays [`Property::OwnProperty`], because that type cannot grow.
-    #[doc(hidden)]
-    pub fn of_program(mut self, property: ProgramProperty) -> Violation {
-        self.signature.tuple = vec![property.name().to_owned()];
-        self
-    }
-
-    /// The violated property of a user's program, if it is one.
-    pub fn program_property(&self) -> Option<ProgramProperty> {
-        let [name] = &self.signature.tuple[..] else { return None };
-        ProgramProperty::from_name(name).filter(|_| self.property == Property::OwnProperty)
-    }
-
     /// The name of the violated property.
     pub fn name(&self) -> &'static str {
-        self.program_property().map_or(self.property.name(), ProgramProperty::name)
+        self.property.name()
     }
 
     /// The violation in the form of `verdict.json`.
@@ -312,7 +299,7 @@ impl Violation {
             event: self.event,
             chain: self.chain.clone(),
             cycle: self.cycle.clone(),
-            signature: self.program_property().map_or_else(|| self.signature.to_string(), |own| own.to_string()),
+            signature: self.signature.to_string(),
         }
     }
 }

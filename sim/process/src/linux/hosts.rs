@@ -319,8 +319,7 @@ impl Processes {
     }
 
     /// The caller has made this file or folder, perhaps with the inodes of deleted ones.
-    #[doc(hidden)]
-    pub fn note_new_files(&mut self, path: &Path) {
+    pub(crate) fn note_new_files(&mut self, path: &Path) {
         walk(path).iter().for_each(|path| self.files.inodes.note_new_at(path));
     }
 

@@ -541,11 +541,6 @@ impl Processes {
         self.signal_command(tree, libc::SIGINT);
     }
 
-    /// Sends it SIGQUIT, at which a JVM prints the stacks of its threads.
-    pub fn quit(&mut self, tree: Tree) {
-        self.signal_command(tree, libc::SIGQUIT);
-    }
-
     fn signal_command(&mut self, tree: Tree, signal: i32) {
         for id in self.members(tree) {
             if self.processes.get(&id).is_some_and(|process| process.group == self.trees[tree.0].root) {

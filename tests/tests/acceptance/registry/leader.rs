@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tribunal::testing::app::Context;
-use tribunal_registry_server::Running;
+use tribunal_registry_server::{RegistryConfig, Running};
 
 use super::real::{ask, on_a_cluster, register, start};
 
@@ -74,7 +74,8 @@ fn an_advertised_host_gets_the_listening_port() {
 }
 
 async fn advertising(address: &str, brokers: &[String]) -> Running {
-    let registry = Running::start("127.0.0.1:0".parse().unwrap(), Some(address.to_owned()), brokers.to_vec()).await;
+    let config = RegistryConfig::new("127.0.0.1:0".parse().unwrap(), brokers.to_vec());
+    let registry = Running::start(RegistryConfig { advertised: Some(address.to_owned()), ..config }).await;
     let registry = registry.expect("it listens");
     registry.ready().await.expect("it reads its topic");
     registry

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tribunal::testing::app::{Context, NewTopic};
 use tribunal_registry_client::Registry;
 use tribunal_registry_http::Http;
-use tribunal_registry_server::{Running, TOPIC};
+use tribunal_registry_server::{RegistryConfig, Running, TOPIC};
 use tribunal_server::{Cluster, ClusterConfig};
 
 /// Runs a test with the addresses of a cluster that has the registry's topic.
@@ -33,7 +33,8 @@ pub(crate) fn on_a_cluster(test: impl AsyncFnOnce(Context, Vec<String>) + 'stati
 }
 
 pub(crate) async fn start(brokers: Vec<String>) -> Running {
-    let registry = Running::start("127.0.0.1:0".parse().unwrap(), None, brokers).await.expect("it listens");
+    let registry =
+        Running::start(RegistryConfig::new("127.0.0.1:0".parse().unwrap(), brokers)).await.expect("it listens");
     registry.ready().await.expect("it reads its topic");
     registry
 }

@@ -180,7 +180,7 @@ pub(super) fn report(
 
 /// A planted bug changes the number.
 pub(super) fn known_states(config: &Configuration) -> Option<u64> {
-    config.states().filter(|_| config.planted().is_empty())
+    config.states().filter(|_| config.bugs().is_empty())
 }
 
 fn estimated(found: &Searched) -> Option<(f64, String)> {

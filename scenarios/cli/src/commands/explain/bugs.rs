@@ -1,11 +1,12 @@
 //! Explains planted bugs: the properties that they break, and the scenarios that find them.
 
-use tribunal_common::{Bug, CheckerBug};
+use tribunal_common::Bug;
 use tribunal_model::Property;
 use tribunal_model::Property as P;
 
 /// The properties that a bug is known to break, with the most telling one first, and the scenario of the catalog that
-/// shows it. Each was seen in runs of that scenario, or in a counterexample of the checker.
+/// shows it. Each was seen in runs of that scenario, or in a counterexample of the checker. A bug that only the checker
+/// plants has a checker configuration instead of the scenario.
 pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
     match bug {
         Bug::Kip101 => (
@@ -109,6 +110,7 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
             ],
             "voter-keeps-its-vote-across-power-loss",
         ),
+        Bug::StaleEligibleLeader => (&[P::ElrHoldsHighWatermark], "min-insync-change"),
     }
 }
 
@@ -116,6 +118,12 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
 pub(super) fn text(bug: Bug) -> String {
     let (breaks, scenario) = known(bug);
     let breaks: Vec<&str> = breaks.iter().map(|property| property.name()).collect();
+    if bug.is_checker_only() {
+        let (about, breaks, id) = (bug.about(), breaks.join(", "), bug.id());
+        return format!(
+            "With it, {about}.\nOnly the model checker plants it.\nBreaks: {breaks}\nNext: tribunal check {scenario} --bug {id}\n"
+        );
+    }
     let source = match bug.id().strip_prefix("KAFKA-") {
         Some(_) => format!("Reported as https://issues.apache.org/jira/browse/{}\n", bug.id()),
         None if bug.id().starts_with("KIP-") => {
@@ -132,17 +140,6 @@ pub(super) fn text(bug: Bug) -> String {
     )
 }
 
-/// The model checker's own bugs, each with the property that it breaks and a configuration that shows it.
-pub(super) const OF_CHECKER: [(CheckerBug, Property, &str); CheckerBug::ALL.len()] =
-    [(CheckerBug::StaleEligibleLeader, Property::ElrHoldsHighWatermark, "min-insync-change")];
-
-pub(super) fn checker_text((bug, breaks, configuration): &(CheckerBug, Property, &str)) -> String {
-    let (about, id) = (bug.about(), bug.id());
-    format!(
-        "With it, {about}.\nOnly the model checker plants it.\nBreaks: {breaks}\nNext: tribunal check {configuration} --bug {id}\n"
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,8 +147,8 @@ mod tests {
 
     #[test]
     fn every_bug_names_a_scenario_and_a_property() {
-        for bug in Bug::ALL {
-            let (breaks, scenario) = known(*bug);
+        for bug in Bug::of_scenarios() {
+            let (breaks, scenario) = known(bug);
             assert!(!breaks.is_empty());
             assert!(
                 catalog().any(|source| source.name() == format!("scenarios/catalog/{scenario}.toml")),

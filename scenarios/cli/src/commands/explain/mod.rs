@@ -17,7 +17,7 @@ use tribunal_language::files::{catalog, regressions, sweeps};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::nearest::nearest;
 use tribunal_language::{Source, faults, reference};
-use tribunal_model::{Excuse, ProgramProperty, Property};
+use tribunal_model::{Excuse, Property};
 
 use super::args::MessageFormat;
 use super::lookup_args::ExplainArgs;
@@ -74,19 +74,13 @@ fn explanations(name: &str) -> Vec<Explanation> {
     let explanation = |kind, name: &str, text| Explanation { r#type: "explanation", kind, name: name.to_owned(), text };
     let same = |other: &str| is_same(other, name);
     let mut all = Vec::new();
-    let property = Property::from_name(&plain(name)).or_else(|| Property::ALL.iter().copied().find(|p| same(p.name())));
-    all.extend(property.map(|property| explanation("property", property.name(), properties::text(property))));
-    all.extend(ProgramProperty::from_name(&plain(name)).map(|own| {
-        let text = format!(
-            "{}\nIt is enabled by {}. docs/services.md says how your program is checked.\n",
-            own.about(),
-            own.enabled_by()
-        );
-        explanation("property of your program", own.name(), text)
+    let property =
+        Property::from_name(&plain(name)).or_else(|| Property::OF_CLUSTER.iter().copied().find(|p| same(p.name())));
+    all.extend(property.map(|property| {
+        let kind = if property.is_of_program() { "property of your program" } else { "property" };
+        explanation(kind, property.name(), properties::text(property))
     }));
     all.extend(Bug::from_id(name).map(|bug| explanation("planted bug", bug.id(), bugs::text(bug))));
-    let of_checker = bugs::OF_CHECKER.iter().filter(|(bug, ..)| bug.id().eq_ignore_ascii_case(name));
-    all.extend(of_checker.map(|known| explanation("planted bug", known.0.id(), bugs::checker_text(known))));
     all.extend(Excuse::ALL.iter().filter(|rule| same(rule.name())).map(|rule| {
         let ([event, covers, source], basis) = (rule.texts(), rule.basis().text());
         let applies = if rule.is_standing() { "always" } else { "if `excuse` in [expect] names it" };
@@ -147,8 +141,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
 /// Every name that can be explained.
 pub(super) fn names() -> Vec<String> {
     let mut names: Vec<String> = Property::ALL.iter().map(|property| property.name().to_owned()).collect();
-    names.extend(ProgramProperty::ALL.iter().map(ToString::to_string));
-    names.extend(tribunal_checker::PlantedBug::all().map(|bug| bug.id().to_owned()));
+    names.extend(Bug::ALL.iter().map(|bug| bug.id().to_owned()));
     names.extend(Excuse::ALL.iter().map(|rule| rule.name().to_owned()));
     names.extend(faults().into_iter().map(|(name, _)| name.to_owned()));
     names.extend(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));

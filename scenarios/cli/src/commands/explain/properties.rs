@@ -13,6 +13,7 @@ pub(super) fn text(property: Property) -> String {
         PropertyKind::Liveness => "after healing",
         PropertyKind::Service => "all the time, also during faults",
         PropertyKind::Validation => "at the end, on the history of all clients",
+        PropertyKind::Program => return program_text(property),
     };
     let name = property.name();
     let asked = if property.always_on() {
@@ -23,9 +24,7 @@ pub(super) fn text(property: Property) -> String {
         format!("if [expect] names it: `never = [\"{name}\"]`")
     };
     let broke = Bug::ALL.iter().filter(|bug| bugs::known(**bug).0.contains(&property));
-    let of_checker = bugs::OF_CHECKER.iter().filter(|(_, breaks, _)| *breaks == property);
-    let broke = broke.map(|bug| (bug.id(), bug.about())).chain(of_checker.map(|(bug, ..)| (bug.id(), bug.about())));
-    let broke: String = broke.map(|(id, about)| format!("  {id:<20} {about}\n")).collect();
+    let broke: String = broke.map(|bug| format!("  {:<20} {}\n", bug.id(), bug.about())).collect();
     let broke = match broke.is_empty() {
         true => "No planted bug is known to break it.\n".to_owned(),
         false => format!("Planted bugs that break it (`--bug ID`):\n{broke}"),
@@ -36,6 +35,11 @@ pub(super) fn text(property: Property) -> String {
         super::causes::text(property),
         reading(property)
     )
+}
+
+fn program_text(property: Property) -> String {
+    let (sentence, enabled_by) = (property.about(), property.enabled_by().unwrap_or_default());
+    format!("{sentence}\nIt is enabled by {enabled_by}. docs/services.md says how your program is checked.\n")
 }
 
 /// The first places to look at in the report.
@@ -221,7 +225,9 @@ fn reading(property: Property) -> &'static str {
                 "the steps under the verdict lead to it. \"Partitions\" shows the replica that is named, \"Space-time\" its\n\
                  messages."
             }
-            PropertyKind::Validation => "look up the record in history.jsonl, then its partition under \"Partitions\".",
+            PropertyKind::Program | PropertyKind::Validation => {
+                "look up the record in history.jsonl, then its partition under \"Partitions\"."
+            }
             PropertyKind::Service | PropertyKind::Liveness => {
                 "\"Availability\" shows what did not serve, \"Faults\" what was still broken."
             }

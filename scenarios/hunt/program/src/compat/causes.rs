@@ -1,6 +1,6 @@
 //! The causes that releases up to 8e6612b9 have printed, and that accept files still have: `SYMPTOM after FAMILY at SUBJECT`.
 
-use tribunal_model::ProgramProperty::AtMostOnce;
+use tribunal_model::Property::AtMostOnce;
 use tribunal_protocol::ApiKey;
 use tribunal_service::diagnosis::Absence;
 

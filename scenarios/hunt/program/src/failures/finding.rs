@@ -11,7 +11,7 @@ use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{Action, Circumstance};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_reports::{RecordPath, RunFolder, Stack};
 use tribunal_service::ending::Ending;
@@ -130,7 +130,7 @@ impl<'f> Findings<'f> {
             _ => None,
         };
         let Some(saved) = guess.map(|guess| self.save(guess, faults, trial)).transpose()? else { return Ok(None) };
-        let property = trial.observed.violations.first().map_or(ProgramProperty::Program.name(), |(name, _)| name);
+        let property = trial.observed.violations.first().map_or(Property::Program.name(), |(name, _)| name);
         let is_same = saved.faults > 0
             && saved.explained.iter().any(|one| one.properties.first().is_some_and(|own| own == property));
         if !is_same && saved.is_new {

@@ -16,7 +16,7 @@ use std::slice::from_ref;
 use std::time::{Duration, Instant};
 
 use tribunal_language::internal::Workload;
-use tribunal_model::ProgramProperty::{self, *};
+use tribunal_model::Property::{self, *};
 use tribunal_reports::program_hunt::Outcome;
 
 use self::finding::Findings;
@@ -175,10 +175,7 @@ impl<'f> Failures<'f> {
     fn must_take_more_input(&self, failed: &Trial) -> bool {
         let mut workloads = self.runner.options.template.scenario.plan.workloads.iter();
         let is_of_delivery = |(name, _): &(String, String)| {
-            matches!(
-                ProgramProperty::from_name(name),
-                Some(AtLeastOnce | AtMostOnce | FilteredOut | LastValue | OrderPerKey)
-            )
+            matches!(Property::of_program(name), Some(AtLeastOnce | AtMostOnce | FilteredOut | LastValue | OrderPerKey))
         };
         failed.observed.is_repeatable
             && failed.observed.exits.is_empty()

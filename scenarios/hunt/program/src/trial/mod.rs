@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::StableSort;
 use tribunal_hosts::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of, quoted, tail};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_reports::program_hunt::Attempt;
 use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
@@ -182,15 +182,15 @@ impl Trial {
     /// Whether its failure is a loss that offsets and output prove. Chance cannot explain that, so it needs no repeat.
     pub(crate) fn proves_loss(&self) -> bool {
         self.observed.diagnosis.proves_loss
-            && self.failure().is_some_and(|(kind, _)| kind == ProgramProperty::AtLeastOnce.name())
+            && self.failure().is_some_and(|(kind, _)| kind == Property::AtLeastOnce.name())
     }
 
     /// `None` if it has passed.
     pub(crate) fn symptom(&self) -> Option<Symptom> {
         let (kind, diagnosis) = (self.failure()?.0, &self.observed.diagnosis);
-        let absence = match ProgramProperty::from_name(kind) {
-            Some(ProgramProperty::Verify) => diagnosis.of_verifiers,
-            property => diagnosis.of_deliveries.filter(|_| property.is_some_and(ProgramProperty::awaits_output)),
+        let absence = match Property::of_program(kind) {
+            Some(Property::Verify) => diagnosis.of_verifiers,
+            property => diagnosis.of_deliveries.filter(|_| property.is_some_and(Property::awaits_output)),
         };
         Some(Symptom { kind: kind.to_owned(), delivery: diagnosis.delivery, absence, summary_line: self.summary_line })
     }

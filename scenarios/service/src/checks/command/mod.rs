@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::{Programs, clock};
 use tribunal_language::internal::{Action, PlaceEvent, ServiceAction};
-use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_model::{ProgramCheck, Property};
 use tribunal_process::TEMPORARY;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_reports::words::count;
@@ -240,7 +240,7 @@ impl Evidence {
         }
         records.given_up_at = given_up.map(|(call, ..)| call);
         let cases = records.topics.values().chain(records.writes.values()).sum::<u32>().max(1);
-        run.results().checks.push(ProgramCheck::new(ProgramProperty::SilentLoss, cases as usize, violation));
+        run.results().checks.push(ProgramCheck::new(Property::SilentLoss, cases as usize, violation));
         context.warn(run, records.excuse.clone());
         context.diagnosis.borrow_mut().records = Some(records);
         allows_failure

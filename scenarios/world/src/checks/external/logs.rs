@@ -148,7 +148,7 @@ impl ExternalChecks {
         invariants.set_producer_expiration(self.producer_expiration);
         for (node, Batch { header, .. }) in logs.iter().flat_map(|(node, log)| log.iter().map(move |one| (node, one))) {
             // Files do not say when a batch was appended, so it has the age that it has reached by now.
-            invariants.on_batch(id.partition, header, clock);
+            invariants.on_batch(None, id.partition, header, clock);
             let verdict = invariants.observe(self.now, *node, &appended(id, header));
             if is_complete && header.base_sequence >= 0 {
                 self.results.note(&SEQUENCES, verdict.clone());

@@ -1,7 +1,7 @@
 //! What the checks of a user's program add to the verdict, the properties and the key figures of its run.
 
 use tribunal_contract::{NodeId, SortedMap, StableSort};
-use tribunal_model::{ProgramCheck, ProgramProperty};
+use tribunal_model::{ProgramCheck, Property};
 use tribunal_reports::{Finding, KeyFigures, Outcome, PropertyRecord, thousands};
 
 /// The results of a program. They reach the verdict in the same way in every world.
@@ -25,13 +25,13 @@ pub struct ProgramResults {
 }
 
 impl ProgramResults {
-    pub(crate) fn violations(&self) -> impl Iterator<Item = (ProgramProperty, &String)> {
+    pub(crate) fn violations(&self) -> impl Iterator<Item = (Property, &String)> {
         self.checks.iter().filter_map(|check| Some((check.property, check.violation.as_ref()?)))
     }
 
     /// Adds a record for each checked property.
     pub(crate) fn with_outcomes(&self, mut records: Vec<PropertyRecord>) -> Vec<PropertyRecord> {
-        for &property in ProgramProperty::ALL {
+        for &property in Property::OF_PROGRAM {
             let own = self.checks.iter().filter(|check| check.property == property);
             let Some(cases) = own.map(|check| check.cases as u64).reduce(|a, b| a + b) else { continue };
             let (outcome, detail) = match self.violations().find(|(violated, _)| *violated == property) {
@@ -56,7 +56,7 @@ impl ProgramResults {
 
     /// Completes the finding that has the program's violations.
     pub(crate) fn explain(&self, findings: &mut [Finding]) {
-        let is_own = |name: &String| ProgramProperty::from_name(name).is_some();
+        let is_own = |name: &String| Property::of_program(name).is_some();
         let Some(finding) = findings.iter_mut().find(|finding| finding.properties.iter().any(is_own)) else { return };
         let sentences = self.violations().map(|(property, why)| format!("{property}: {why}"));
         for line in sentences.chain(self.explanation.iter().cloned()) {
