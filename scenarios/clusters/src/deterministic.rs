@@ -26,7 +26,7 @@ use tribunal_hosts::{
     local_address_of,
 };
 use tribunal_language::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
-use tribunal_model::ProgramProperty;
+use tribunal_model::Property;
 use tribunal_process::{Following, Processes, Resumable, Settings};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::cluster::ServedCluster;
@@ -299,7 +299,7 @@ impl DeterministicWorld {
             ran.trial.notes.push(format!("programs inherited only the `variables` of [serve]: {names:?}"));
         }
         let fails = |ran: &Ran| {
-            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
+            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.property.is_of_program())
         };
         let again = |plan: &Plan| self.again(plan, how.bugs, None, &Inspection::default());
         let has_hung =
@@ -572,7 +572,7 @@ impl DeterministicWorld {
         }
         let echo = if self.options.shown.has_output { Echo::Streams } else { Echo::Nowhere };
         let trial = self.once(plan, how, echo).map_err(error_of(plan))?.trial;
-        let is_own = matches!(&trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
+        let is_own = matches!(&trial.violations[..], [one] if one.property == Property::Program);
         self.shared.has_only_program_failed.store(is_own, Ordering::Relaxed);
         Ok(trial)
     }

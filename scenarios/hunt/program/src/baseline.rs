@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::quoted;
 use tribunal_language::{App, Circumstance, PlaceFault};
-use tribunal_model::ProgramProperty::Verify;
+use tribunal_model::Property::Verify;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::Observed;
 use tribunal_service::unconnected::CONNECT;
