@@ -267,10 +267,16 @@ impl Truth {
         self.node(node).is_none_or(|known| known.crashes.is_empty() || known.registered && known.epoch == broker_epoch)
     }
 
-    /// The candidate for which a voter has voted in a quorum epoch, unless it has since lost the disk with that vote.
+    /// The candidate for which a voter has voted in a quorum epoch, if it has.
     #[doc(hidden)]
     pub fn vote(&self, voter: NodeId, epoch: i32) -> Option<i32> {
-        self.quorum.get(voter).filter(|member| epoch > member.votes_lost_until)?.votes.get(&epoch).copied()
+        self.quorum.get(voter)?.votes.get(&epoch).copied()
+    }
+
+    /// The same, unless the voter has since lost the disk with that vote.
+    #[doc(hidden)]
+    pub fn stored_vote(&self, voter: NodeId, epoch: i32) -> Option<i32> {
+        self.vote(voter, epoch).filter(|_| self.quorum.get(voter).is_some_and(|own| epoch > own.votes_lost_until))
     }
 
     /// The offsets of batches that a leader has appended again, because it had rightly forgotten their producer.

@@ -282,7 +282,7 @@ pub(super) fn check_flushed(state: &State<'_>, replica: &Partition) -> Finding {
 /// A voter that starts without a leader knows the vote that it has given in its epoch.
 fn check_vote(state: &State<'_>) -> Finding {
     let own = &state.quorum;
-    let Some(candidate) = state.truth.vote(state.node, own.epoch).filter(|_| own.leader.is_none()) else {
+    let Some(candidate) = state.truth.stored_vote(state.node, own.epoch).filter(|_| own.leader.is_none()) else {
         return Ok(());
     };
     require!(
