@@ -81,15 +81,17 @@ pub struct Quota {
     pub request_percentage: Option<u32>,
 }
 
+/// The quotas of a client, by their names in [`Quota::NAMES`].
+pub type QuotaLimits = std::collections::BTreeMap<&'static str, u64>;
+
 impl Quota {
+    /// Kafka's names of the limits.
+    pub const NAMES: [&str; 3] = ["producer_byte_rate", "consumer_byte_rate", "request_percentage"];
+
     /// The given limits by Kafka's names.
     pub fn limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        let all = [
-            ("producer_byte_rate", self.producer_byte_rate),
-            ("consumer_byte_rate", self.consumer_byte_rate),
-            ("request_percentage", self.request_percentage.map(u64::from)),
-        ];
-        all.into_iter().filter_map(|(name, limit)| Some((name, limit?)))
+        let all = [self.producer_byte_rate, self.consumer_byte_rate, self.request_percentage.map(u64::from)];
+        Quota::NAMES.into_iter().zip(all).filter_map(|(name, limit)| Some((name, limit?)))
     }
 }
 

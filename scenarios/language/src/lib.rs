@@ -96,7 +96,7 @@ pub use features::Features;
 pub use filter::Filter;
 pub use group::{Assignor, Commit, Group, Protocol};
 pub use images::{Containers, FILL_IN, Image, ImageKind};
-pub use kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, VoterChange};
+pub use kafka_action::{AlterBroker, Controller, FailLogDir, KafkaAction, Quota, QuotaLimits, VoterChange};
 pub use listener::{Failures, Listener};
 pub use live_tables::{
     App, Delivery, Guarantee, Identity, Live, RegistryOutage, Serve, Server, TopicSchema, variable_name,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use tribunal_hosts::files::copy_tree;
 use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_model::{Property};
+use tribunal_model::Property;
 use tribunal_reports::{Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::run;

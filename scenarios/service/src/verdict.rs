@@ -1,7 +1,7 @@
 //! What a live run has shown, against what its file expects.
 
 use tribunal_language::Expect;
-use tribunal_model::{Property};
+use tribunal_model::Property;
 use tribunal_reports::REAL_BROKERS;
 use tribunal_reports::words::spell_brokers;
 use tribunal_world::run::{RunOutcome, Tally, Violation};

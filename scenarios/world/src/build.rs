@@ -45,7 +45,6 @@ pub(super) enum ClientConfig {
 pub(super) struct Client {
     pub(super) name: String,
     pub(super) config: ClientConfig,
-    pub(crate) options: crate::apps::ClientOptions,
     pub(crate) rack: Option<Str>,
 }
 

@@ -37,6 +37,7 @@ pub(crate) fn is_able(plan: &Plan, config: &MemberAppConfig, usage: Usage) -> bo
         && matches!(config.commit, CommitMode::After | CommitMode::Transaction)
         && config.client.consumer.offset_reset == OffsetReset::Earliest
         && config.client.instance.is_none()
+        && config.output.as_ref().is_none_or(|output| output.compression == Default::default())
         && config.pattern.is_none()
 }
 

@@ -23,7 +23,7 @@ const BATCH: usize = 2_000;
 
 /// The client is always idempotent, with `acks=all`.
 pub(crate) fn is_able(config: &ProducerAppConfig) -> bool {
-    config.client.is_idempotent()
+    config.client.is_idempotent() && config.compression == Default::default() && config.timestamp_lag.is_none()
 }
 
 /// Sends the records of a workload when they are due.

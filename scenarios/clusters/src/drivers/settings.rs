@@ -3,15 +3,15 @@
 use serde_json::{Value, json};
 use tribunal_client::group::{Assignor, GroupProtocol};
 use tribunal_client::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig};
-use tribunal_language::{Client, Defaults, Plan, Workload};
+use tribunal_language::{Client, Compression, Defaults, Plan, Workload};
 use tribunal_world::apps::{CommitMode, MemberAppConfig};
 use tribunal_world::external::{DrivenClient, Work};
 
 /// Each feature that a client needs, with what asks for it. `members` is the size of its group.
 pub(super) fn needs(client: &DrivenClient, members: usize) -> Vec<(&'static str, &'static str)> {
     let all = match &client.work {
-        Work::Consumer(_) => {
-            vec![("assign", "consumers", true), ("seek", "`seek_every`", client.options.seeks.is_some())]
+        Work::Consumer(own) => {
+            vec![("assign", "consumers", true), ("seek", "`seek_every`", own.seeks.is_some())]
         }
         Work::Producer(own) => vec![
             ("transactions", "`transactional_id`", own.transactions.is_some()),
@@ -102,8 +102,9 @@ fn with_every_setting(driven: &DrivenClient, bootstrap: &str, topic: Option<&str
             "retry.backoff.ms": own.retry_backoff.as_millis(),
         })
     };
-    let codec = json!({ "compression.type": lowercase(driven.options.compression) });
-    let writer = |own: &ProducerConfig| merged(&[net(&own.net), producer(own), codec.clone()]);
+    let writer = |own: &ProducerConfig, codec: Compression| {
+        merged(&[net(&own.net), producer(own), json!({ "compression.type": lowercase(codec) })])
+    };
     let rack = json!({ "client.rack": driven.rack.as_deref() });
     let reader = |own: &ConsumerConfig, most, more| merged(&[net(&own.net), consumer(own, most), rack.clone(), more]);
     merged(&[match &driven.work {
@@ -121,10 +122,10 @@ fn with_every_setting(driven: &DrivenClient, bootstrap: &str, topic: Option<&str
         Work::Member(own) => json!({
             "consumer": reader(&own.client.consumer, own.max_poll_records, member(own, has_restarted)),
             "subscribe": Vec::from_iter(own.topics.iter().map(|topic| &**topic)),
-            "producer": own.output.as_ref().map(|output| writer(&output.client)),
+            "producer": own.output.as_ref().map(|output| writer(&output.client, output.compression)),
             "topic": topic,
         }),
-        Work::Producer(own) => json!({ "producer": writer(&own.client), "topic": topic }),
+        Work::Producer(own) => json!({ "producer": writer(&own.client, own.compression), "topic": topic }),
     }])
 }
 

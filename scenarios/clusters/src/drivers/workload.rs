@@ -135,7 +135,7 @@ impl Workload {
             Default::default();
         let stage = Stage::Closed;
         Workload {
-            seeks: driver.driven.options.seeks.map(Seeks::new),
+            seeks: if let Work::Consumer(own) = &driver.driven.work { own.seeks.map(Seeks::new) } else { None },
             is_seek_due: false,
             acquired: Acquired::default(),
             announced: 0,
@@ -343,7 +343,7 @@ impl Workload {
                         *sent += 1;
                     }
                     let mut record = own.source.record(self.next, |below| fx.choose(below));
-                    let lag = self.driver.driven.options.timestamp_lag;
+                    let lag = own.timestamp_lag;
                     record.timestamp =
                         record.timestamp.or_else(|| Some(lag?.stamp(&mut ClientIo { now, fx: &mut fx.erased() })));
                     self.next += 1;

@@ -60,6 +60,7 @@ impl InProcess {
             | Order::Send(..)
             | Order::ChangeVoter(..)
             | Order::UpgradeFeatures(_)
+            | Order::SetQuotas(..)
             | Order::FailLogDir(..)
             | Order::RepairLogDir(..)
             | Order::Upgrade => {}

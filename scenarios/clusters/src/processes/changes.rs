@@ -1,4 +1,4 @@
-//! Changes voters, feature levels and the settings of share groups as Kafka's tools do: one at a time, each until it is confirmed.
+//! Changes voters, feature levels, quotas and the settings of share groups as Kafka's tools do: one at a time, each until it is confirmed.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -8,13 +8,15 @@ use bytes::BytesMut;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_hosts::caller::Caller;
 use tribunal_hosts::clock;
-use tribunal_language::{Features, VoterChange};
+use tribunal_language::{Features, Quota, QuotaLimits, VoterChange};
 use tribunal_model::Property;
+use tribunal_protocol::messages::alter_client_quotas_request::{QuotaEntity, QuotaEntry, QuotaOperation};
 use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use tribunal_protocol::messages::update_features_request::FeatureUpdate;
 use tribunal_protocol::messages::{
-    AddRaftVoterRequest, ApiVersionsRequest, IncrementalAlterConfigsRequest, RaftVoterResponse, RemoveRaftVoterRequest,
-    RequestHeader, UpdateFeaturesRequest, UpdateFeaturesResponse, add_raft_voter_request,
+    AddRaftVoterRequest, AlterClientQuotasRequest, AlterClientQuotasResponse, ApiVersionsRequest,
+    IncrementalAlterConfigsRequest, RaftVoterResponse, RemoveRaftVoterRequest, RequestHeader, UpdateFeaturesRequest,
+    UpdateFeaturesResponse, add_raft_voter_request,
 };
 use tribunal_protocol::{EncodeError, ErrorCode, Reader, ResponseBody, Str, Uuid};
 use tribunal_reports::words::duration;
@@ -25,6 +27,7 @@ use super::cluster::Cluster;
 use super::node::{Listener, Node};
 use crate::drivers::DrivenCluster;
 
+const ALTER_CLIENT_QUOTAS: i16 = 49;
 const UPDATE_FEATURES: i16 = 57;
 const ADD_RAFT_VOTER: i16 = 80;
 const REMOVE_RAFT_VOTER: i16 = 81;
@@ -40,8 +43,17 @@ pub(super) enum Change {
     AddVoter(NodeId),
     Features(Features),
     GroupSettings(String, Vec<(&'static str, String)>),
+    /// All quotas of a `client.id`.
+    Quotas(Str, QuotaLimits),
     /// A voter is a controller with one disk.
     RemoveVoter(NodeId, Uuid),
+}
+
+impl Change {
+    /// Whether the run waits for its confirmation. A quota is only a fault, and changes nothing that the checks rely on.
+    fn is_awaited(&self) -> bool {
+        !matches!(self, Change::Quotas(..))
+    }
 }
 
 #[derive(Default)]
@@ -65,6 +77,7 @@ impl Cluster {
             Change::AddVoter(node) => format!("the addition of {} to the voters", name(node)),
             Change::Features(features) => format!("the upgrade to {features}"),
             Change::GroupSettings(group, _) => format!("the settings of share group {group}"),
+            Change::Quotas(client, _) => format!("the quotas of {client}"),
             Change::RemoveVoter(node, _) => format!("the removal of {} from the voters", name(node)),
         }
     }
@@ -92,9 +105,12 @@ impl Cluster {
     }
 
     pub(super) fn order_change(&self, change: Change) {
+        if change.is_awaited() {
+            self.facts.borrow_mut().pending_changes += 1;
+        }
+        let is_first = self.changes.borrow().waiting.is_empty();
         self.changes.borrow_mut().waiting.push_back((change, clock::now()));
-        self.facts.borrow_mut().pending_changes += 1;
-        if let Some(this) = self.this.upgrade().filter(|_| self.facts.borrow().pending_changes == 1) {
+        if is_first && let Some(this) = self.this.upgrade() {
             clock::spawn(this.make_changes());
         }
     }
@@ -112,16 +128,18 @@ impl Cluster {
                 (Ok(_), _) => {}
             }
             self.changes.borrow_mut().waiting.pop_front();
-            self.facts.borrow_mut().pending_changes -= 1;
+            if change.is_awaited() {
+                self.facts.borrow_mut().pending_changes -= 1;
+            }
         }
     }
 
     /// Returns whether it may have changed anything.
     async fn make_change(&self, change: &Change) -> Result<bool, String> {
         use ErrorCode::{DuplicateVoter, VoterNotFound};
-        let (mut refusals, mut is_first) = (0, true);
+        let (mut refusals, mut attempts) = (0, 0);
         loop {
-            let said = clock::timeout(TIMEOUT + BACKOFF, self.send_change(change)).await.flatten();
+            let said = clock::timeout(TIMEOUT + BACKOFF, self.send_change(change, attempts)).await.flatten();
             let (code, message) =
                 said.unwrap_or((ErrorCode::RequestTimedOut.code(), Some("no active controller responds".into())));
             let error = ErrorCode::from_code(code);
@@ -132,10 +150,13 @@ impl Cluster {
                 if let Change::AddVoter(node) | Change::RemoveVoter(node, _) = change {
                     self.changes.borrow_mut().confirmed.insert(*node, matches!(change, Change::AddVoter(_)));
                 }
-                return Ok(code == 0 || !is_first);
+                return Ok(code == 0 || attempts > 0);
             }
             let why = format!("{}: {:.300}", error.name(), message.unwrap_or_default().as_str());
-            (refusals, is_first) = (refusals + u32::from(!error.is_retriable()), false);
+            attempts += 1;
+            if !error.is_retriable() {
+                refusals += 1;
+            }
             if refusals == MOST_REFUSALS {
                 return Err(format!("Kafka refused {} with {why}", self.describe(change)));
             }
@@ -144,17 +165,24 @@ impl Cluster {
         }
     }
 
-    async fn send_change(&self, change: &Change) -> Option<Said> {
-        let (_, active) = self.facts.borrow().controller?;
+    /// Each attempt asks another broker, because a fault may have hit the one before.
+    async fn send_change(&self, change: &Change, attempts: usize) -> Option<Said> {
         let address = match change {
             // Only a broker checks these settings.
-            Change::GroupSettings(..) => self.node(*self.facts.borrow().serving.first()?)?.own(Listener::Client),
-            _ => self.node(active)?.own(Listener::Controller),
+            Change::GroupSettings(..) | Change::Quotas(..) => {
+                let broker = *self.facts.borrow().serving.iter().cycle().nth(attempts)?;
+                self.node(broker)?.own(Listener::Client)
+            }
+            Change::AddVoter(_) | Change::Features(_) | Change::RemoveVoter(..) => {
+                let (_, active) = self.facts.borrow().controller?;
+                self.node(active)?.own(Listener::Controller)
+            }
         };
         let (mut caller, timeout_ms) = (Caller::connect(address).await?, TIMEOUT.as_millis() as i32);
         let mut response = match change {
             Change::Features(features) => return upgrade(&mut caller, features).await,
             Change::GroupSettings(group, values) => return alter_group(&mut caller, group, values).await,
+            Change::Quotas(client, limits) => return set_quotas(&mut caller, client, limits).await,
             Change::AddVoter(node) => {
                 let address = self.node(*node)?.advertised(Listener::Controller);
                 let (host, port) = address.rsplit_once(':')?;
@@ -181,7 +209,12 @@ impl Cluster {
     pub(super) fn examine_changes(&self) {
         let (Changes { waiting, last_error, confirmed, .. }, facts) =
             (&*self.changes.borrow(), &mut *self.facts.borrow_mut());
-        if let Some((change, ordered)) = waiting.front() {
+        for (change, _) in waiting {
+            if matches!(change, Change::Quotas(_, limits) if !limits.is_empty()) {
+                facts.notes.push(format!("the brokers had not confirmed {} when the run ended", self.describe(change)));
+            }
+        }
+        if let Some((change, ordered)) = waiting.iter().find(|(change, _)| change.is_awaited()) {
             let change = self.describe(change);
             let waited = duration(clock::since(*ordered).as_secs_f64());
             let detail = format!("{change} is not confirmed after {waited}; its last attempt ended with {last_error}");
@@ -246,6 +279,20 @@ async fn alter_group(caller: &mut Caller, group: &str, values: &[(&str, String)]
     let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
     let ResponseBody::IncrementalAlterConfigs(mut said) = caller.call(1, request.into()).await? else { return None };
     said.responses.pop().map(|one| (one.error_code, one.error_message))
+}
+
+/// Sets these quotas of a client, and removes its others.
+async fn set_quotas(caller: &mut Caller, client: &Str, limits: &QuotaLimits) -> Option<Said> {
+    let operation = |name: &str| {
+        let limit = limits.get(name).map(|limit| *limit as f64);
+        QuotaOperation { key: name.into(), value_bits: limit.unwrap_or(0.0).to_bits() as i64, remove: limit.is_none() }
+    };
+    let entity = vec![QuotaEntity { entity_type: "client-id".into(), entity_name: Some(client.clone()) }];
+    let entries = vec![QuotaEntry { entity, ops: Quota::NAMES.map(operation).into() }];
+    let request = AlterClientQuotasRequest { entries, validate_only: false };
+    let mut response = call_by_key(caller, (ALTER_CLIENT_QUOTAS, 1), |out| request.encode(1, out)).await?;
+    let said = AlterClientQuotasResponse::decode(1, &mut response).ok()?.entries.pop()?;
+    Some((said.error_code, said.error_message))
 }
 
 /// Calls an API with tagged fields that our broker lacks. Returns the body of the response.

@@ -396,6 +396,7 @@ impl Cluster {
                 log_dirs::repair(&node.data(), fault).map_err(at(&node.data()))?
             }
             Order::ChangeVoter(id, change) if let Some(node) = self.node(id) => self.change_voter(node, change)?,
+            Order::SetQuotas(client, limits) => self.order_change(Change::Quotas(client, limits)),
             Order::UpgradeFeatures(features) => self.order_change(Change::Features(features)),
             Order::ChangeVoter(..)
             | Order::FailLogDir(..)

@@ -26,7 +26,7 @@ use tribunal_protocol::messages::metadata_response::MetadataResponse;
 use tribunal_protocol::{ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
 
 use self::altered::Altered;
-pub(crate) use self::configs::Resource;
+pub use self::configs::Resource;
 pub(crate) use self::placement::Placement;
 
 /// The newest API versions, which the admin speaks.
@@ -69,6 +69,13 @@ pub enum AdminInput {
         topic: Str,
         /// The number of partitions that it is to have.
         count: i32,
+    },
+    /// Sets or removes settings for an operation on the cluster (KIP-339).
+    AlterSettings {
+        /// Whose settings they are.
+        resource: Resource,
+        /// Names and values. `None` removes a value.
+        values: Vec<(Str, Option<Str>)>,
     },
     /// Alters the settings of a topic (KIP-339).
     AlterTopic {
@@ -124,6 +131,7 @@ impl AdminInput {
                 let request = CreatePartitionsRequest { topics, timeout_ms: 10_000, validate_only: false };
                 (CREATE_PARTITIONS_VERSION, request.into())
             }
+            AdminInput::AlterSettings { resource, values } => resource.request(values),
             AdminInput::AlterTopic { topic, configs } => {
                 Resource::Topic(topic).request(configs.into_iter().map(|(name, value)| (name, Some(value))))
             }
@@ -512,13 +520,11 @@ impl Machine for AdminApp {
                 self.awaiting = false;
                 self.answered(body);
             }
-            Event::Msg { msg: Message::Request { version, body }, .. } => {
-                self.commands.push_back((version, body));
-                fx.set_timer(TICK, PERIOD, PERIOD);
-            }
             Event::Input(command) => {
+                // A setting may return to an earlier value while the request for that one still waits.
+                let may_repeat = matches!(command, AdminInput::AlterSettings { .. });
                 let request = command.request();
-                if !self.commands.contains(&request) {
+                if may_repeat || !self.commands.contains(&request) {
                     self.commands.push_back(request);
                 }
                 self.ask(fx);

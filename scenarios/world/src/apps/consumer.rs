@@ -23,6 +23,8 @@ pub struct ConsumerAppConfig {
     pub max_poll_records: u32,
     /// Whether it reports the headers of records to the properties.
     pub tells_headers: bool,
+    /// The interval of its seeks, and their number.
+    pub seeks: Option<(Span, u64)>,
 }
 
 /// Commands of the runner.
@@ -64,10 +66,10 @@ impl ConsumerApp {
         let consumer = Consumer::new(config.client.clone());
         ConsumerApp {
             polled: vec![0; config.partitions.len()],
+            seeks: config.seeks.map(Seeks::new),
             config,
             consumer,
             targets: None,
-            seeks: None,
             calls: Vec::new(),
         }
     }
@@ -75,10 +77,6 @@ impl ConsumerApp {
     pub(crate) fn with_rack(mut self, rack: Option<Str>) -> ConsumerApp {
         self.consumer.set_rack(rack);
         self
-    }
-
-    pub(crate) fn with_options(self, options: super::ClientOptions) -> ConsumerApp {
-        ConsumerApp { seeks: options.seeks.map(Seeks::new), ..self }
     }
 
     /// The number of records polled from a partition, by its index in the configuration.

@@ -7,7 +7,6 @@ use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_model::AppCall;
 use tribunal_oracles::AutoCommitCall;
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
-use tribunal_records::Compression;
 
 use super::auto_commits::AutoCommitCalls;
 use super::calls::{self, ClientCall, Waiting};
@@ -126,12 +125,6 @@ impl MemberApp {
     /// The producer of its output.
     pub(crate) fn writer(&self) -> Option<(&Producer, &ProducerConfig)> {
         self.writer.as_ref().map(Writer::client)
-    }
-
-    /// The same, with this `compression.type` for its output.
-    pub(crate) fn with_compression(mut self, codec: Compression) -> MemberApp {
-        self.writer.iter_mut().for_each(|writer| writer.producer.set_compression(codec));
-        self
     }
 
     pub(crate) fn with_rack(mut self, rack: Option<Str>) -> MemberApp {

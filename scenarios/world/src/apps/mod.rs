@@ -21,12 +21,11 @@ mod transactions;
 mod values;
 
 pub(crate) use admin::Placement;
-pub(crate) use admin::Resource;
+pub use admin::Resource;
 pub use admin::{AdminApp, AdminAppConfig, AdminInput};
 pub use consumer::{ConsumerApp, ConsumerAppConfig, ConsumerInput};
 pub use listener::Rule;
 pub use member::{CommitMode, MemberApp, MemberAppConfig, MemberInput};
-pub(crate) use producer::ClientOptions;
 pub use producer::{ProducerApp, ProducerAppConfig, ProducerCounters, ProducerInput};
 pub use registry::{RegistryApp, RegistryAppConfig, RegistryInput};
 pub use source::{DueRecord, Generated, Source};

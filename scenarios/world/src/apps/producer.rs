@@ -25,17 +25,10 @@ pub struct ProducerAppConfig {
     pub source: Source,
     /// The transactions, if the client has a transactional id.
     pub transactions: Option<TransactionPlan>,
-}
-
-/// The settings of a workload's client that the released configurations lack.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct ClientOptions {
     /// `compression.type`.
     pub compression: Compression,
     /// How much older than its send a record's timestamp is.
     pub timestamp_lag: Option<TimestampLag>,
-    /// The interval of a consumer's seeks, and their number.
-    pub seeks: Option<(Span, u64)>,
 }
 
 /// Commands of the runner.
@@ -92,7 +85,9 @@ const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
 impl ProducerApp {
     /// A new application, not yet started.
     pub fn new(config: ProducerAppConfig) -> ProducerApp {
-        let producer = Producer::new(config.client.clone());
+        let mut producer = Producer::new(config.client.clone());
+        producer.set_compression(config.compression);
+        producer.set_timestamp_lag(config.timestamp_lag);
         ProducerApp {
             config,
             producer,
@@ -108,12 +103,6 @@ impl ProducerApp {
             has_written: false,
             schema: None,
         }
-    }
-
-    pub(crate) fn with_options(mut self, options: ClientOptions) -> ProducerApp {
-        self.producer.set_compression(options.compression);
-        self.producer.set_timestamp_lag(options.timestamp_lag);
-        self
     }
 
     pub(crate) fn with_schema(mut self, all: &[LoadedSchema]) -> ProducerApp {

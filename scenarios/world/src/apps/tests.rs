@@ -51,7 +51,14 @@ impl<M: Machine<Msg = Message, Obs = Obs>> App<M> {
 
 fn producer_config(brokers: &Brokers, source: Source) -> ProducerAppConfig {
     let client = ProducerConfig::new(brokers.nodes());
-    ProducerAppConfig { client, start_after: Span::from_millis(100), source, transactions: None }
+    ProducerAppConfig {
+        client,
+        start_after: Span::from_millis(100),
+        source,
+        transactions: None,
+        compression: Default::default(),
+        timestamp_lag: None,
+    }
 }
 
 fn generated(count: u64, interval: Span) -> Generated {
@@ -80,6 +87,7 @@ fn consumer(brokers: &Brokers, partitions: i32) -> ConsumerApp {
         start_after,
         max_poll_records: 3,
         tells_headers: false,
+        seeks: None,
     })
 }
 

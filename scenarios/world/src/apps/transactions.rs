@@ -27,6 +27,8 @@ pub struct Output {
     pub topic: Str,
     /// The name that its values carry: that of the group.
     pub name: String,
+    /// `compression.type`.
+    pub compression: tribunal_language::Compression,
 }
 
 /// The progress of the transactions of an application.
@@ -105,7 +107,9 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn new(output: Output) -> Writer {
-        Writer { producer: Producer::new(output.client.clone()), output, stage: Stage::Starting, calls: Vec::new() }
+        let mut producer = Producer::new(output.client.clone());
+        producer.set_compression(output.compression);
+        Writer { producer, output, stage: Stage::Starting, calls: Vec::new() }
     }
 
     pub(super) fn start(&mut self, io: &mut DynClientIo<'_>) {

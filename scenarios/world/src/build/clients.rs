@@ -21,8 +21,8 @@ use super::listeners::listener_app;
 use super::settings::{apply_to_consumer, apply_to_producer};
 use super::{Client, ClientConfig, broker_nodes};
 use crate::apps::{
-    ClientOptions, CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig,
-    RegistryAppConfig, Source, TransactionPlan, ValueFormat, Values,
+    CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RegistryAppConfig,
+    Source, TransactionPlan, ValueFormat, Values,
 };
 
 /// Every client of the plan but those with an outbox, in the order of the workloads. Producers and consumers are each counted from 0, and members
@@ -32,7 +32,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let mut clients = Vec::new();
     let (mut producers, mut consumers) = (0, 0);
     for workload in &plan.workloads {
-        let (given, options) = (&workload.client_settings(), options(plan, workload));
+        let given = &workload.client_settings();
         let rack = || workload.rack().map(Str::from);
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
@@ -41,7 +41,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                     let name = format!("producer {producers}");
                     let mut config = producer_app(plan, producer, share, producers, &brokers);
                     apply_to_producer(given, &mut config.client);
-                    clients.push(Client { name, config: ClientConfig::Producer(config), options, rack: rack() });
+                    clients.push(Client { name, config: ClientConfig::Producer(config), rack: rack() });
                     producers += 1;
                 }
             }
@@ -55,18 +55,13 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                         Some(listener) => listener_app(plan, group, listener, member),
                         None => ClientConfig::Member(member),
                     };
-                    clients.push(Client { name, config, options, rack: rack() });
+                    clients.push(Client { name, config, rack: rack() });
                 }
             }
             Workload::Registry(registries) => {
                 for number in 0..registries.registries {
                     let config = ClientConfig::Registry(registry_app(registries, &brokers));
-                    clients.push(Client {
-                        name: format!("{} {number}", Registries::NAME),
-                        config,
-                        options,
-                        rack: rack(),
-                    });
+                    clients.push(Client { name: format!("{} {number}", Registries::NAME), config, rack: rack() });
                 }
             }
             Workload::Consumer(consumer) => {
@@ -76,7 +71,6 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                     clients.push(Client {
                         name: format!("consumer {consumers}"),
                         config: ClientConfig::Consumer(config),
-                        options,
                         rack: rack(),
                     });
                     consumers += 1;
@@ -85,23 +79,6 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
         }
     }
     clients
-}
-
-fn options(plan: &Plan, workload: &Workload) -> ClientOptions {
-    let (compression, timestamp_lag) = match workload {
-        Workload::Group(group) => (group.compression, None),
-        Workload::Producer(producer) => {
-            (producer.compression, producer.timestamp_lag.map(|lag| TimestampLag(lag.min, lag.max)))
-        }
-        Workload::Consumer(_) | Workload::Registry(_) => (None, None),
-    };
-    let seeks = match workload {
-        Workload::Consumer(Consumer { seek_every: Some(every), start, .. }) => {
-            Some((*every, (plan.duration - *start).as_nanos().saturating_sub(1) / every.as_nanos()))
-        }
-        _ => None,
-    };
-    ClientOptions { compression: compression.unwrap_or_default(), timestamp_lag, seeks }
 }
 
 fn registry_app(registries: &Registries, brokers: &[NodeId]) -> RegistryAppConfig {
@@ -153,7 +130,9 @@ pub(super) fn producer_app(
         .transactional_id
         .is_some()
         .then_some(TransactionPlan { records: producer.transaction_records, abort_percent: producer.abort_percent });
-    ProducerAppConfig { client, start_after: producer.start, source, transactions }
+    let compression = producer.compression.unwrap_or_default();
+    let timestamp_lag = producer.timestamp_lag.map(|lag| TimestampLag(lag.min, lag.max));
+    ProducerAppConfig { client, start_after: producer.start, source, transactions, compression, timestamp_lag }
 }
 
 fn generated(plan: &Plan, producer: &Producer, share: u32, number: u32) -> Source {
@@ -261,6 +240,8 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
             (0..count).map(|p| (topic.clone(), p as i32)).collect()
         }
     };
+    // No seek falls on the end of the workload.
+    let seek_count = |every: Span| (plan.duration - consumer.start).as_nanos().saturating_sub(1) / every.as_nanos();
     ConsumerAppConfig {
         client,
         partitions,
@@ -268,6 +249,7 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
         start_after: consumer.start,
         max_poll_records: consumer.max_poll_records,
         tells_headers: false,
+        seeks: consumer.seek_every.map(|every| (every, seek_count(every))),
     }
 }
 
@@ -338,7 +320,12 @@ fn output(group: &Group, number: u32, to: &str, brokers: &[NodeId]) -> Output {
     client.net.request_timeout = group.request_timeout;
     client.delivery_timeout = group.max_poll_interval;
     client.max_block = group.max_poll_interval;
-    Output { client, topic: Str::from(to), name: group.group.clone() }
+    Output {
+        client,
+        topic: Str::from(to),
+        name: group.group.clone(),
+        compression: group.compression.unwrap_or_default(),
+    }
 }
 
 fn isolation(isolation: tribunal_language::Isolation) -> Isolation {

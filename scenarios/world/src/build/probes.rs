@@ -33,6 +33,7 @@ pub(crate) fn auditor(plan: &Plan) -> ConsumerAppConfig {
         start_after: Span::ZERO,
         max_poll_records: 10_000,
         tells_headers: plan.workloads.iter().any(listens),
+        seeks: None,
     }
 }
 
@@ -46,7 +47,14 @@ pub(crate) fn prober(plan: &Plan) -> ProducerAppConfig {
     client.buffer_memory = u64::from(u32::MAX) * u64::from(client.batch_size);
     let records = all_partitions(plan).into_iter().enumerate().map(|(n, partition)| probe(plan, n as u64, partition));
     let source = Source::Given(records.collect());
-    ProducerAppConfig { client, start_after: Span::ZERO, source, transactions: None }
+    ProducerAppConfig {
+        client,
+        start_after: Span::ZERO,
+        source,
+        transactions: None,
+        compression: Default::default(),
+        timestamp_lag: None,
+    }
 }
 
 /// The `n`th record of the prober for a partition.

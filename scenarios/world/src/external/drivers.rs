@@ -4,7 +4,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::{Action, Client, From, Plan, Workload};
 
-use crate::apps::{ClientOptions, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
+use crate::apps::{ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
 use crate::build::{self, ClientConfig};
 use crate::capabilities::{Capabilities, Feature};
 
@@ -30,8 +30,6 @@ pub struct DrivenClient {
     pub work: Work,
     /// The table that it belongs to.
     pub workload: Workload,
-    /// Its further settings.
-    pub options: ClientOptions,
     /// `client.rack`.
     pub rack: Option<tribunal_protocol::Str>,
 }
@@ -67,7 +65,7 @@ pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
     let workloads = plan.workloads.iter().filter(|workload| workload.outbox().is_none());
     let workloads = workloads.flat_map(|workload| vec![workload; workload.clients() as usize]);
     let all = (plan.cluster.nodes() + 1..).zip(build::clients(plan)).zip(workloads);
-    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, options, rack }), workload)| {
+    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, rack }), workload)| {
         let work = match config {
             ClientConfig::Consumer(config) => Work::Consumer(config),
             ClientConfig::Member(config) => Work::Member(config),
@@ -80,7 +78,6 @@ pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
             client: workload.driver()?.clone(),
             work,
             workload: workload.clone(),
-            options,
             rack,
         })
     }))

@@ -6,7 +6,6 @@
 mod drivers;
 mod processes;
 mod program;
-pub mod quotas;
 mod schemas;
 mod support;
 
@@ -73,8 +72,10 @@ pub enum Order {
     RepairLogDir(NodeId, usize),
     /// Change the voters, after the changes that were ordered before. A controller that is replaced has ended.
     ChangeVoter(NodeId, tribunal_language::VoterChange),
-    /// The same for feature levels.
+    /// Change feature levels, after the changes that were ordered before.
     UpgradeFeatures(tribunal_language::Features),
+    /// Give a `client.id` these quotas and no others, after the changes that were ordered before.
+    SetQuotas(Str, tribunal_language::QuotaLimits),
     /// Held requests may have been released.
     Recheck,
     /// End the brokers, and add what their files show to [`Facts::findings`].

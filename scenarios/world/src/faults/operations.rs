@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{PartitionState, lanes};
-use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
+use tribunal_common::PartitionState;
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::{
-    AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, Reassign, VoterChange,
+    AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, QuotaLimits, Reassign, VoterChange,
 };
-use tribunal_protocol::{Message, Str};
+use tribunal_protocol::Str;
 use tribunal_reports::words::{duration, list};
 use tribunal_sim::Mode;
 
@@ -19,7 +19,7 @@ use crate::build::ADMIN;
 use crate::external::{self, Order};
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel, Task};
-use crate::node::{Node, NodeInput, Packet};
+use crate::node::{Node, NodeInput};
 
 const MIN_INSYNC: &str = "min.insync.replicas";
 const POLL: Span = Span::from_millis(100);
@@ -35,6 +35,8 @@ pub(crate) struct Operations {
     active: Vec<Operation>,
     /// The settings that the admin was last told to set.
     sent: BTreeMap<Resource, Values>,
+    /// The quotas that were last ordered, by `client.id`.
+    sent_quotas: BTreeMap<Str, QuotaLimits>,
     /// What became of them, for the verdict.
     pub(crate) notes: Vec<String>,
     /// The cluster's first `min.insync.replicas`. With eligible leader replicas (KIP-966) Kafka refuses to remove that default.
@@ -44,7 +46,13 @@ pub(crate) struct Operations {
 impl Operations {
     pub(super) fn new(cluster: &Cluster) -> Operations {
         let min_insync = cluster.settings.get(MIN_INSYNC).unwrap_or(cluster.offsets_min_insync);
-        Operations { active: Vec::new(), sent: BTreeMap::new(), notes: Vec::new(), min_insync }
+        Operations {
+            active: Vec::new(),
+            sent: BTreeMap::new(),
+            sent_quotas: BTreeMap::new(),
+            notes: Vec::new(),
+            min_insync,
+        }
     }
 }
 
@@ -53,7 +61,9 @@ struct Operation {
     /// Its index in the plan.
     fault: usize,
     settings: Vec<(Resource, Values)>,
-    /// The same for `server.properties`.
+    /// The quotas that it sets, by `client.id`.
+    quotas: Vec<(Str, QuotaLimits)>,
+    /// The settings that it puts into `server.properties`.
     properties: Vec<(NodeId, Values)>,
     /// The nodes that it holds up. As under any fault, their time bounds count from its end.
     disturbed: Vec<NodeId>,
@@ -146,13 +156,8 @@ impl Faults {
                 self.log.done_to(&disturbed);
                 let ids =
                     disturbed.iter().copied().map(external::client_id).chain(quota.client_id.as_deref().map(Str::from));
-                let values =
-                    Values::from_iter(quota.limits().map(|(name, limit)| (name.to_owned(), limit.to_string())));
-                Operation {
-                    settings: ids.map(|id| (Resource::Client(id), values.clone())).collect(),
-                    disturbed,
-                    ..Operation::default()
-                }
+                let quotas = ids.map(|id| (id, quota.limits().collect())).collect();
+                Operation { quotas, disturbed, ..Operation::default() }
             }
         };
         self.begin_operation(kernel, Operation { fault, ..operation }, lasts);
@@ -324,8 +329,24 @@ impl Faults {
         }
     }
 
+    /// Brings the clients' quotas to those of the active operations.
+    fn send_quotas(&mut self, kernel: &mut SimKernel) {
+        let Operations { active, sent_quotas, .. } = &mut self.operations;
+        let mut wanted = BTreeMap::from_iter(sent_quotas.keys().map(|client| (client.clone(), QuotaLimits::new())));
+        for (client, limits) in active.iter().flat_map(|one| &one.quotas) {
+            wanted.entry(client.clone()).or_default().extend(limits);
+        }
+        for (client, limits) in &wanted {
+            if sent_quotas.get(client) != Some(limits) {
+                order(kernel, Order::SetQuotas(client.clone(), limits.clone()));
+            }
+        }
+        *sent_quotas = wanted;
+    }
+
     /// Brings the brokers' settings to those of the active operations.
     fn send_settings(&mut self, kernel: &mut SimKernel) {
+        self.send_quotas(kernel);
         let Operations { active, sent, min_insync, .. } = &mut self.operations;
         let mut wanted = BTreeMap::from_iter(sent.keys().map(|resource| (resource.clone(), Values::new())));
         if sent.get(&Resource::Cluster).is_some_and(|values| values.contains_key(MIN_INSYNC)) {
@@ -345,14 +366,11 @@ impl Faults {
                 before.keys().chain(values.keys()).filter(|name| before.get(*name) != values.get(*name)),
             );
             if !changed.is_empty() {
-                let (version, body) = resource.request(
-                    changed.into_iter().map(|name| (name.as_str().into(), values.get(name).cloned().map(Str::from))),
-                );
-                let conn = ConnId { initiator: ADMIN, acceptor: ADMIN, lane: lanes::CLIENT, attempt: 0 };
-                kernel.inject(
-                    ADMIN,
-                    Event::Msg { conn, peer: ADMIN, msg: Packet(Box::new(Message::Request { version, body })) },
-                );
+                let values = changed
+                    .into_iter()
+                    .map(|name| (name.as_str().into(), values.get(name).cloned().map(Str::from)))
+                    .collect();
+                kernel.input(ADMIN, NodeInput::Admin(AdminInput::AlterSettings { resource, values }));
             }
         }
         let Some(real) = &kernel.observer().outside.real else { return };

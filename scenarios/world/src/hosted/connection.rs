@@ -15,7 +15,6 @@ use tribunal_protocol::{
 };
 
 use super::Socket;
-use crate::external::quotas;
 
 /// Our nodes put their connection's id into the client id, so that the trace knows it by one name at both ends.
 const PREFIX: &str = "tribunal-node-";
@@ -29,8 +28,6 @@ pub(super) struct Connection {
     /// The correlation id, API and version of each request that awaits its response.
     calls: VecDeque<(i32, ApiKey, i16)>,
     is_broken: bool,
-    /// Whether the last request alters quotas. Only the admin sends one, and it has one request in flight at a time.
-    alters_quotas: bool,
 }
 
 impl Connection {
@@ -45,7 +42,6 @@ impl Connection {
             unsent: VecDeque::new(),
             calls: VecDeque::new(),
             is_broken: false,
-            alters_quotas: false,
         }
     }
 
@@ -60,9 +56,7 @@ impl Connection {
         let frame = match message {
             Message::Request { version, body } => {
                 self.expect_response(0, *version, body);
-                let quota = quotas::encode_request(0, self.client_id.as_ref(), body);
-                self.alters_quotas = quota.is_some();
-                quota.map_or_else(|| encode_request(0, self.client_id.as_ref(), *version, body), Ok)
+                encode_request(0, self.client_id.as_ref(), *version, body)
             }
             Message::Response { version, body } => {
                 let (correlation_id, ..) = self.calls.pop_front().expect("a response follows a request");
@@ -133,11 +127,7 @@ impl Connection {
 
     fn response(&mut self, frame: Bytes) -> Option<Message> {
         let (_, api, version) = self.calls.pop_front()?;
-        let body = if self.alters_quotas {
-            quotas::decode_response(&frame)?
-        } else {
-            decode_response(frame, api, version).ok()?.1
-        };
+        let (_, body) = decode_response(frame, api, version).ok()?;
         Some(Message::Response { version, body })
     }
 }

@@ -11,9 +11,7 @@ use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
 use crate::apps::outbox::OutboxApp;
-use crate::apps::{
-    AdminApp, ClientOptions, ConsumerApp, MemberApp, Placement, ProducerApp, RegistryApp, RegistryAppConfig,
-};
+use crate::apps::{AdminApp, ConsumerApp, MemberApp, Placement, ProducerApp, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::capabilities::Feature;
 use crate::external::{Attachment, Processes, RealCluster, Representative};
@@ -108,7 +106,6 @@ impl Machines {
 
     fn client(&self, client: &Client, node: NodeId, incarnation: u32) -> Node {
         let bugs = build::planted(&self.bugs);
-        let options = client.options;
         let rack = client
             .rack
             .clone()
@@ -119,14 +116,12 @@ impl Machines {
                 Node::Producer(crashed)
             }
             ClientConfig::Producer(config) => {
-                self.stand_in(options, || Part::Producer(Box::new(config.clone())), incarnation).unwrap_or_else(|| {
-                    Node::Producer(Box::new(
-                        ProducerApp::new(config.clone()).with_options(options).with_schema(&self.schemas),
-                    ))
+                self.stand_in(|| Part::Producer(Box::new(config.clone())), incarnation).unwrap_or_else(|| {
+                    Node::Producer(Box::new(ProducerApp::new(config.clone()).with_schema(&self.schemas)))
                 })
             }
             ClientConfig::Consumer(config) => {
-                Node::Consumer(Box::new(ConsumerApp::new(config.clone()).with_rack(rack).with_options(options)))
+                Node::Consumer(Box::new(ConsumerApp::new(config.clone()).with_rack(rack)))
             }
             ClientConfig::Registry(config) => {
                 let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
@@ -151,10 +146,9 @@ impl Machines {
                     config.start_after = Span::ZERO;
                     config.client.protocol = config.restarts_with;
                 }
-                let stand_in = self.stand_in(options, || Part::Member(Box::new(config.clone())), incarnation);
+                let stand_in = self.stand_in(|| Part::Member(Box::new(config.clone())), incarnation);
                 stand_in.unwrap_or_else(|| {
-                    let mut member =
-                        Box::new(MemberApp::new(config).with_compression(options.compression).with_rack(rack));
+                    let mut member = Box::new(MemberApp::new(config).with_rack(rack));
                     if self.plan.cluster.is_settled() {
                         member.stall_as_java();
                     }
@@ -175,9 +169,8 @@ impl Machines {
         Some(Node::StandIn(attached.drive(node, incarnation, Some(duty.clone()))?, duty))
     }
 
-    fn stand_in(&self, options: ClientOptions, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
-        // A `Part` cannot tell a stand-in of these options.
-        let stand_in = self.extras.stand_in.as_ref().filter(|_| options == ClientOptions::default())?;
+    fn stand_in(&self, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
+        let stand_in = self.extras.stand_in.as_ref()?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
         Some(Node::StandIn(App::function(stand_in.process(&self.plan, duty.clone())?), duty))
     }

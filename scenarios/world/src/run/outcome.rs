@@ -9,7 +9,7 @@ use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
-use tribunal_model::{Property};
+use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{Answer, CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
 

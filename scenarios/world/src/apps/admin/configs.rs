@@ -1,6 +1,4 @@
-//! Changes of the settings of brokers, topics and clients.
-//!
-//! [`AdminInput`](super::AdminInput) is released and cannot grow, so the run hands these to the admin as whole requests.
+//! Changes of the settings of brokers and topics.
 
 use tribunal_common::DynFx;
 use tribunal_contract::{NodeId, StableSort};
@@ -10,7 +8,6 @@ use tribunal_protocol::messages::incremental_alter_configs_request::{
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 
 use super::{ALTER_CONFIGS_VERSION, AdminApp};
-use crate::external::quotas::CLIENT;
 
 /// Resource types.
 const TOPIC: i8 = 2;
@@ -20,22 +17,21 @@ const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 /// What has settings.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Resource {
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Resource {
+    /// One broker.
     Broker(NodeId),
-    /// The quotas of a `client.id`.
-    Client(Str),
     /// The defaults of all brokers.
     Cluster,
+    /// A topic, by its name.
     Topic(Str),
 }
 
 impl Resource {
     /// The request that sets these values, with its version. `None` removes a value.
-    pub(crate) fn request(self, values: impl IntoIterator<Item = (Str, Option<Str>)>) -> (i16, RequestBody) {
+    pub(super) fn request(self, values: impl IntoIterator<Item = (Str, Option<Str>)>) -> (i16, RequestBody) {
         let (resource_type, resource_name) = match self {
             Resource::Broker(node) => (BROKER, node.0.to_string().into()),
-            Resource::Client(id) => (CLIENT, id),
             Resource::Cluster => (BROKER, Str::default()),
             Resource::Topic(name) => (TOPIC, name),
         };
@@ -53,22 +49,22 @@ impl Resource {
     }
 }
 
-/// The resource of a request that alters brokers or clients.
+/// The resource of a request that alters brokers.
 fn resource_of(request: &RequestBody) -> Option<&AlterConfigsResource> {
     let RequestBody::IncrementalAlterConfigs(request) = request else { return None };
-    request.resources.first().filter(|resource| resource.resource_type != TOPIC)
+    request.resources.first().filter(|resource| resource.resource_type == BROKER)
 }
 
 /// The only broker that takes a request: each validates its own settings.
 fn recipient(request: &RequestBody) -> Option<NodeId> {
-    resource_of(request).filter(|resource| resource.resource_type == BROKER)?.resource_name.parse().ok().map(NodeId)
+    resource_of(request)?.resource_name.parse().ok().map(NodeId)
 }
 
 fn names(resource: &AlterConfigsResource) -> String {
     tribunal_reports::words::list(resource.configs.iter().map(|config| &config.name))
 }
 
-/// The sentence for a change of brokers or clients that was refused.
+/// The sentence for a change of brokers that was refused.
 pub(super) fn refusal(request: &RequestBody, response: &ResponseBody) -> Option<String> {
     let ResponseBody::IncrementalAlterConfigs(response) = response else { return None };
     let refused = response.responses.iter().find(|one| one.error_code != 0)?;
@@ -78,7 +74,7 @@ pub(super) fn refusal(request: &RequestBody, response: &ResponseBody) -> Option<
 }
 
 impl AdminApp {
-    /// A sentence for each new value of a broker or client that no response has confirmed yet.
+    /// A sentence for each new value of a broker that no response has confirmed yet.
     pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = String> {
         self.commands.iter().filter_map(|(_, request)| {
             let resource =
