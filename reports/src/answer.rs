@@ -170,7 +170,7 @@ impl Step {
 }
 
 impl Finding {
-    /// The finding of one violation, for runs that have no answer: recordings, counterexamples and folders of earlier releases.
+    /// The finding of one violation, for a folder that has no answer, such as that of a recording or a counterexample.
     pub fn of_violation(property: &str, detail: &str, chain: &[ChainStep]) -> Finding {
         let step = |step: &ChainStep| Step::new(step.time_s, spell_brokers(&step.sentence(), &[]), None);
         Finding {

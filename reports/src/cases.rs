@@ -25,6 +25,8 @@ pub struct Case {
     pub time: Option<Duration>,
     /// `None` if it passed.
     pub failure: Option<Failure>,
+    /// What the command has printed about it. It may be empty.
+    pub output: String,
 }
 
 /// Why a case did not pass.
@@ -66,17 +68,8 @@ impl Suite {
     /// # Errors
     /// If the writer fails, with its message.
     pub fn junit(&self) -> Result<String, String> {
-        self.junit_with(&[])
-    }
-
-    /// The same, with the output of each of the first cases.
-    ///
-    /// # Errors
-    /// If the writer fails, with its message.
-    pub fn junit_with(&self, outputs: &[String]) -> Result<String, String> {
-        let mut outputs = outputs.iter();
         let mut suite = TestSuite::new(self.name);
-        for (Case { time, failure, .. }, name) in self.cases.iter().zip(self.distinct_names()) {
+        for (Case { time, failure, output, .. }, name) in self.cases.iter().zip(self.distinct_names()) {
             let status = failure.as_ref().map_or_else(TestCaseStatus::success, |failure| {
                 let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
                 status.set_message(&failure.message).set_type(&failure.kind).set_description(&failure.body);
@@ -84,7 +77,7 @@ impl Suite {
             });
             let mut case = TestCase::new(name, status);
             case.set_classname(self.name).time = *time;
-            if let Some(output) = outputs.next().filter(|output| !output.is_empty()) {
+            if !output.is_empty() {
                 case.set_system_out(output);
             }
             suite.add_test_case(case);
@@ -107,20 +100,15 @@ impl Suite {
         lines
     }
 
-    /// Markdown for a step's summary. Users' text is in indented blocks, where Markdown interprets nothing.
+    /// Markdown for a step's summary: the failures, and then the output of the cases. Users' text is in indented blocks,
+    /// where Markdown interprets nothing.
     pub fn step_summary(&self) -> String {
-        self.step_summary_with(&[])
-    }
-
-    /// The same, and after the failures the output of each of the first cases.
-    pub fn step_summary_with(&self, outputs: &[String]) -> String {
         let failed = self.failures().count();
         let mut text = format!("### tribunal {}: {} passed, {failed} failed\n", self.name, self.cases.len() - failed);
-        let is_new =
-            |case: &Case, output: &str| !case.failure.as_ref().map_or("", |failure| &failure.body).contains(output);
-        let outputs = self.cases.iter().zip(outputs).filter(|(case, output)| is_new(case, output));
+        let is_new = |case: &&Case| !case.failure.as_ref().map_or("", |failure| &failure.body).contains(&case.output);
+        let outputs = self.cases.iter().filter(is_new).map(|case| (case.name.as_str(), &case.output));
         let failures = self.failures().map(|(name, failure)| (name, &failure.body));
-        for (name, body) in failures.chain(outputs.map(|(case, output)| (case.name.as_str(), output))) {
+        for (name, body) in failures.chain(outputs) {
             let block = format!("\n{name}\n{}", body.trim_end());
             text += &block.replace(['\r', '\n'], "\n    ");
             text.push('\n');

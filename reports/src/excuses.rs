@@ -1,18 +1,15 @@
 //! The cases that excuses have covered, in a run and in a hunt.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::fault_coverage::FaultCoverage;
 use crate::hunt::HuntRecord;
+use crate::thousands;
 use crate::words::count;
-use crate::{ReportError, thousands};
 
 /// The cases of one property that an excuse has covered in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ExcuseRecord {
     /// The excuse's name.
     pub excuse: String,
@@ -37,18 +34,9 @@ impl ExcuseRecord {
     }
 }
 
-/// The key `excuses` of `hunt.json`: the use of each excuse, by shard. Released programs build [`HuntRecord`] by its fields.
+/// The uses of one excuse in a shard of a hunt.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct HuntExcuses {
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    excuses: BTreeMap<String, BTreeMap<String, Uses>>,
-    /// The single faults of each shard of a library's hunt. They are here because [`HuntRecord`] cannot gain a field.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    single_faults: BTreeMap<String, FaultCoverage>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Uses {
+pub struct Uses {
     runs: u64,
     /// By property.
     cases: BTreeMap<String, u64>,
@@ -64,53 +52,22 @@ impl Uses {
     }
 }
 
-impl HuntExcuses {
-    /// Adds a run of a shard. Its records are ordered by excuse.
-    pub fn add(&mut self, shard: &str, run: &[ExcuseRecord]) {
+impl HuntRecord {
+    /// Notes the excused cases of a run of a shard. They must be ordered by excuse.
+    pub fn note_excuses(&mut self, shard: &str, run: &[ExcuseRecord]) {
         for same in run.chunk_by(|a, b| a.excuse == b.excuse) {
             let uses = self.excuses.entry(shard.to_owned()).or_default().entry(same[0].excuse.clone()).or_default();
             uses.add(1, same.iter().map(|one| (&one.property, &one.cases)));
         }
     }
 
-    /// Adds other shards. One that was done twice counts once.
-    pub fn merge(&mut self, other: HuntExcuses) {
-        self.excuses.extend(other.excuses);
-        self.single_faults.extend(other.single_faults);
-    }
-
-    /// The single faults of a shard.
-    #[doc(hidden)]
-    pub fn coverage_of(&mut self, shard: &str) -> &mut FaultCoverage {
-        self.single_faults.entry(shard.to_owned()).or_default()
-    }
-
-    /// Forgets the faults that a shard has left out, if another one of the record has continued it and counts them.
-    #[doc(hidden)]
-    pub fn join_continued(&mut self, hunt: &HuntRecord) {
-        for (name, shard) in &hunt.shards {
-            let mut later = hunt.shards.values().filter(|other| other.from > shard.from);
-            if later.any(|other| (other.from, other.part, other.parts) == (shard.done_until, shard.part, shard.parts)) {
-                self.single_faults.entry(name.clone()).and_modify(|own| *own = own.tried());
-            }
-        }
-    }
-
-    /// Those of all shards.
-    #[doc(hidden)]
-    pub fn coverage(&self) -> FaultCoverage {
-        let mut all = FaultCoverage::default();
-        self.single_faults.values().for_each(|one| all.merge(one.clone()));
-        all
-    }
-
     /// For each excuse that was used: its name, and its share of the cases of the properties that it has excused.
-    pub fn shares(&self, hunt: &HuntRecord) -> Vec<(&str, String)> {
+    pub fn excused_shares(&self) -> Vec<(&str, String)> {
         let mut sums = BTreeMap::<&str, Uses>::new();
         for (excuse, uses) in self.excuses.values().flatten() {
             sums.entry(excuse).or_default().add(uses.runs, uses.cases.iter());
         }
-        let properties = hunt.properties();
+        let properties = self.properties();
         Vec::from_iter(sums.into_iter().map(|(excuse, uses)| {
             let excused = uses.cases.values().copied().fold(0, u64::saturating_add);
             let own = properties.iter().filter(|one| uses.cases.contains_key(&one.property));
@@ -122,25 +79,5 @@ impl HuntExcuses {
             let (all, runs) = (count(all, "case"), count(uses.runs, "run"));
             (excuse, format!("{} of {all} ({share}%), in {runs}", thousands(excused)))
         }))
-    }
-
-    /// The whole of `hunt.json`.
-    pub fn with<'h>(&'h self, hunt: &'h HuntRecord) -> impl Serialize + 'h {
-        #[derive(Serialize)]
-        struct Whole<'h> {
-            #[serde(flatten)]
-            hunt: &'h HuntRecord,
-            #[serde(flatten)]
-            excuses: &'h HuntExcuses,
-        }
-        Whole { hunt, excuses: self }
-    }
-
-    /// Reads them from `hunt.json`.
-    ///
-    /// # Errors
-    /// As [`HuntRecord::read`].
-    pub fn read(path: &Path) -> Result<HuntExcuses, ReportError> {
-        crate::hunt::read_part(path)
     }
 }

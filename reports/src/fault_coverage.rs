@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::program_hunt::Outcome;
 
-/// What has become of the single faults. It is empty in a record of an earlier release.
+/// What has become of the single faults. It is empty if the record has not counted them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FaultCoverage {
@@ -112,7 +112,7 @@ impl FaultCoverage {
         self.total().injected < self.possible().div_ceil(2)
     }
 
-    /// The same without the left-out faults.
+    /// A copy without the left-out faults.
     pub(crate) fn tried(&self) -> FaultCoverage {
         let mut tried = FaultCoverage { rest_s: 0.0, ..self.clone() };
         tried.kinds.values_mut().for_each(|counts| counts.left_out = 0);

@@ -112,14 +112,14 @@ impl RunFolder {
         Ok(RunFolder { path: path.to_owned(), _lock: None })
     }
 
-    /// The same, after any other command that has claimed the folder is done with it. The claim ends with the last clone.
+    /// Creates the folder once no other command claims it, and claims it. The claim ends with the last clone.
     #[doc(hidden)]
     pub fn claim(path: &Path) -> Result<RunFolder, ReportError> {
         let lock = RunFolder::wait_for(path)?;
         Ok(RunFolder { _lock: lock.map(Arc::new), ..RunFolder::create(path)? })
     }
 
-    /// The same without waiting. `None` if another command has the folder.
+    /// Creates and claims the folder without waiting. `None` if another command has the folder.
     #[doc(hidden)]
     pub fn try_claim(path: &Path) -> Result<Option<RunFolder>, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
@@ -290,7 +290,7 @@ impl RunFolder {
         self.write_json(crate::waits::FILE, waits)
     }
 
-    /// Reads `waits.json`, which recordings and the folders of earlier releases lack.
+    /// Reads `waits.json`. `None` for a folder without it, such as that of a recording.
     pub(crate) fn read_waits(&self) -> Result<Option<crate::WaitsRecord>, ReportError> {
         let name = crate::waits::FILE;
         self.path.join(name).exists().then(|| self.read_json(name, "record of waits", FORMAT)).transpose()
@@ -301,7 +301,7 @@ impl RunFolder {
         self.write_json("conditions.json", conditions)
     }
 
-    /// Reads `conditions.json`, which folders of earlier releases lack.
+    /// Reads `conditions.json`. Empty for a folder without it.
     pub fn read_conditions(&self) -> Result<Conditions, ReportError> {
         let name = "conditions.json";
         if self.path.join(name).exists() {
@@ -415,16 +415,10 @@ impl RunFolder {
             return Ok(());
         }
         let target = self.path.strip_prefix(out).unwrap_or(&self.path);
-        // A new link is renamed over the old one, so that `latest` always exists. The temporary name of the new link
-        // contains the process and the run, so that concurrent runs do not collide.
-        let run = target.to_string_lossy().replace(['/', '\\'], "-");
-        let fresh = out.join(format!(".latest-{}-{run}", std::process::id()));
-        let _ = fs::remove_file(&fresh);
-        std::os::unix::fs::symlink(target, &fresh).map_err(ReportError::io(&fresh))?;
-        fs::rename(&fresh, &latest).map_err(|error| {
-            let _ = fs::remove_file(&fresh);
-            ReportError::io(&latest)(error)
-        })
+        // A new link is renamed over the old one, so that `latest` always exists.
+        let link = |fresh: &Path| std::os::unix::fs::symlink(target, fresh);
+        let fresh = tempfile::Builder::new().prefix(".latest-").make_in(out, link).map_err(ReportError::io(&latest))?;
+        fresh.persist(&latest).map_err(|failed| ReportError::io(&latest)(failed.error))
     }
 
     /// Does nothing: this platform does not let every user create links.

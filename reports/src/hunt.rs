@@ -11,6 +11,8 @@ use tribunal_contract::{SortedMap, StableSort};
 
 use crate::ReportError;
 use crate::causal::ChainStep;
+use crate::excuses::Uses;
+use crate::fault_coverage::FaultCoverage;
 use crate::{Outcome, PropertyRecord, thousands};
 
 /// The version of the format of `hunt.json` that this crate writes, and the only one it reads.
@@ -39,6 +41,12 @@ pub struct HuntRecord {
     pub observations: BTreeSet<String>,
     /// A sample of the runs, for latency and failover across seeds, by seed.
     pub runs: BTreeMap<String, HuntRun>,
+    /// The uses of excuses, by shard and excuse.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub excuses: BTreeMap<String, BTreeMap<String, Uses>>,
+    /// The single faults of a library's hunt, by shard.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub single_faults: BTreeMap<String, FaultCoverage>,
 }
 
 /// A shard: the part of a hunt that one process did.
@@ -203,6 +211,8 @@ impl HuntRecord {
             reached: BTreeMap::new(),
             observations: observations.into_iter().collect(),
             runs: BTreeMap::new(),
+            excuses: BTreeMap::new(),
+            single_faults: BTreeMap::new(),
         }
     }
 
@@ -251,7 +261,32 @@ impl HuntRecord {
         for (seed, run) in &other.runs {
             self.runs.entry(seed.clone()).or_insert_with(|| run.clone());
         }
+        self.excuses.extend(other.excuses.clone());
+        self.single_faults.extend(other.single_faults.clone());
+        self.join_continued();
         Ok(())
+    }
+
+    /// Forgets the faults that a shard has left out, if another shard has continued it and counts them.
+    fn join_continued(&mut self) {
+        for (name, shard) in &self.shards {
+            let mut later = self.shards.values().filter(|other| other.from > shard.from);
+            if later.any(|other| (other.from, other.part, other.parts) == (shard.done_until, shard.part, shard.parts)) {
+                self.single_faults.entry(name.clone()).and_modify(|own| *own = own.tried());
+            }
+        }
+    }
+
+    /// The single faults of a shard.
+    pub fn coverage_of(&mut self, shard: &str) -> &mut FaultCoverage {
+        self.single_faults.entry(shard.to_owned()).or_default()
+    }
+
+    /// The single faults of all shards.
+    pub fn coverage(&self) -> FaultCoverage {
+        let mut all = FaultCoverage::default();
+        self.single_faults.values().for_each(|one| all.merge(one.clone()));
+        all
     }
 
     /// New behaviour over the seeds: the number of known marks after each seed that showed a new one.
@@ -341,15 +376,7 @@ impl HuntRecord {
     /// # Errors
     /// If it cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), ReportError> {
-        self.write_with(&crate::HuntExcuses::default(), path)
-    }
-
-    /// Writes it with the uses of excuses.
-    ///
-    /// # Errors
-    /// If it cannot be written.
-    pub fn write_with(&self, excuses: &crate::HuntExcuses, path: &Path) -> Result<(), ReportError> {
-        write_record(&excuses.with(self), path)
+        write_record(self, path)
     }
 
     /// Reads `hunt.json`.
@@ -357,7 +384,15 @@ impl HuntRecord {
     /// # Errors
     /// If it is missing, corrupt, or of another format.
     pub fn read(path: &Path) -> Result<HuntRecord, ReportError> {
-        read_part(path)
+        let text = std::fs::read_to_string(path).map_err(ReportError::io(path))?;
+        let corrupt =
+            |error: serde_json::Error| ReportError::Corrupt { path: path.to_owned(), why: format!("no hunt: {error}") };
+        let value: serde_json::Value = serde_json::from_str(&text).map_err(corrupt)?;
+        let found = value.get("format").and_then(serde_json::Value::as_u64);
+        if let Some(found) = found.filter(|found| *found != u64::from(HUNT_FORMAT)) {
+            return Err(ReportError::Format { path: path.to_owned(), found, known: HUNT_FORMAT });
+        }
+        serde_json::from_value(value).map_err(corrupt)
     }
 }
 
@@ -367,18 +402,6 @@ pub(crate) fn write_record(record: &impl Serialize, path: &Path) -> Result<(), R
         .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
     std::fs::create_dir_all(path.parent().unwrap_or(Path::new(""))).map_err(ReportError::io(path))?;
     crate::whole_file::write(path, text + "\n").map_err(ReportError::io(path))
-}
-
-pub(crate) fn read_part<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, ReportError> {
-    let text = std::fs::read_to_string(path).map_err(ReportError::io(path))?;
-    let corrupt =
-        |error: serde_json::Error| ReportError::Corrupt { path: path.to_owned(), why: format!("no hunt: {error}") };
-    let value: serde_json::Value = serde_json::from_str(&text).map_err(corrupt)?;
-    let found = value.get("format").and_then(serde_json::Value::as_u64);
-    if let Some(found) = found.filter(|found| *found != u64::from(HUNT_FORMAT)) {
-        return Err(ReportError::Format { path: path.to_owned(), found, known: HUNT_FORMAT });
-    }
-    serde_json::from_value(value).map_err(corrupt)
 }
 
 impl ShardRecord {

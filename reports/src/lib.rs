@@ -84,7 +84,7 @@ pub use answer::{Answer, Finding, NodePlacement, Stack, Step, TopicFigures};
 pub use client_errors::ClientError;
 pub use conditions::{Conditions, ObjectiveRecord, ReaderRecord};
 pub use error::ReportError;
-pub use excuses::{ExcuseRecord, HuntExcuses};
+pub use excuses::ExcuseRecord;
 pub use export::{Format, export};
 #[doc(hidden)]
 pub use figures::range_and_median;

@@ -20,7 +20,6 @@ pub fn junit(record: &HuntRecord) -> Result<String, String> {
 pub fn suite(record: &HuntRecord) -> Suite {
     let case = |found: &FailureRecord| Case {
         name: found.signature.clone(),
-        time: None,
         failure: Some(Failure {
             kind: found.property.clone(),
             message: found.finding().harm,
@@ -28,6 +27,7 @@ pub fn suite(record: &HuntRecord) -> Suite {
             file: found.first.shrunk.as_ref().map(|shrunk| shrunk.path.clone()),
             line: None,
         }),
+        ..Case::default()
     };
     let mut cases: Vec<Case> = record.failures_in_order().into_iter().map(case).collect();
     if cases.is_empty() {

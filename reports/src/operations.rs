@@ -3,8 +3,6 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use tribunal_contract::StableSort;
-
 use crate::ReportError;
 use crate::run::{Role, RunRecord};
 use crate::text::from_cell;
@@ -198,13 +196,6 @@ impl Operations {
     pub(crate) fn writes(&self) -> impl Iterator<Item = &Operation> {
         let kinds = ["send", "unsent", "slow-commit"].map(|name| self.kind(name));
         self.all.iter().filter(move |op| kinds.contains(&Some(op.kind)) && self.in_workload[usize::from(op.client)])
-    }
-
-    /// The indexes of the partitions, in the order of their names.
-    pub fn sorted_partitions(&self) -> Vec<u16> {
-        let mut order: Vec<u16> = (0..self.partitions.len() as u16).collect();
-        order.stable_sort_by_key(|n| partition_order(&self.partitions[usize::from(*n)]));
-        order
     }
 }
 

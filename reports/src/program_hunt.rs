@@ -51,7 +51,7 @@ pub struct ProgramHunt {
     pub findings: Vec<Finding>,
     /// Why the hunt could not go on, if it could not.
     pub problem: Option<String>,
-    /// The number of runs after those without faults. It is 0 in a record of an earlier release, which had one per attempt.
+    /// The number of runs after those without faults.
     #[serde(default)]
     pub trials: usize,
     /// The single faults by kind.
@@ -63,10 +63,10 @@ pub struct ProgramHunt {
     /// The failures of trials as they were first seen, before any was confirmed.
     #[serde(default)]
     pub seen: Vec<String>,
-    /// A hash of the scenario and of the files that its commands name. It is empty in a record of an earlier release.
+    /// A hash of the scenario and of the files that its commands name. It is empty if the record has none.
     #[serde(default)]
     pub program_hash: String,
-    /// A hash of each file of the program, by its path. It is empty in a record of an earlier release.
+    /// A hash of each file of the program, by its path. It is empty if the record has none.
     #[serde(default)]
     pub program_files: BTreeMap<String, String>,
     /// The number of dense trials, which have many random faults each. It includes those of the hunt that this one continues.
@@ -195,9 +195,19 @@ impl ProgramHunt {
         let text = fs::read_to_string(&path).ok()?;
         let json: serde_json::Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
         (json["kind"] == KIND).then(|| match json["format"] == FORMAT {
-            true => serde_json::from_value(json).map_err(|error| format!("{}: {error}", path.display())),
+            true => ProgramHunt::from_json(json).map_err(|error| format!("{}: {error}", path.display())),
             false => Err(format!("{}: format {} needs tribunal {}", path.display(), json["format"], json["tribunal"])),
         })
+    }
+
+    fn from_json(json: serde_json::Value) -> serde_json::Result<ProgramHunt> {
+        let has_trials = json.get("trials").is_some();
+        let mut record: ProgramHunt = serde_json::from_value(json)?;
+        // The releases that did not store the number ran one trial for each attempt.
+        if !has_trials {
+            record.trials = record.attempts.len() - record.count(Outcome::LeftOut);
+        }
+        Ok(record)
     }
 
     /// Writes the record. A kill leaves the earlier file whole.
@@ -387,7 +397,7 @@ impl ProgramHunt {
 
     /// A case for each finding and for a problem, or one that passed.
     pub fn suite(&self) -> Suite {
-        let failed = |name: &str, failure| Case { name: name.to_owned(), time: None, failure: Some(failure) };
+        let failed = |name: &str, failure| Case { name: name.to_owned(), failure: Some(failure), ..Case::default() };
         let found = self.findings.iter().map(|found| {
             let kind = found.property.clone().unwrap_or_else(|| "command".into());
             let (message, file) = (found.detail.clone(), Some(found.scenario.clone()));

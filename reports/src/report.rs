@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::charts::{panels, scene, write_pictures};
 use crate::data::Data;
-use crate::page::{Cursor, answered_page};
+use crate::page::{Cursor, RunPage};
 use crate::series::{Activity, Series};
 use crate::steps::Steps;
 use crate::stored;
@@ -44,7 +44,7 @@ impl Reading {
             Activity::read(&trace, &data.run, data.bins)
                 .map_err(|error| ReportError::Corrupt { path, why: error.to_string() })?
         };
-        Ok(Reading { series: Series::with_waits(&data, activity, folder.read_waits()?.as_ref()), data, trace })
+        Ok(Reading { series: Series::of(&data, activity, folder.read_waits()?.as_ref()), data, trace })
     }
 }
 
@@ -69,16 +69,9 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     series.write(data, &folder.path().join("csv"))?;
     let trace = folder.path().join("trace.bin");
     let cursor = Cursor::read(folder, data, &answer, &reading.trace)?;
-    let page = answered_page(
-        answer,
-        (&folder.read_output()?, &Steps::read(folder)?, cursor),
-        data,
-        series,
-        &panels,
-        &scene,
-        &reading.trace,
-    )
-    .map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
+    let (output, steps) = (&folder.read_output()?, &Steps::read(folder)?);
+    let page = RunPage { reading: &reading, answer, output, steps, cursor, panels: &panels, scene: &scene };
+    let page = page.render().map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
     folder.write_text("report.html", &page)?;
     Ok(folder.path().join("report.html"))
 }

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
+use maud::ToHtml;
 use tribunal_contract::StableSort;
 
 /// Kafka's placeholder for a password.
@@ -87,7 +88,9 @@ impl Forms {
             self.0.extend(
                 plain
                     .into_iter()
-                    .flat_map(|form| [in_json(&form), in_markup(&form, "&apos;"), in_markup(&form, "'"), form])
+                    .flat_map(|form| {
+                        [in_json(&form), in_script(&form), in_markup(&form, "&apos;"), in_markup(&form, "'"), form]
+                    })
                     .map(|form| (form, is_distinctive(value))),
             );
         }
@@ -148,6 +151,12 @@ fn length_at(text: &[u8], at: usize, form: &[u8]) -> Option<usize> {
 
 fn in_json(value: &str) -> String {
     let quoted = serde_json::Value::from(value).to_string();
+    quoted[1..quoted.len() - 1].to_owned()
+}
+
+/// As in the JSON of a page's script element.
+fn in_script(value: &str) -> String {
+    let quoted = maud::json::Json(value).to_html().into_string();
     quoted[1..quoted.len() - 1].to_owned()
 }
 

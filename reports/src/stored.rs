@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
+use tempfile::TempPath;
+
 use crate::whole_file::part_beside;
 
 /// The files that may be compressed.
@@ -45,7 +47,7 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
 pub struct Sink {
     path: PathBuf,
     /// Where it is until then. `None` afterwards.
-    part: Option<PathBuf>,
+    part: Option<TempPath>,
     file: File,
     encoder: Option<zstd::Encoder<'static, File>>,
     length: u64,
@@ -61,8 +63,7 @@ impl std::fmt::Debug for Sink {
 impl Sink {
     /// Creates a plain file.
     pub fn create(path: &Path) -> io::Result<Sink> {
-        let part = part_beside(path);
-        let file = File::create(&part)?;
+        let (file, part) = part_beside(path)?.into_parts();
         Ok(Sink { path: path.to_owned(), part: Some(part), file, encoder: None, length: 0, has_failed: false })
     }
 
@@ -76,8 +77,8 @@ impl Sink {
         if let Some(part) = self.part.as_ref().filter(|_| self.encoder.is_none()) {
             self.has_failed = true;
             let mut plain = File::open(part)?;
-            fs::remove_file(part)?;
-            (self.file, self.path) = (File::create(part)?, compressed(&self.path));
+            let (file, part) = part_beside(&self.path)?.into_parts();
+            (self.file, self.part, self.path) = (file, Some(part), compressed(&self.path));
             let encoder = self.encoder.insert(zstd::Encoder::new(self.file.try_clone()?, 1)?);
             encoder.include_checksum(true)?;
             io::copy(&mut plain, encoder)?;
@@ -89,8 +90,12 @@ impl Sink {
     /// Completes the file.
     pub fn finish(&mut self) -> io::Result<()> {
         self.encoder.as_mut().map_or(Ok(()), zstd::Encoder::do_finish)?;
-        self.part.iter().try_for_each(|part| fs::rename(part, &self.path))?;
-        self.part = None;
+        if let Some(part) = self.part.take()
+            && let Err(failed) = part.persist(&self.path)
+        {
+            self.part = Some(failed.path);
+            return Err(failed.error);
+        }
         Ok(())
     }
 
@@ -103,15 +108,19 @@ impl Sink {
             None => (Sink::create(path)?, header.to_vec()),
         };
         whole.has_failed = true;
-        io::copy(&mut header.chain(File::open(self.part.get_or_insert(self.path.clone()))?), &mut whole.file)?;
+        let body = match self.part.take() {
+            Some(part) => part,
+            None => TempPath::try_from_path(&self.path)?,
+        };
+        io::copy(&mut header.chain(File::open(&body)?), &mut whole.file)?;
         whole.finish()
     }
 }
 
 impl Drop for Sink {
     fn drop(&mut self) {
-        if self.has_failed || self.finish().is_err() {
-            self.part.iter().for_each(|part| _ = fs::remove_file(part));
+        if !self.has_failed {
+            _ = self.finish();
         }
     }
 }
@@ -133,9 +142,13 @@ impl Write for Sink {
 pub(crate) fn unpack(folder: &Path, out: &Path) -> Result<(), crate::ReportError> {
     fs::create_dir_all(out).map_err(crate::ReportError::io(out))?;
     for name in LARGE.into_iter().filter(|name| exists(&folder.join(name))) {
-        let (from, part) = (folder.join(name), out.join(name).with_added_extension("part"));
-        let copy =
-            || io::copy(&mut open(&from)?, &mut File::create(&part)?).and_then(|_| fs::rename(&part, out.join(name)));
+        let (from, to) = (folder.join(name), out.join(name));
+        let copy = || -> io::Result<()> {
+            let part = part_beside(&to)?;
+            io::copy(&mut open(&from)?, &mut part.as_file())?;
+            part.persist(&to)?;
+            Ok(())
+        };
         copy().map_err(crate::ReportError::io(&from))?;
     }
     Ok(())

@@ -35,29 +35,12 @@ pub(crate) fn xml_characters(text: &str) -> String {
 /// Removes a terminal's escape sequences (ECMA-48), control characters other than tab and line feed, and the
 /// characters that reorder the text around them.
 pub(crate) fn printable(text: &str) -> String {
-    let (mut out, mut rest) = (String::with_capacity(text.len()), text.chars().peekable());
-    while let Some(c) = rest.next() {
-        match c {
-            '\x1b' => match rest.next_if(|c| matches!(c, '[' | ']')) {
-                // A colour or a cursor movement: parameters, then a final character.
-                Some('[') => {
-                    while rest.next_if(|c| matches!(c, ' '..='?')).is_some() {}
-                    rest.next_if(|c| matches!(c, '@'..='~'));
-                }
-                // A title or a link, up to a bell or the next escape.
-                Some(_) => while rest.next_if(|c| !matches!(c, '\x07' | '\x1b')).is_some() {},
-                None => {
-                    while rest.next_if(|c| matches!(c, ' '..='/')).is_some() {}
-                    rest.next_if(|c| matches!(c, '0'..='~'));
-                }
-            },
-            '\t' | '\n' => out.push(c),
-            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {}
-            c if c.is_control() => {}
-            c => out.push(c),
-        }
-    }
-    out
+    let is_shown = |c: &char| match c {
+        '\t' | '\n' => true,
+        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => false,
+        _ => !c.is_control(),
+    };
+    anstream::adapter::strip_str(text).flat_map(str::chars).filter(is_shown).collect()
 }
 
 /// Text in a cell of a Markdown table.
@@ -90,7 +73,8 @@ mod tests {
         assert_eq!(printable("\x1b[1;38;5;196mred\x1b(B\x1b[m\x1b[2K é"), "red é");
         assert_eq!(printable("\x1b]8;;file:///a\x1b\\link\x1b]8;;\x07."), "link.");
         assert_eq!(printable("\ta\0\x08\u{9b}\u{202e}b\r"), "\tab");
-        assert_eq!(["a\x1b", "a\x1b[3", "\x1b[é"].map(printable), ["a", "a", "é"]);
+        // A sequence lasts up to its final character, which is one of ASCII.
+        assert_eq!(["a\x1b", "a\x1b[3", "\x1b[émé"].map(printable), ["a", "a", "é"]);
     }
 
     #[test]

@@ -1,52 +1,78 @@
 //! Writes a file so that it appears whole or not at all, even on a full disk or beside another command.
 
-use std::fs;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
 
-/// Replaces or creates a file. An earlier one stays as it is if that fails.
+use tempfile::NamedTempFile;
+
+/// Replaces or creates a file. An existing one keeps its permissions, and stays as it is if the write fails.
 pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    let (path, contents) = (path.as_ref(), contents.as_ref());
+    let path = path.as_ref();
     let old = fs::symlink_metadata(path).ok();
-    // A link, a pipe or a device such as /dev/stdout must stay what it is.
-    if old.as_ref().is_some_and(|old| !old.is_file() || old.permissions().readonly()) {
+    // A rename would put a plain file in the place of a link, a pipe or a device such as /dev/stdout.
+    if old.as_ref().is_some_and(|old| !old.is_file()) {
         return fs::write(path, contents);
     }
-    let published = staged(path, contents, |part| {
-        old.iter().try_for_each(|old| fs::set_permissions(part, old.permissions()))?;
-        fs::rename(part, path)
-    });
-    match published {
-        // The file may be writable in a folder that is not, or be mounted into a container.
-        Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ResourceBusy) => {
-            fs::write(path, contents)
-        }
-        other => other,
+    let part = part_beside(path)?;
+    if let Some(old) = old {
+        part.as_file().set_permissions(old.permissions())?;
     }
+    part.as_file().write_all(contents.as_ref())?;
+    part.persist(path)?;
+    Ok(())
 }
 
-/// Creates a file, or fails with [`ErrorKind::AlreadyExists`].
+/// Creates a file, or fails with [`io::ErrorKind::AlreadyExists`].
 pub fn write_new(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    if path.symlink_metadata().is_ok() {
-        return Err(ErrorKind::AlreadyExists.into());
+    let part = part_beside(path)?;
+    part.as_file().write_all(contents.as_ref())?;
+    part.persist_noclobber(path)?;
+    Ok(())
+}
+
+/// A hidden, empty file in the folder of `path`. It is removed when it is dropped.
+pub(crate) fn part_beside(path: &Path) -> io::Result<NamedTempFile> {
+    let folder = path.parent().unwrap_or(path);
+    // `tempfile_in` would create a file that only its owner can read.
+    tempfile::Builder::new().prefix(".").suffix(".part").make_in(folder, |part| File::create_new(part))
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn files_have_the_permissions_of_a_plain_write() {
+        let folder = tempfile::tempdir().unwrap();
+        let [plain, whole] = ["plain", "whole"].map(|name| folder.path().join(name));
+        let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
+        fs::write(&plain, "").unwrap();
+        write(&whole, "first").unwrap();
+        assert_eq!(mode(&whole), mode(&plain));
+        fs::set_permissions(&whole, fs::Permissions::from_mode(0o640)).unwrap();
+        write(&whole, "second").unwrap();
+        assert_eq!((mode(&whole), &*fs::read_to_string(&whole).unwrap()), (0o640, "second"));
     }
-    staged(path, contents.as_ref(), |part| match fs::hard_link(part, path) {
-        // Some file systems have no hard links.
-        Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::rename(part, path),
-        other => other,
-    })
-}
 
-fn staged(path: &Path, contents: &[u8], publish: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-    let part = part_beside(path);
-    let result = fs::write(&part, contents).and_then(|()| publish(&part));
-    _ = fs::remove_file(&part);
-    result
-}
+    #[test]
+    fn a_link_stays_a_link() {
+        let folder = tempfile::tempdir().unwrap();
+        let [link, target] = ["link", "target"].map(|name| folder.path().join(name));
+        symlink(&target, &link).unwrap();
+        write(&link, "text").unwrap();
+        assert_eq!((link.is_symlink(), &*fs::read_to_string(&target).unwrap()), (true, "text"));
+    }
 
-/// A name in the same folder that no other thread or process uses.
-pub(crate) fn part_beside(path: &Path) -> PathBuf {
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    path.with_file_name(format!(".{}-{}.part", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed)))
+    #[test]
+    fn a_new_file_replaces_nothing_and_leaves_no_part() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
+        write_new(&path, "first").unwrap();
+        assert_eq!(write_new(&path, "second").unwrap_err().kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "first");
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
 }

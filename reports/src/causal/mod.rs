@@ -8,4 +8,4 @@ mod graph;
 mod story;
 
 pub use graph::{CausalGraph, Cause};
-pub use story::{ChainStep, Question, Story, chain_line};
+pub use story::{ChainStep, Question, Story};

@@ -270,19 +270,6 @@ fn tells(step: &ChainStep, given: &ChainStep) -> bool {
     (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
 }
 
-/// The chain on one line: `6.102 b1 acknowledges → 6.103 b1 loses power · 6.911 b3 becomes leader with log end offset 515`. An arrow
-/// joins steps of which one happens before the other, and a dot joins concurrent ones.
-pub fn chain_line(chain: &[ChainStep]) -> String {
-    let mut line = String::new();
-    for (n, step) in chain.iter().enumerate() {
-        if n > 0 {
-            line += if step.follows { " → " } else { " · " };
-        }
-        line += &format!("{:.3} {}", step.time_s, step.sentence());
-    }
-    line
-}
-
 /// The kinds of steps that change a log, as opposed to faults.
 const TELLING: [&str; 8] =
     ["crashed", "elected", "offline", "power-lost", "quorum-elected", "truncated", "unclean", "voted"];

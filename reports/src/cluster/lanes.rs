@@ -252,7 +252,7 @@ impl Lanes<'_> {
     }
 }
 
-/// The label and the detail of a network partition at one of its nodes. Folders of earlier releases lack its links.
+/// The label and the detail of a network partition at one of its nodes. The detail is empty if no record has its links.
 fn cut(fault: &FaultRecord, node: &str, records: &[ClusterRecord]) -> (&'static str, String) {
     let at = records.partition_point(|record| record.time_s < fault.began_s);
     let links = records[at..].iter().find_map(|record| match &record.change {

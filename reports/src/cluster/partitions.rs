@@ -29,7 +29,7 @@ pub(crate) struct Detail {
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Partition {
     pub(crate) name: String,
-    /// What the controller has committed, with the times. Empty for a folder of an earlier release.
+    /// What the controller has committed, with the times. Empty if the folder has no `cluster.jsonl`.
     pub(crate) committed: Vec<(Millis, Committed)>,
     pub(super) replicas: Vec<Replica>,
 }

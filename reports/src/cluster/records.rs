@@ -75,7 +75,7 @@ impl ClusterRecord {
         lines.finish()
     }
 
-    /// Empty for a folder of an earlier release.
+    /// Reads `cluster.jsonl`. Empty for a folder without it.
     pub(super) fn read_all(folder: &RunFolder) -> Result<Vec<ClusterRecord>, ReportError> {
         crate::data::lines(&folder.path().join(FILE), Vec::push)
     }

@@ -10,7 +10,7 @@ use super::settings::Settings;
 use super::statistics::Mean;
 use crate::data::Data;
 use crate::series::{Distribution, Series, Window, send_histogram};
-use crate::{Answer, KeyFigures, Reading, ReportError, RunFolder};
+use crate::{KeyFigures, Reading, ReportError, RunFolder};
 
 /// The figures of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,12 +53,6 @@ impl Figures {
     #[doc(hidden)]
     pub fn if_sent(&self, value: f64) -> Option<f64> {
         (!self.moments.is_empty()).then_some(value)
-    }
-
-    /// A figure of acknowledged sends, which means nothing without any.
-    #[doc(hidden)]
-    pub fn if_acknowledged(&self, value: f64) -> Option<f64> {
-        self.if_timed(value).filter(|_| self.acknowledged > 0.0)
     }
 
     /// A figure of latency, which means nothing if every send was refused at once.
@@ -114,12 +108,7 @@ impl Group {
         }
     }
 
-    /// Adds a run.
-    pub fn add(&mut self, data: &Data, series: &Series) {
-        self.add_run(data, series, None, Doubt::of(data, &Answer::default(), false));
-    }
-
-    /// A key figure wins over its series, which in the folder of an earlier release leave out the waits of blocked sends.
+    /// A key figure wins over its series, which leave out the waits of blocked sends if the folder has no `waits.json`.
     fn add_run(&mut self, data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) {
         if !doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short) {
             // Adding cannot fail: both histograms have the same precision and grow on demand.

@@ -1,10 +1,12 @@
 //! The page of a comparison.
 
+use maud::{Html, html};
+
 use super::charts::Charts;
 use super::metrics::METRICS;
 use super::{Comparison, Figures};
 use crate::ReportError;
-use crate::page::{Section, charts, escaped, existing_charts, page_of_charts, table};
+use crate::page::{Section, charts, existing_charts, folded, page_of_charts, paragraphs, table};
 use crate::text::cells;
 use tribunal_contract::SortedSet;
 
@@ -19,10 +21,13 @@ impl Comparison {
         let leading = self.leading().map(|metric| metric.id);
         let ids = panels.iter().map(|panel| panel.id.as_str());
         let others = Vec::from_iter(ids.filter(|id| !first.contains(id) && Some(*id) != leading));
-        let mut over_time = existing_charts(&first[..2], panels);
-        if drawn.has_other_faults && !over_time.is_empty() {
-            over_time += "<p class=\"hint\">Faults whose times differ between the seeds are not drawn.</p>";
-        }
+        let has_timed_charts = panels.iter().any(|panel| first[..2].contains(&panel.id.as_str()));
+        let over_time = html! {
+            (existing_charts(&first[..2], panels))
+            @if drawn.has_other_faults && has_timed_charts {
+                p class="hint" { "Faults whose times differ between the seeds are not drawn." }
+            }
+        };
         let mut sections = [
             Section { id: "over-time", title: "Latency and availability over time", body: over_time },
             Section { id: "tail", title: "Tail of latency", body: existing_charts(&first[2..], panels) },
@@ -43,48 +48,51 @@ impl Comparison {
     }
 
     /// The result, with the `chart` of a sweep's leading figure, and the settings that differ.
-    fn head(&self, chart: &str) -> String {
-        let paragraphs = |class: &str, texts: &[String]| {
-            String::from_iter(texts.iter().map(|text| format!("<p class=\"{class}\">{}</p>", escaped(text))))
-        };
-        let badge =
-            if self.is_conclusive() { "" } else { "<span class=\"badge warn\" id=\"verdict\">INCONCLUSIVE</span>" };
-        let mut out = format!("<h1>{badge}{}</h1>", escaped(&self.title));
-        out += &paragraphs("conclusion", self.doubt().as_slice());
-        out += &paragraphs("note", &self.reasons());
-        out += &(paragraphs("conclusion", self.line().as_slice()) + chart);
-        out += &paragraphs("conclusion", &self.conclusions());
-        out.extend((!self.about.is_empty()).then(|| format!("<p>{}</p>", escaped(&self.about))));
-        if self.is_sweep() && self.groups.len() > 1 {
-            let sentences = paragraphs("note", &self.against_first());
-            out += &format!("<details><summary>Each value against the first</summary>{sentences}</details>");
+    fn head(&self, chart: &Html) -> Html {
+        html! {
+            h1 {
+                @if !self.is_conclusive() { span class="badge warn" id="verdict" { "INCONCLUSIVE" } }
+                (self.title)
+            }
+            (paragraphs("conclusion", self.doubt().as_slice()))
+            (paragraphs("note", &self.reasons()))
+            (paragraphs("conclusion", self.line().as_slice()))
+            (chart)
+            (paragraphs("conclusion", &self.conclusions()))
+            @if !self.about.is_empty() { p { (self.about) } }
+            @if self.is_sweep() && self.groups.len() > 1 {
+                (folded("Each value against the first", &paragraphs("note", &self.against_first())))
+            }
+            (self.settings_table())
+            p class="hint" {
+                "Figures are medians over " (self.seeds()) ". "
+                "A difference is beyond chance if the 95% confidence intervals of the means do not overlap."
+            }
         }
+    }
+
+    fn settings_table(&self) -> Html {
         let labels = self.groups.iter().filter(|group| !group.runs.is_empty()).map(|group| group.label.as_str());
         let rows = self.different_settings();
         let settings = table(&Vec::from_iter(["setting that differs"].into_iter().chain(labels)), &rows);
-        out += &match rows.len() {
+        match rows.len() {
             // The settings are read from the runs.
-            0 if self.groups.iter().any(|group| group.runs.is_empty()) => String::new(),
-            0 => "<p>No setting differs.</p>".to_owned(),
-            _ if self.is_sweep() => format!("<details><summary>The settings that differ</summary>{settings}</details>"),
+            0 if self.groups.iter().any(|group| group.runs.is_empty()) => Html::default(),
+            0 => html! { p { "No setting differs." } },
+            _ if self.is_sweep() => folded("The settings that differ", &settings),
             1..=SHOWN_SETTINGS => settings,
-            many => format!("<details><summary>{many} settings differ</summary>{settings}</details>"),
-        };
-        out + &format!(
-            "<p class=\"hint\">Figures are medians over {}. A difference is beyond chance if the 95% confidence intervals of the \
-             means do not overlap.</p>",
-            self.seeds()
-        )
+            many => folded(&format!("{many} settings differ"), &settings),
+        }
     }
 
-    fn figures(&self) -> String {
-        let mut out = String::new();
+    fn figures(&self) -> Html {
+        let mut tables = Vec::new();
         for rows in [true, false].map(|key| self.rows(key)) {
             let figures = rows[0].len() - 1;
             let each = figures.div_ceil(figures.div_ceil(FIGURES_OF_A_TABLE).max(1)).max(1);
             for from in (1..=figures).step_by(each) {
                 let part = |row: &Vec<String>| [&row[..1], &row[from..row.len().min(from + each)]].concat();
-                out += &numbers(&Vec::from_iter(rows.iter().map(part)));
+                tables.push(numbers(&Vec::from_iter(rows.iter().map(part))));
             }
         }
         let defaults: SortedSet<&str> = self
@@ -92,14 +100,16 @@ impl Comparison {
             .iter()
             .map(|group| if group.defaults.is_empty() { "not recorded" } else { &group.defaults })
             .collect();
-        out + &format!(
-            "<p class=\"hint\">Medians over the runs, with the range in parentheses. A dash means that it was not observed.</p>\
-             <p class=\"hint\">Timeouts: {}.</p>",
-            escaped(&Vec::from_iter(defaults).join(" · "))
-        )
+        html! {
+            @for table in tables { (table) }
+            p class="hint" {
+                "Medians over the runs, with the range in parentheses. A dash means that it was not observed."
+            }
+            p class="hint" { "Timeouts: " (Vec::from_iter(defaults).join(" · ")) "." }
+        }
     }
 
-    fn runs(&self) -> String {
+    fn runs(&self) -> Html {
         let (metrics, has_doubts) = (&self.metrics(true), !self.is_conclusive());
         let header = [self.first_column(), "seed"]
             .into_iter()
@@ -119,7 +129,7 @@ impl Comparison {
             })
         });
         let table = numbers(&Vec::from_iter([header.map(str::to_owned).collect()].into_iter().chain(rows)));
-        format!("<details><summary>The key figures of each run; compare.csv has all</summary>{table}</details>")
+        folded("The key figures of each run; compare.csv has all", &table)
     }
 
     /// Writes the figures of every run as CSV, with units in the header.
@@ -154,7 +164,7 @@ fn why(run: &Figures) -> String {
 }
 
 /// A table whose first row is its header, with figures between the labels and the violated properties.
-fn numbers(rows: &[Vec<String>]) -> String {
+fn numbers(rows: &[Vec<String>]) -> Html {
     let header = rows[0].iter().enumerate().map(|(nth, name)| {
         if nth == 0 || ["violated", "inconclusive"].contains(&name.as_str()) {
             name.clone()

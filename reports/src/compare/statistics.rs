@@ -1,5 +1,7 @@
 //! Means with their confidence intervals.
 
+use statrs::distribution::{ContinuousCDF, StudentsT};
+
 /// A mean over runs, with its 95 % confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Mean {
@@ -11,12 +13,8 @@ pub struct Mean {
     pub count: usize,
 }
 
-/// The two-sided 95 % quantiles of Student's t, from 1 degree of freedom. Beyond them the normal distribution applies.
-const STUDENT: [f64; 30] = [
-    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160, 2.145, 2.131, 2.120,
-    2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056, 2.052, 2.048, 2.045, 2.042,
-];
-const NORMAL: f64 = 1.960;
+/// The upper end of a two-sided 95 % interval, as a quantile.
+const QUANTILE: f64 = 0.975;
 
 impl Mean {
     /// The mean of values. `None` if there are no values.
@@ -29,8 +27,10 @@ impl Mean {
         let mean = values.iter().sum::<f64>() / count as f64;
         let half = (count > 1).then(|| {
             let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
-            let deviation = (squares / (count - 1) as f64).sqrt();
-            STUDENT.get(count - 2).copied().unwrap_or(NORMAL) * deviation / (count as f64).sqrt()
+            let freedom = (count - 1) as f64;
+            let deviation = (squares / freedom).sqrt();
+            let student = StudentsT::new(0.0, 1.0, freedom).expect("two values have a degree of freedom");
+            student.inverse_cdf(QUANTILE) * deviation / (count as f64).sqrt()
         });
         Some(Mean { mean, half, count })
     }
@@ -54,5 +54,15 @@ mod tests {
         assert!((mean.half.unwrap() - 1.9629).abs() < 1e-3, "{mean:?}");
         assert_eq!(Mean::of([7.0]).unwrap().half, None);
         assert_eq!(Mean::of([f64::NAN]), None);
+    }
+
+    #[test]
+    fn the_quantile_matches_the_published_table() {
+        for (count, expected) in [(2, 12.706), (30, 2.045), (100, 1.984), (100_000, 1.960)] {
+            // Values of 1 and -1 in turn have the standard error 1 / √(count - 1).
+            let mean = Mean::of([1.0, -1.0].into_iter().cycle().take(count)).unwrap();
+            let quantile = mean.half.unwrap() * ((count - 1) as f64).sqrt();
+            assert!((quantile - expected).abs() < 1e-3, "{count} values: {quantile}");
+        }
     }
 }

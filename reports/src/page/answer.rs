@@ -1,6 +1,7 @@
 //! The key figures and the findings at the top of a page.
 
-use super::html::escaped;
+use maud::{Html, html};
+
 use crate::charts::Panel;
 use crate::data::Data;
 use crate::series::{Series, UNAVAILABLE_AFTER_S};
@@ -36,47 +37,52 @@ pub(super) fn finding_of(violation: &ViolationRecord) -> Finding {
     Finding { details, ..Finding::of_violation(&violation.property, &violation.detail, &violation.chain) }
 }
 
-pub(super) fn figures(figures: &KeyFigures) -> String {
-    let tiles = figures.named().into_iter().map(|(name, value)| {
-        let is_harm = ["replaced clients", "skipped", "unsent", "vanished topics"].contains(&name);
-        let class = if name == "lost" && figures.lost > Some(0) || is_harm { " class=\"bad\"" } else { "" };
-        format!("<div{class}><dt>{name}</dt><dd>{}</dd></div>", escaped(&value))
-    });
-    format!("<dl id=\"key-figures\">{}</dl>", String::from_iter(tiles))
+pub(super) fn figures(figures: &KeyFigures) -> Html {
+    let is_harm = |name: &str| match name {
+        "lost" => figures.lost > Some(0),
+        _ => ["replaced clients", "skipped", "unsent", "vanished topics"].contains(&name),
+    };
+    html! {
+        dl id="key-figures" {
+            @for (name, value) in figures.named() {
+                div class=[is_harm(name).then_some("bad")] { dt { (name) } dd { (value) } }
+            }
+        }
+    }
 }
 
 /// The steps of a finding, its remedy and its properties. A step of a page with charts over time is a button.
-pub(super) fn steps(finding: &Finding, has_charts: bool) -> String {
-    let steps = finding.steps.iter().map(|step| {
-        let time = match step.time_s {
-            at if has_charts => format!("<button type=\"button\" data-at=\"{at}\" aria-pressed=\"false\" title=\"move the cursor here\">{at:.3} s</button>"),
-            at => format!("<span>{at:.3} s</span>"),
-        };
-        let line = step.line.map_or(String::new(), |line| format!(" <span class=\"hint\">(line {line})</span>"));
-        format!("<li>{time}<span>{}{line}</span></li>", escaped(&step.text))
-    });
-    let partition = escaped(finding.partition.as_deref().unwrap_or_default());
-    let mut out = format!("<ol class=\"cause\" data-partition=\"{partition}\">{}</ol>", String::from_iter(steps));
-    out.extend(finding.path.as_ref().map(super::sequence::diagram));
-    out.extend(
-        finding
-            .stacks
-            .iter()
-            .map(|stack| format!("<pre class=\"stack\">{}</pre>", escaped(&Vec::from_iter(stack.lines()).join("\n")))),
-    );
-    out.extend(
-        finding
-            .known_bug
-            .iter()
-            .chain(&finding.remedy)
-            .map(|remedy| format!("<p class=\"remedy\">{}</p>", escaped(remedy))),
-    );
-    out.extend(finding.details.iter().map(|detail| format!("<p class=\"hint\">{}</p>", escaped(detail))));
-    out.extend(finding.properties.first().map(|first| {
-        let (all, first) = (escaped(&finding.properties.join(", ")), escaped(first));
-        format!("<p class=\"hint\">Violated: {all}. <code>tribunal explain {first}</code> says what it means.</p>")
-    }));
-    out
+pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
+    html! {
+        ol class="cause" data-partition=(finding.partition.as_deref().unwrap_or_default()) {
+            @for step in &finding.steps {
+                @let time = format!("{:.3} s", step.time_s);
+                li {
+                    @if has_charts {
+                        button type="button" data-at=(step.time_s) aria-pressed="false" title="move the cursor here" {
+                            (time)
+                        }
+                    } @else {
+                        span { (time) }
+                    }
+                    span {
+                        (step.text)
+                        @if let Some(line) = step.line { " " span class="hint" { "(line " (line) ")" } }
+                    }
+                }
+            }
+        }
+        @if let Some(path) = &finding.path { (super::sequence::diagram(path)) }
+        @for stack in &finding.stacks { pre class="stack" { (Vec::from_iter(stack.lines()).join("\n")) } }
+        @for remedy in finding.known_bug.iter().chain(&finding.remedy) { p class="remedy" { (remedy) } }
+        @for detail in &finding.details { p class="hint" { (detail) } }
+        @if let Some(first) = finding.properties.first() {
+            p class="hint" {
+                "Violated: " (finding.properties.join(", ")) ". "
+                code { "tribunal explain " (first) } " says what it means."
+            }
+        }
+    }
 }
 
 /// The chart that shows what mattered most in a run.

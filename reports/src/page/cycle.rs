@@ -2,9 +2,8 @@
 //!
 //! The colours are in `page.css`, so they follow the theme.
 
-use std::fmt::Write as _;
+use maud::{Html, html};
 
-use super::html::escaped;
 use crate::CycleRecord;
 
 /// The height of a transaction with its edge, in pixels.
@@ -17,11 +16,11 @@ const MARGIN: usize = 8;
 const LETTER: usize = 8;
 
 /// The cycle as inline SVG. Empty if there is none.
-pub(super) fn drawing(cycle: &[CycleRecord]) -> String {
+pub(super) fn drawing(cycle: &[CycleRecord]) -> Html {
     if cycle.is_empty() {
-        return String::new();
+        return Html::default();
     }
-    let (mut shapes, mut widest) = (String::new(), 0_usize);
+    let (mut shapes, mut widest) = (Vec::new(), 0_usize);
     for (n, step) in cycle.iter().enumerate() {
         let name = format!("transaction of {} at {:.3} s", step.node, step.began_s);
         let (top, width) = (MARGIN + n * ROW, name.len() * LETTER + 20);
@@ -32,24 +31,21 @@ pub(super) fn drawing(cycle: &[CycleRecord]) -> String {
         } else {
             format!("v{down} H8 V{} H36 m-8 -5 l8 5 l-8 5", MARGIN + BOX / 2)
         };
-        let _ = write!(
-            shapes,
-            "<rect x=\"36\" y=\"{top}\" width=\"{width}\" height=\"{BOX}\" rx=\"6\"/><text x=\"46\" y=\"{}\">{}</text>\
-             <path d=\"M60 {bottom} {arrow}\"/><text x=\"72\" y=\"{}\"><tspan>{}</tspan> {}</text>",
-            top + 18,
-            escaped(&name),
-            bottom + 26,
-            escaped(&step.edge),
-            escaped(&step.operation),
-        );
+        shapes.push(html! {
+            rect x="36" y=(top) width=(width) height=(BOX) rx="6" {}
+            text x="46" y=(top + 18) { (name) }
+            path d={ "M60 " (bottom) " " (arrow) } {}
+            text x="72" y=(bottom + 26) { tspan { (step.edge) } " " (step.operation) }
+        });
     }
-    format!(
-        "<div class=\"wide\"><svg class=\"cycle\" role=\"img\" aria-label=\"A cycle of {} transactions\" width=\"{}\" \
-         height=\"{}\">{shapes}</svg></div>",
-        cycle.len(),
-        widest + 80,
-        cycle.len() * ROW + 2 * MARGIN,
-    )
+    let label = format!("A cycle of {} transactions", cycle.len());
+    html! {
+        div class="wide" {
+            svg class="cycle" role="img" aria-label=(label) width=(widest + 80) height=(cycle.len() * ROW + 2 * MARGIN) {
+                @for shape in shapes { (shape) }
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -59,8 +55,8 @@ mod tests {
     #[test]
     fn each_transaction_has_a_box_and_an_arrow_with_escaped_text() {
         let step = CycleRecord { node: "<b>".into(), began_s: 0.5, edge: "<b>".into(), operation: "<b>".into() };
-        let svg = drawing(&[step.clone(), step]);
+        let svg = drawing(&[step.clone(), step]).into_string();
         assert_eq!(["<rect", "<path", "&lt;b&gt;", "<b>"].map(|part| svg.matches(part).count()), [2, 2, 6, 0]);
-        assert_eq!(drawing(&[]), "");
+        assert_eq!(drawing(&[]).into_string(), "");
     }
 }

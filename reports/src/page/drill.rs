@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use super::html::paragraphs;
-use super::{Section, escaped, page_of_charts};
+use maud::{Html, html};
+
+use super::html::{joined, paragraphs};
+use super::{Section, page_of_charts};
 use crate::ReportError;
 use crate::RunFolder;
 use crate::charts::thumbnail;
@@ -16,12 +18,12 @@ use crate::series::Latency;
 pub struct DrillPage<'p> {
     folder: &'p Path,
     columns: &'p [&'p str],
-    topics: String,
-    rows: String,
-    risks: String,
+    topics: Html,
+    rows: Vec<Html>,
+    risks: Vec<Html>,
     unranked: Vec<String>,
     sound: Vec<String>,
-    remarks: String,
+    remarks: Vec<Html>,
     has_warning: bool,
 }
 
@@ -31,12 +33,12 @@ impl<'p> DrillPage<'p> {
         DrillPage {
             folder,
             columns,
-            topics: String::new(),
-            rows: String::new(),
-            risks: String::new(),
+            topics: Html::default(),
+            rows: Vec::new(),
+            risks: Vec::new(),
             unranked: Vec::new(),
             sound: Vec::new(),
-            remarks: String::new(),
+            remarks: Vec::new(),
             has_warning: false,
         }
     }
@@ -46,14 +48,9 @@ impl<'p> DrillPage<'p> {
         self.topics = overview.table(self.folder);
     }
 
-    /// Adds a risk after the graver ones. Each line has a label.
-    pub fn risk(&mut self, title: &str, lines: &[(&str, String)]) {
-        self.linked_risk(title, lines, &[]);
-    }
-
-    /// As [`DrillPage::risk`], with the text and the path of each link.
-    pub fn linked_risk(&mut self, title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) {
-        self.risks += &format!("<li>{}</li>", labelled(title, lines, links));
+    /// Adds a risk after the graver ones. Each line has a label, and each link a text and a path.
+    pub fn risk(&mut self, title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) {
+        self.risks.push(labelled(title, lines, links));
     }
 
     /// Adds a paragraph to the risks that has no rank.
@@ -68,7 +65,7 @@ impl<'p> DrillPage<'p> {
 
     /// Adds a result that is no risk, and has no rank.
     pub fn remark(&mut self, title: &str, lines: &[(&str, String)]) {
-        self.remarks += &labelled(title, lines, &[]);
+        self.remarks.push(labelled(title, lines, &[]));
     }
 
     /// Gives a verdict that is not bad the colour of a warning.
@@ -92,34 +89,42 @@ impl<'p> DrillPage<'p> {
         let data = Data::read(&folder)?;
         let plot = thumbnail(&data, &Latency::of(&data, folder.read_waits()?.as_ref()))
             .map_err(|why| ReportError::Corrupt { path, why: why.to_string() })?;
-        let cell = |(column, (text, is_bad)): (&&str, &(String, bool))| {
-            let class = if *is_bad { "n bad" } else { "n" };
-            format!("<td class=\"{class}\" data-column=\"{}\">{}</td>", escaped(column), escaped(text))
+        let cell = |column: &str, text: &str, is_bad: bool| {
+            html! { td class=(if is_bad { "n bad" } else { "n" }) data-column=(column) { (text) } }
         };
-        let cells: String = self.columns.iter().zip(figures).map(cell).collect();
-        let sound = String::from_iter(
-            self.columns.iter().zip(self.sound.drain(..)).map(|(column, text)| cell((column, &(text, false)))),
-        );
-        let (height, sound) = match sound.is_empty() {
-            true => (2, sound),
-            false => (3, format!("<tr class=\"sound\"><td>sound cluster</td>{sound}</tr>")),
-        };
-        let [scenario, report] = [scenario, &run.join("report.html")].map(|path| escaped(&path.to_string_lossy()));
-        let (title, span, remarks) = (escaped(title), self.columns.len() + 1, paragraphs(remarks));
-        self.rows += &format!(
-            "<tbody><tr><th scope=\"row\">{title}</th>{cells}<td rowspan=\"{height}\" class=\"plot\">\
-             <a href=\"{report}\" aria-label=\"report: {title}\">{plot}</a></td></tr>{sound}<tr><td colspan=\"{span}\">{remarks}\
-             <p><a href=\"{report}\">report</a> · <a href=\"{scenario}\">scenario file</a></p></td></tr></tbody>"
-        );
+        let sound = Vec::from_iter(self.columns.iter().zip(self.sound.drain(..)));
+        let report = run.join("report.html");
+        let (scenario, report) = (scenario.to_string_lossy(), report.to_string_lossy());
+        self.rows.push(html! {
+            tbody {
+                tr {
+                    th scope="row" { (title) }
+                    @for (column, (text, is_bad)) in self.columns.iter().zip(figures) { (cell(column, text, *is_bad)) }
+                    td rowspan=(if sound.is_empty() { "2" } else { "3" }) class="plot" {
+                        // The plot is SVG without any text.
+                        a href=(report) aria-label={ "report: " (title) } { (Html::from_already_escaped(plot)) }
+                    }
+                }
+                @if !sound.is_empty() {
+                    tr class="sound" {
+                        td { "sound cluster" }
+                        @for (column, text) in &sound { (cell(column, text, false)) }
+                    }
+                }
+                tr { td colspan=(self.columns.len() + 1) {
+                    (paragraphs("text", remarks))
+                    p { a href=(report) { "report" } " · " a href=(scenario) { "scenario file" } }
+                } }
+            }
+        });
         Ok(())
     }
 
     /// Adds a failure that has not run.
     pub fn skipped(&mut self, title: &str, why: &str) {
-        let (title, span, why) = (escaped(title), self.columns.len() + 1, escaped(why));
-        self.rows += &format!(
-            "<tbody><tr><th scope=\"row\">{title}</th><td colspan=\"{span}\" class=\"hint\">{why}</td></tr></tbody>"
-        );
+        self.rows.push(html! {
+            tbody { tr { th scope="row" { (title) } td colspan=(self.columns.len() + 1) class="hint" { (why) } } }
+        });
     }
 
     /// The page. `summary` stands above the table and `notes` below it.
@@ -131,44 +136,50 @@ impl<'p> DrillPage<'p> {
         } else {
             "badge"
         };
-        let (verdict, title, summary) = (escaped(verdict), escaped(name), paragraphs(summary));
-        let head = format!("<h1><span class=\"{class}\" id=\"verdict\">{verdict}</span>{title}</h1>{summary}");
-        let columns = self.columns.iter().map(|column| format!("<th class=\"n\">{}</th>", escaped(column)));
-        let table = format!(
-            "<p class=\"hint\">Each plot shows the worst run over time, on a logarithmic scale from 1 ms to 100 s: \
-             sends in blue, deliveries to consumers in orange where they are slower, and the failure in grey.</p>\
-             <table class=\"drill\"><thead><tr><th>failure</th>{}<th class=\"plot\">latency</th></tr></thead>{}</table>",
-            columns.collect::<String>(),
-            self.rows
-        );
-        let mut sections = vec![
+        let head = html! {
+            h1 { span class=(class) id="verdict" { (verdict) } (name) }
+            (paragraphs("text", summary))
+        };
+        let failures = html! {
+            p class="hint" {
+                "Each plot shows the worst run over time, on a logarithmic scale from 1 ms to 100 s: sends in blue, "
+                "deliveries to consumers in orange where they are slower, and the failure in grey."
+            }
+            table class="drill" {
+                thead { tr {
+                    th { "failure" }
+                    @for column in self.columns { th class="n" { (column) } }
+                    th class="plot" { "latency" }
+                } }
+                @for row in &self.rows { (row) }
+            }
+        };
+        let risks = html! {
+            @if !self.risks.is_empty() || !self.unranked.is_empty() {
+                ol { @for risk in &self.risks { li { (risk) } } }
+                (paragraphs("text", &self.unranked))
+            }
+        };
+        let sections = [
             Section { id: "topics", title: "Topics", body: self.topics },
-            Section { id: "failures", title: "Failures", body: table },
+            Section { id: "failures", title: "Failures", body: failures },
+            Section { id: "risks", title: "Risks", body: risks },
+            Section { id: "other", title: "Other results", body: html! { @for remark in &self.remarks { (remark) } } },
+            Section { id: "notes", title: "Notes", body: paragraphs("text", notes) },
         ];
-        if !self.risks.is_empty() || !self.unranked.is_empty() {
-            let body = format!("<ol>{}</ol>{}", self.risks, paragraphs(&self.unranked));
-            sections.push(Section { id: "risks", title: "Risks", body });
-        }
-        sections.extend((!self.remarks.is_empty()).then_some(Section {
-            id: "other",
-            title: "Other results",
-            body: self.remarks,
-        }));
-        sections.extend((!notes.is_empty()).then(|| Section { id: "notes", title: "Notes", body: paragraphs(notes) }));
         page_of_charts(&format!("Drill of {name}"), &head, &sections, &[], None)
     }
 }
 
-fn labelled(title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) -> String {
-    let link = |(text, path): &(&str, &Path)| {
-        format!("<a href=\"{}\">{}</a>", escaped(&path.to_string_lossy()), escaped(text))
-    };
-    let links = (!links.is_empty())
-        .then(|| format!("<dt>open</dt><dd>{}</dd>", Vec::from_iter(links.iter().map(link)).join(" · ")));
-    let lines = lines.iter().map(|(label, text)| format!("<dt>{}</dt><dd>{}</dd>", escaped(label), escaped(text)));
-    format!(
-        "<div class=\"risk text\"><strong>{}</strong><dl>{}</dl></div>",
-        escaped(title),
-        String::from_iter(lines.chain(links))
-    )
+fn labelled(title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) -> Html {
+    let link = |(text, path): &(&str, &Path)| html! { a href=(path.to_string_lossy()) { (text) } };
+    html! {
+        div class="risk text" {
+            strong { (title) }
+            dl {
+                @for (label, text) in lines { dt { (label) } dd { (text) } }
+                @if !links.is_empty() { dt { "open" } dd { (joined(links.iter().map(link), &html! { " · " })) } }
+            }
+        }
+    }
 }

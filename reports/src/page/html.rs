@@ -1,66 +1,63 @@
-//! Pieces of HTML. Every text goes through [`escaped`].
+//! Pieces of HTML that several pages have.
 
-use std::fmt::Write as _;
 use std::path::Path;
 
-/// Escapes a text for an element or an attribute.
-pub(crate) fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out += "&amp;",
-            '<' => out += "&lt;",
-            '>' => out += "&gt;",
-            '"' => out += "&quot;",
-            c => out.push(c),
-        }
-    }
-    out
-}
+use maud::{Html, html};
 
-/// The escaped address of a file for a page in `folder`. `None` unless the file is in or below that folder.
+/// The address of a file for a page in `folder`. `None` unless the file is in or below that folder.
 pub(crate) fn href(file: &Path, folder: &Path) -> Option<String> {
     let (file, folder) = (file.canonicalize().ok()?, folder.canonicalize().ok()?);
     let path = file.strip_prefix(folder).ok()?.to_str()?.replace('%', "%25").replace('#', "%23").replace('?', "%3F");
-    Some(format!("./{}", escaped(&path)))
+    Some(format!("./{path}"))
 }
 
-/// The `nth` command of a page, with a button that copies it.
-pub(crate) fn command(nth: usize, text: &str) -> String {
-    format!(
-        "<div class=\"replay\"><code id=\"replay-{nth}\">{}</code>\
-         <button class=\"copy\" type=\"button\" data-of=\"replay-{nth}\">copy</button></div>",
-        escaped(text)
-    )
+/// A command with a button that copies it. `id` must be unique on the page.
+pub(crate) fn command(id: &str, text: &str) -> Html {
+    html! {
+        div class="replay" {
+            code id=(id) { (text) }
+            button class="copy" type="button" data-of=(id) { "copy" }
+        }
+    }
 }
 
-/// A paragraph for each line.
-pub(crate) fn paragraphs(lines: &[String]) -> String {
-    lines.iter().map(|line| format!("<p class=\"text\">{}</p>", escaped(line))).collect()
+/// A paragraph of a class for each text.
+pub(crate) fn paragraphs(class: &str, texts: &[String]) -> Html {
+    html! { @for text in texts { p class=(class) { (text) } } }
 }
 
-/// Serializes a value as JSON that is safe in a script element.
-pub(crate) fn script_json(value: &impl serde::Serialize) -> String {
-    let text = serde_json::to_string(value).unwrap_or_else(|_| "null".to_owned());
-    text.replace("</", "<\\/").replace("<!--", "<\\u0021--")
+/// A body that shows only its summary until it is opened.
+pub(crate) fn folded(summary: &str, body: &Html) -> Html {
+    html! { details { summary { (summary) } (body) } }
+}
+
+/// The parts with a separator between each two.
+pub(crate) fn joined(parts: impl IntoIterator<Item = Html>, separator: &Html) -> Html {
+    html! {
+        @for (nth, part) in parts.into_iter().enumerate() {
+            @if nth > 0 { (separator) }
+            (part)
+        }
+    }
 }
 
 /// A table. Columns whose header begins with `#` hold numbers.
-pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
-    let class = |n: usize| if header.get(n).is_some_and(|name| name.starts_with('#')) { " class=\"n\"" } else { "" };
-    let mut out = String::from("<div class=\"wide\"><table><thead><tr>");
-    for (n, name) in header.iter().enumerate() {
-        let _ = write!(out, "<th{}>{}</th>", class(n), escaped(name.trim_start_matches('#')));
+pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> Html {
+    let class = |column: usize| header.get(column).is_some_and(|name| name.starts_with('#')).then_some("n");
+    html! {
+        div class="wide" { table {
+            thead { tr {
+                @for (column, name) in header.iter().enumerate() {
+                    th class=[class(column)] { (name.trim_start_matches('#')) }
+                }
+            } }
+            tbody {
+                @for row in rows {
+                    tr { @for (column, value) in row.iter().enumerate() { td class=[class(column)] { (value) } } }
+                }
+            }
+        } }
     }
-    out += "</tr></thead><tbody>";
-    for row in rows {
-        out += "<tr>";
-        for (n, value) in row.iter().enumerate() {
-            let _ = write!(out, "<td{}>{}</td>", class(n), escaped(value));
-        }
-        out += "</tr>";
-    }
-    out + "</tbody></table></div>"
 }
 
 /// A number with commas between thousands.
@@ -92,8 +89,8 @@ mod tests {
 
     #[test]
     fn text_of_a_run_cannot_break_out_of_the_page() {
-        assert_eq!(escaped("<a title=\"x\">&"), "&lt;a title=&quot;x&quot;&gt;&amp;");
-        assert_eq!(script_json(&"</script><!--"), "\"<\\/script><\\u0021--\"");
-        assert!(table(&["a"], &[vec!["<b>".into()]]).contains("<td>&lt;b&gt;</td>"));
+        let command = command("a\"b", "<a title=\"x\">&").into_string();
+        assert!(command.contains("<code id=\"a&quot;b\">&lt;a title=&quot;x&quot;&gt;&amp;</code>"), "{command}");
+        assert!(table(&["a"], &[vec!["<b>".into()]]).into_string().contains("<td>&lt;b&gt;</td>"));
     }
 }

@@ -5,14 +5,14 @@ mod seeds;
 
 use std::path::{Path, PathBuf};
 
+use maud::{Html, html};
+
 pub use self::seeds::{hunt_file, write_hunt_page, write_interrupted_hunt_page};
-use super::html::{command, escaped, href, table};
+use super::html::{command, folded, href, table};
 use super::{Section, page_of_charts};
 use crate::ReportError;
 use crate::charts::Panel;
 use crate::fault_coverage::FaultCoverage;
-
-const NONE: &str = "<p>None.</p>";
 
 struct HuntPage<'h> {
     subject: &'h str,
@@ -31,41 +31,41 @@ struct HuntPage<'h> {
 /// A group of failures.
 struct ShownFinding<'h> {
     harm: String,
-    /// The steps and remedies, as HTML.
-    steps: String,
+    /// The steps and remedies.
+    steps: Html,
     signature: &'h str,
     /// How often it has occurred, in words.
     frequency: String,
     replay: &'h str,
     /// Where the report of its run may be. The page links to it if it is there, in or below the page's folder.
     report: Option<PathBuf>,
-    /// Further HTML.
-    details: String,
+    /// What follows the command and the link.
+    details: Html,
 }
 
 impl HuntPage<'_> {
     /// Writes the page beside a record, which is given as its file or its folder.
     fn write(self, record: &Path) -> Result<PathBuf, ReportError> {
         let (word, class) = match (self.findings.is_empty(), self.problem) {
-            (false, _) => ("FOUND", " bad"),
-            (true, Some(_)) => ("INCONCLUSIVE", " warn"),
-            (true, None) => ("NOTHING FOUND", ""),
+            (false, _) => ("FOUND", "badge bad"),
+            (true, Some(_)) => ("INCONCLUSIVE", "badge warn"),
+            (true, None) => ("NOTHING FOUND", "badge"),
         };
-        let head = format!(
-            "<h1><span class=\"badge{class}\" id=\"verdict\">{word}</span>{}</h1><p class=\"facts\">{}</p>{}",
-            escaped(self.subject),
-            escaped(&self.facts),
-            pre(self.problem.unwrap_or_default()),
-        );
+        let head = html! {
+            h1 { span class=(class) id="verdict" { (word) } (self.subject) }
+            p class="facts" { (self.facts) }
+            (pre(self.problem.unwrap_or_default()))
+        };
         let page = match record.with_extension("html") {
             _ if record.is_dir() => record.join("hunt.html"),
             page if page == record => record.with_added_extension("html"),
             page => page,
         };
-        let findings =
-            self.findings.iter().enumerate().map(|(n, found)| finding(n, found, &page)).reduce(|all, one| all + &one);
-        let mut sections =
-            vec![Section { id: "findings", title: "Findings", body: findings.unwrap_or_else(|| NONE.into()) }];
+        let findings = html! {
+            @if self.findings.is_empty() { (none()) }
+            @for (nth, found) in self.findings.iter().enumerate() { (finding(nth, found, &page)) }
+        };
+        let mut sections = vec![Section { id: "findings", title: "Findings", body: findings }];
         sections.extend((self.coverage.possible() > 0).then(|| Section {
             id: "coverage",
             title: "Coverage",
@@ -77,37 +77,40 @@ impl HuntPage<'_> {
         Ok(page)
     }
 
-    fn coverage(&self) -> String {
+    fn coverage(&self) -> Html {
         let shown = |rows: &[Vec<String>]| {
             let numbers = Vec::from_iter(rows[0][1..].iter().map(|heading| format!("#{heading}")));
             table(&Vec::from_iter(rows[0][..1].iter().chain(&numbers).map(String::as_str)), &rows[1..])
         };
         let [short, long] = [false, true].map(|has_kinds| self.coverage.rows(has_kinds));
-        let mut body = shown(&short);
-        body.extend((long != short).then(|| format!("<details><summary>by kind</summary>{}</details>", shown(&long))));
-        let notes = self.coverage.rest().into_iter().chain(self.warnings.iter().map(|one| format!("Warning: {one}")));
-        notes.fold(body, |body, note| format!("{body}<p>{}</p>", escaped(&note)))
+        html! {
+            (shown(&short))
+            @if long != short { (folded("by kind", &shown(&long))) }
+            @if let Some(rest) = self.coverage.rest() { p { (rest) } }
+            @for warning in self.warnings { p { "Warning: " (warning) } }
+        }
     }
 }
 
-fn link(report: &Path, page: &Path) -> Option<String> {
-    Some(format!("<p><a href=\"{}\">Report of this run</a></p>", href(report, &page.with_file_name("."))?))
+fn finding(nth: usize, found: &ShownFinding<'_>, page: &Path) -> Html {
+    let report = found.report.as_ref().and_then(|report| href(report, &page.with_file_name(".")));
+    html! {
+        div class="violation" {
+            p { strong { (found.harm) } }
+            (found.steps)
+            p class="hint" { "Signature " code { (found.signature) } ", " (found.frequency) }
+            (command(&format!("replay-{nth}"), found.replay))
+            @if let Some(report) = report { p { a href=(report) { "Report of this run" } } }
+            (found.details)
+        }
+    }
 }
 
-fn finding(n: usize, found: &ShownFinding<'_>, page: &Path) -> String {
-    format!(
-        "<div class=\"violation\"><p><strong>{}</strong></p>{}<p class=\"hint\">Signature <code>{}</code>, {}</p>\
-         {}{}{}</div>",
-        escaped(&found.harm),
-        found.steps,
-        escaped(found.signature),
-        found.frequency,
-        command(n, found.replay),
-        found.report.as_ref().and_then(|report| link(report, page)).unwrap_or_default(),
-        found.details,
-    )
+/// The body of a section whose list is empty.
+fn none() -> Html {
+    html! { p { "None." } }
 }
 
-fn pre(text: &str) -> String {
-    if text.is_empty() { String::new() } else { format!("<pre>{}</pre>", escaped(text)) }
+fn pre(text: &str) -> Html {
+    html! { @if !text.is_empty() { pre { (text) } } }
 }

@@ -16,22 +16,22 @@ mod spacetime;
 mod steps;
 mod timeline;
 
+use maud::json::Json;
+use maud::{DOCTYPE, Html, html};
 use serde::Serialize;
 
 pub(crate) use cursor::Cursor;
 #[doc(hidden)]
 pub use drill::DrillPage;
 pub use html::thousands;
-pub(crate) use html::{escaped, table};
+pub(crate) use html::{folded, paragraphs, table};
 #[doc(hidden)]
 pub use hunt::write_interrupted_hunt_page;
 pub use hunt::{hunt_file, write_hunt_page};
-pub(crate) use run::answered_page;
-pub use run::run_page;
+pub(crate) use run::RunPage;
 pub(crate) use steps::page as steps_page;
 
 use crate::charts::{Overlay, Panel, Scene};
-use html::script_json;
 
 const CSS: &str = include_str!("../../assets/page/page.css");
 const SCRIPTS: [&str; 8] = [
@@ -63,47 +63,61 @@ struct PageData<'d> {
 pub(crate) struct Section {
     pub(crate) id: &'static str,
     pub(crate) title: &'static str,
-    pub(crate) body: String,
+    pub(crate) body: Html,
+}
+
+impl Section {
+    fn is_empty(&self) -> bool {
+        self.body.clone().into_string().is_empty()
+    }
 }
 
 /// Assembles a page. `head` stands above the first section. A section without a body is left out.
-fn document(title: &str, head: &str, sections: &[Section], data: &PageData<'_>) -> String {
-    let sections = Vec::from_iter(sections.iter().filter(|section| !section.body.is_empty()));
-    let links = sections.iter().map(|section| format!("<li><a href=\"#{}\">{}</a></li>", section.id, section.title));
-    let links: String = links.collect();
-    let sections = sections
-        .iter()
-        .map(|section| format!("<section id=\"{}\"><h2>{}</h2>{}</section>", section.id, section.title, section.body));
-    let sections: String = sections.collect();
-    let scripts = SCRIPTS.join("\n");
-    let (title, json) = (escaped(title), script_json(data));
-    format!(
-        "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <meta name=\"color-scheme\" content=\"light dark\"><title>{title}</title><link rel=\"icon\" href=\"data:,\">\
-         <style>\n{CSS}</style></head><body>\
-         <nav aria-label=\"sections\"><ul>{links}<li class=\"last\"><button id=\"theme\" type=\"button\" \
-         title=\"light or dark\">dark</button></li></ul></nav>\
-         <main>{head}{sections}</main>\
-         <script type=\"application/json\" id=\"data\">{json}</script>\
-         <script>\n{scripts}</script></body></html>\n"
-    )
+fn document(title: &str, head: &Html, sections: &[Section], data: &PageData<'_>) -> String {
+    let sections = Vec::from_iter(sections.iter().filter(|section| !section.is_empty()));
+    let page = html! {
+        (DOCTYPE) "\n"
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="color-scheme" content="light dark";
+                title { (title) }
+                link rel="icon" href="data:,";
+                style { "\n" (Html::from_already_escaped_const(CSS)) }
+            }
+            body {
+                nav aria-label="sections" { ul {
+                    @for section in &sections { li { a href={ "#" (section.id) } { (section.title) } } }
+                    li class="last" { button id="theme" type="button" title="light or dark" { "dark" } }
+                } }
+                main {
+                    (head)
+                    @for section in &sections { section id=(section.id) { h2 { (section.title) } (section.body) } }
+                }
+                script type="application/json" id="data" { (Json(data)) }
+                script { @for script in SCRIPTS { "\n" (Html::from_already_escaped_const(script)) } }
+            }
+        }
+        "\n"
+    };
+    page.into_string()
 }
 
 /// The placeholders into which the script draws these charts.
-pub(crate) fn charts(ids: &[&str]) -> String {
-    ids.iter().map(|id| format!("<div data-panels=\"{id}\"></div>")).collect()
+pub(crate) fn charts(ids: &[&str]) -> Html {
+    html! { @for id in ids { div data-panels=(id) {} } }
 }
 
 /// The placeholders of those of these charts that exist.
-pub(crate) fn existing_charts(ids: &[&str], panels: &[Panel]) -> String {
+pub(crate) fn existing_charts(ids: &[&str], panels: &[Panel]) -> Html {
     charts(&Vec::from_iter(ids.iter().copied().filter(|id| panels.iter().any(|panel| panel.id == *id))))
 }
 
 /// A page whose data is charts only.
 pub(crate) fn page_of_charts(
     title: &str,
-    head: &str,
+    head: &Html,
     sections: &[Section],
     panels: &[Panel],
     marks: Option<(&Scene, &Overlay)>,

@@ -1,9 +1,10 @@
 //! The programs' output, merged with the run's faults and violations. `log.js` shows it.
 
+use maud::json::Json;
+use maud::{Html, html};
 use serde::Serialize;
 use tribunal_contract::{SortedMap, StableSort};
 
-use super::html::script_json;
 use crate::data::Data;
 use crate::output::{FILE, OutputLine};
 use crate::words::count;
@@ -31,7 +32,7 @@ struct Log<'l> {
 }
 
 /// The body of the section.
-pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> String {
+pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> Html {
     let mut levels = SortedMap::new();
     let mut rows = Vec::from_iter(output.iter().map(|line| {
         // A stack trace has the level of the line that it follows.
@@ -48,21 +49,32 @@ pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> St
     let step = steps.iter().rfind(|step| step.line.is_some()).or(steps.first());
     let focus =
         step.map(|step| step.time_s).or(data.verdict.violations.first().map(|first| first.time_s)).unwrap_or(0.0);
-    format!(
-        "<p class=\"hint\">{}, in time order with faults and violations. Drag over a chart to see only that time, or click a step to go \
-         there. The same lines are in <code>{FILE}</code> in the run's folder.</p><div class=\"log-filters\">\
-         <select id=\"log-host\" aria-label=\"host\"><option value=\"\">all hosts</option></select>\
-         <select id=\"log-level\" aria-label=\"level\"><option value=\"0\">all levels</option><option value=\"1\">info and above</option>\
-         <option value=\"2\">warnings and errors</option><option value=\"3\">errors</option></select>\
-         <input id=\"log-text\" type=\"search\" aria-label=\"text\" placeholder=\"text\">\
-         <input id=\"log-position\" type=\"range\" aria-label=\"position in the output\">\
-         <span id=\"log-count\" class=\"hint\" role=\"status\"></span></div>\
-         <div id=\"log\" class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"output\"><table class=\"output\"><thead><tr>\
-         <th class=\"n\">at</th><th>host</th><th>line</th></tr></thead><tbody id=\"log-rows\"></tbody></table></div>\
-         <script type=\"application/json\" id=\"log-data\">{}</script>",
-        count(output.len() as u64, "line"),
-        script_json(&Log { focus, rows }),
-    )
+    html! {
+        p class="hint" {
+            (count(output.len() as u64, "line")) ", in time order with faults and violations. "
+            "Drag over a chart to see only that time, or click a step to go there. "
+            "The same lines are in " code { (FILE) } " in the run's folder."
+        }
+        div class="log-filters" {
+            select id="log-host" aria-label="host" { option value="" { "all hosts" } }
+            select id="log-level" aria-label="level" {
+                option value="0" { "all levels" }
+                option value="1" { "info and above" }
+                option value="2" { "warnings and errors" }
+                option value="3" { "errors" }
+            }
+            input id="log-text" type="search" aria-label="text" placeholder="text";
+            input id="log-position" type="range" aria-label="position in the output";
+            span id="log-count" class="hint" role="status" {}
+        }
+        div id="log" class="scroll" tabindex="0" role="region" aria-label="output" {
+            table class="output" {
+                thead { tr { th class="n" { "at" } th { "host" } th { "line" } } }
+                tbody id="log-rows" {}
+            }
+        }
+        script type="application/json" id="log-data" { (Json(Log { focus, rows })) }
+    }
 }
 
 fn events(data: &Data) -> Vec<Row<'static>> {

@@ -1,8 +1,8 @@
 //! The steps of a counterexample: its faults, the state of each node after each step, and a diagram of the messages.
 
-use std::fmt::Write as _;
+use maud::{Html, html};
 
-use super::html::escaped;
+use super::html::joined;
 use super::{Section, page_of_charts};
 use crate::steps::Steps;
 
@@ -13,21 +13,28 @@ const ROW: usize = 26;
 const LETTERS_OF_A_LANE: usize = 19;
 
 pub(crate) fn page(steps: &Steps, title: &str, paragraphs: &[String]) -> String {
-    let mut head = format!("<h1>{}</h1>", escaped(title));
-    head.extend(paragraphs.iter().map(|text| format!("<p>{}</p>", escaped(text))));
-    page_of_charts(title, &(head + &faults(steps)), &sections(steps), &[], None)
+    let head = html! {
+        h1 { (title) }
+        @for text in paragraphs { p { (text) } }
+        (faults(steps))
+    };
+    page_of_charts(title, &head, &sections(steps), &[], None)
 }
 
 /// The steps that are faults, for the top of a page.
-pub(super) fn faults(steps: &Steps) -> String {
-    let faults = (1..).zip(&steps.steps).filter(|(_, step)| step.is_fault);
-    let items = faults.map(|(number, step)| {
-        format!("<li><a href=\"#step-{number}\">step {number}</a><span>{}</span></li>", escaped(&step.text))
-    });
-    match String::from_iter(items) {
-        none if none.is_empty() => none,
-        items => {
-            format!("<div class=\"violation\"><p><strong>Faults</strong></p><ol class=\"cause\">{items}</ol></div>")
+pub(super) fn faults(steps: &Steps) -> Html {
+    let faults = Vec::from_iter((1_usize..).zip(&steps.steps).filter(|(_, step)| step.is_fault));
+    if faults.is_empty() {
+        return Html::default();
+    }
+    html! {
+        div class="violation" {
+            p { strong { "Faults" } }
+            ol class="cause" {
+                @for (number, step) in faults {
+                    li { a href={ "#step-" (number) } { "step " (number) } span { (step.text) } }
+                }
+            }
         }
     }
 }
@@ -39,72 +46,72 @@ pub(super) fn sections(steps: &Steps) -> [Section; 2] {
     ]
 }
 
-fn table(steps: &Steps) -> String {
+fn table(steps: &Steps) -> Html {
     if steps.steps.is_empty() {
-        return String::new();
+        return Html::default();
     }
-    let mut out = String::from(
-        "<p class=\"hint\">Each node after each step. What has not changed is grey.</p>\
-         <div class=\"wide\"><table class=\"steps\"><thead><tr><th>step</th>",
-    );
-    out.extend(steps.nodes.iter().map(|name| format!("<th>{}</th>", escaped(name))));
-    out += "</tr></thead><tbody>";
-    let mut before: &[String] = &[];
-    for (number, step) in (1..).zip(&steps.steps) {
-        let class = if step.is_fault { " class=\"fault\"" } else { "" };
-        let _ = write!(out, "<tr id=\"step-{number}\"{class}><td><span>{number}. {}</span></td>", escaped(&step.text));
-        for (node, state) in step.states.iter().enumerate() {
-            let class = if before.get(node) == Some(state) { " class=\"same\"" } else { "" };
-            let _ = write!(out, "<td{class}><span>{}</span></td>", escaped(state).replace(" · ", "<br>"));
-        }
-        out += "</tr>";
-        before = &step.states;
+    let lines = |state: &str| joined(state.split(" · ").map(|line| html! { (line) }), &html! { br; });
+    html! {
+        p class="hint" { "Each node after each step. What has not changed is grey." }
+        div class="wide" { table class="steps" {
+            thead { tr { th { "step" } @for name in &steps.nodes { th { (name) } } } }
+            tbody {
+                @for (index, step) in steps.steps.iter().enumerate() {
+                    @let before = steps.steps[..index].last();
+                    tr id={ "step-" (index + 1) } class=[step.is_fault.then_some("fault")] {
+                        td { span { (index + 1) ". " (step.text) } }
+                        @for (node, state) in step.states.iter().enumerate() {
+                            @let is_same = before.is_some_and(|before| before.states.get(node) == Some(state));
+                            td class=[is_same.then_some("same")] { span { (lines(state)) } }
+                        }
+                    }
+                }
+            }
+        } }
     }
-    out + "</tbody></table></div>"
 }
 
-fn diagram(steps: &Steps) -> String {
+fn diagram(steps: &Steps) -> Html {
     if steps.steps.iter().all(|step| step.messages.is_empty()) {
-        return String::new();
+        return Html::default();
     }
     let x = |node: usize| node.min(steps.nodes.len()) * LANE + LANE / 2;
     let longest = steps.steps.iter().map(|step| step.text.chars().count() + 5).max().unwrap_or(0);
     let width = steps.nodes.len().max(longest.div_ceil(LETTERS_OF_A_LANE)) * LANE;
-    let (mut rows, mut y) = (String::new(), ROW);
-    for (number, step) in (1..).zip(&steps.steps) {
+    let (mut rows, mut y) = (Vec::new(), ROW);
+    for (number, step) in (1_usize..).zip(&steps.steps) {
         // A step that is only a message needs no title beside its arrow.
         let is_message = !step.is_fault && step.messages.len() == 1;
         if !is_message {
-            let class = if step.is_fault { "fault" } else { "step" };
-            let (top, line, text) = (y + 6, y + 22, escaped(&step.text));
-            let _ = write!(
-                rows,
-                "<g class=\"{class}\"><rect y=\"{top}\" width=\"{width}\" height=\"22\"/>\
-                 <text x=\"6\" y=\"{line}\">{number}. {text}</text></g>"
-            );
+            rows.push(html! {
+                g class=(if step.is_fault { "fault" } else { "step" }) {
+                    rect y=(y + 6) width=(width) height="22" {}
+                    text x="6" y=(y + 22) { (number) ". " (step.text) }
+                }
+            });
             y += ROW + 4;
         }
         for (from, to, name) in &step.messages {
             y += ROW;
-            let (from, to, line, name) = (x(*from), x(*to), y - 9, escaped(name));
-            let (left, wing) = (from.min(to) + 10, if from < to { -7 } else { 7 });
-            let number = if is_message { format!("{number}. ") } else { String::new() };
-            let _ = write!(
-                rows,
-                "<path d=\"M{from} {}H{to}m{wing} -4l{} 4l{wing} 4\"/><text x=\"{left}\" y=\"{line}\">{number}{name}</text>",
-                y - 4,
-                -wing
-            );
+            let (from, to) = (x(*from), x(*to));
+            let wing = if from < to { -7 } else { 7 };
+            let arrow = format!("M{from} {}H{to}m{wing} -4l{} 4l{wing} 4", y - 4, -wing);
+            rows.push(html! {
+                path d=(arrow) {}
+                text x=(from.min(to) + 10) y=(y - 9) { @if is_message { (number) ". " } (name) }
+            });
         }
     }
     let height = y + 10;
-    let lanes = steps.nodes.iter().enumerate().map(|(node, name)| {
-        let (x, name) = (x(node), escaped(name));
-        format!("<line x1=\"{x}\" x2=\"{x}\" y1=\"22\" y2=\"{height}\"/><text class=\"node\" x=\"{x}\" y=\"15\">{name}</text>")
-    });
-    format!(
-        "<div class=\"wide\"><svg class=\"sequence\" role=\"img\" aria-label=\"the messages in their order\" \
-         width=\"{width}\" height=\"{height}\">{}{rows}</svg></div>",
-        String::from_iter(lanes)
-    )
+    html! {
+        div class="wide" {
+            svg class="sequence" role="img" aria-label="the messages in their order" width=(width) height=(height) {
+                @for (node, name) in steps.nodes.iter().enumerate() {
+                    line x1=(x(node)) x2=(x(node)) y1="22" y2=(height) {}
+                    text class="node" x=(x(node)) y="15" { (name) }
+                }
+                @for row in rows { (row) }
+            }
+        }
+    }
 }

@@ -167,7 +167,7 @@ fn without_overlaps(outages: &[Outage]) -> Vec<Window> {
     by_partition.into_values().flatten().collect()
 }
 
-/// The outages of a recording or of an earlier release's run.
+/// The outages that the sends show, for a folder without `waits.json`.
 fn outages_of_sends(data: &Data) -> Vec<Window> {
     let ops = &data.operations;
     let mut by_partition: Vec<Vec<&Operation>> = vec![Vec::new(); ops.partitions.len()];

@@ -44,13 +44,9 @@ pub struct Series {
 }
 
 impl Series {
-    /// Computes all series. `activity` comes from the trace, which is read separately.
-    pub fn of(data: &Data, activity: Activity) -> Series {
-        Series::with_waits(data, activity, None)
-    }
-
-    /// Computes all series with the waits that the run has measured, so that they agree with its key figures.
-    pub(crate) fn with_waits(data: &Data, activity: Activity, waits: Option<&WaitsRecord>) -> Series {
+    /// Computes all series. `activity` comes from the trace, which is read separately. With the `waits` that the run has
+    /// measured, the series agree with its key figures.
+    pub(crate) fn of(data: &Data, activity: Activity, waits: Option<&WaitsRecord>) -> Series {
         let availability = Availability::of(data, waits);
         Series {
             latency: Latency::of(data, waits),

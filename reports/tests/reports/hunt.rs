@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use tribunal_reports::ExcuseRecord;
 use tribunal_reports::hunt::{FailureRecord, FirstFailure, HuntRecord, HuntRun, ShardRecord};
 
 const PARTS: u64 = 4;
@@ -145,4 +146,20 @@ fn a_record_reads_back_and_another_format_is_refused() {
     std::fs::write(&path, r#"{"format": 9}"#).unwrap();
     let error = HuntRecord::read(&path).unwrap_err().to_string();
     assert!(error.ends_with("written in format 9, this version reads format 1"), "{error}");
+}
+
+#[test]
+fn excuses_are_stored_and_count_once_for_each_shard() {
+    let excused = |part: u64, cases: u64| {
+        let mut record = record(part, &[part]);
+        let (excuse, property) = ("unclean-election".into(), "lost-write".into());
+        let one = ExcuseRecord { excuse, property, cases, event: String::new() };
+        record.note_excuses(&ShardRecord::name_of(0, 400, part, PARTS), &[one]);
+        record
+    };
+    let all = merged(&[excused(1, 2), excused(2, 3), excused(1, 2)]);
+    assert_eq!(all.excused_shares(), [("unclean-election", "5 of 5 cases (100.00%), in 2 runs".to_owned())]);
+    let json = serde_json::to_value(&all).unwrap();
+    assert_eq!(json["excuses"]["0x0..0x190 2/4"]["unclean-election"]["cases"]["lost-write"], 3);
+    assert_eq!(serde_json::from_value::<HuntRecord>(json).unwrap(), all);
 }

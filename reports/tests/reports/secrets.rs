@@ -8,6 +8,7 @@ fn a_secret_is_masked_however_it_is_quoted_or_split() {
     for form in [
         "otter-7 \"ü\"&\\x",
         r#"otter-7 \"\u00fc\"&\\x"#,
+        r#"otter-7 \"ü\"\u0026\\x"#,
         "otter-7%20%22%C3%BC%22%26%5Cx",
         r"otter-7 &quot;ü&quot;&amp;\x",
     ] {

@@ -110,7 +110,14 @@ pub(crate) fn cpu_of_children() -> io::Result<f64> {
     Ok(fields.skip(13).take(2).filter_map(|ticks| ticks.parse::<f64>().ok()).sum::<f64>() / 100.0)
 }
 
-fn size(path: &Path) -> io::Result<u64> {
-    let entry = path.symlink_metadata()?;
-    if entry.is_dir() { fs::read_dir(path)?.map(|inside| size(&inside?.path())).sum() } else { Ok(entry.len()) }
+/// The bytes of the files in and below a folder.
+fn size(folder: &Path) -> io::Result<u64> {
+    let mut bytes = 0;
+    for entry in walkdir::WalkDir::new(folder) {
+        let metadata = entry?.metadata()?;
+        if !metadata.is_dir() {
+            bytes += metadata.len();
+        }
+    }
+    Ok(bytes)
 }

@@ -109,7 +109,7 @@ impl Report<'_> {
             let remedy = risk.remedy.as_ref().map(|remedy| self.runner.file(&remedy.name));
             let links = [("the run that shows it", self.report_of(risk)), ("the scenario with the remedy", remedy)];
             let links = links.iter().filter_map(|(text, path)| Some((*text, self.relative(path.as_ref()?))));
-            page.linked_risk(&title, &lines, &Vec::from_iter(links));
+            page.risk(&title, &lines, &Vec::from_iter(links));
         }
         self.not_simulated(ALL).iter().for_each(|line| page.unranked_risk(line));
         self.other_results(ALL).iter().for_each(|(title, lines)| page.remark(title, lines));

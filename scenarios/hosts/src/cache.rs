@@ -10,11 +10,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use walkdir::WalkDir;
+
 pub use self::installer::run;
 pub use self::limit::version_of;
 pub use self::maven::Maven;
 use crate::at;
-use crate::files::copy_tree;
+use crate::files::{cause, copy_tree};
 
 /// The file in each entry that lists its other files.
 const MANIFEST: &str = ".manifest.json";
@@ -93,16 +95,13 @@ fn staging(root: &Path) -> io::Result<tempfile::TempDir> {
 }
 
 fn write_manifest(entry: &Path) -> io::Result<()> {
-    let (mut manifest, mut unseen) = (Manifest::new(), vec![PathBuf::new()]);
-    while let Some(path) = unseen.pop() {
-        let whole = entry.join(&path);
-        if whole.is_file() {
-            manifest.insert(path, fingerprint(&whole)?);
-        // Python rewrites its compiled files by itself.
-        } else if !path.ends_with("__pycache__") {
-            for child in fs::read_dir(whole)? {
-                unseen.push(path.join(child?.file_name()));
-            }
+    let mut manifest = Manifest::new();
+    // Python rewrites its compiled files by itself.
+    let walk = WalkDir::new(entry).follow_links(true).into_iter().filter_entry(|one| one.file_name() != "__pycache__");
+    for one in walk {
+        let one = one.map_err(cause)?;
+        if one.file_type().is_file() {
+            manifest.insert(one.relative_path().to_owned(), fingerprint(one.path())?);
         }
     }
     fs::write(entry.join(MANIFEST), serde_json::to_vec(&manifest)?)

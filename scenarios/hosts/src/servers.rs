@@ -336,5 +336,5 @@ pub fn find_program(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders =
         std::env::split_paths(&path).chain(newest.map(|entry| entry.path().join("bin"))).chain(["/usr/sbin".into()]);
-    folders.map(|folder| folder.join(program)).find(|file| file.is_file())
+    which::which_in_global(program, std::env::join_paths(folders).ok()).ok()?.next()
 }

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
 use tribunal_language::internal::{Scenario, Seeds};
+use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_reports::program_hunt::Outcome;
-use tribunal_reports::{HuntExcuses, RunFolder};
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{
     EndsAt, GRACE, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
@@ -26,8 +26,6 @@ use super::{HuntOptions, HuntReporter, ROUND, space};
 pub struct Hunted {
     /// The record, for keeping and merging.
     pub record: HuntRecord,
-    /// The cases that excuses have covered.
-    pub excuses: HuntExcuses,
     /// The first failure of each signature, in the order of the seeds.
     pub failures: Vec<Failure>,
     /// Seeds whose plan ran twice with different traces.
@@ -98,7 +96,6 @@ pub(crate) fn hunt_with(
     hunter.leave_out_singles();
     Ok(Hunted {
         record: hunter.record(),
-        excuses: hunter.excuses,
         failures: hunter.failures,
         not_deterministic: hunter.not_deterministic,
         errors: hunter.errors,
@@ -117,7 +114,6 @@ struct Hunter<'h> {
     singles: Vec<SingleFault>,
     record: HuntRecord,
     shard: ShardRecord,
-    excuses: HuntExcuses,
     failures: Vec<Failure>,
     not_deterministic: Vec<u64>,
     errors: Vec<(u64, String)>,
@@ -200,7 +196,7 @@ impl<'h> Search for Hunter<'h> {
         self.note_progress();
         let (HuntOptions { seeds, budget, part, .. }, record) = (self.options, self.record());
         let seeds = seeds.end.checked_sub(seeds.start).filter(|_| budget.is_none());
-        self.pool.reached_elsewhere.extend(reporter.share(&record, &self.excuses));
+        self.pool.reached_elsewhere.extend(reporter.share(&record));
         reporter.round(&record, record.runs_done(), seeds.map(|seeds| seeds / part.1));
         Ok(())
     }
@@ -227,7 +223,6 @@ impl<'h> Hunter<'h> {
             stop,
             started: Instant::now(),
             singles: Vec::new(),
-            excuses: HuntExcuses::default(),
             record,
             shard: ShardRecord { from, until, part, parts, done_until: from, ..ShardRecord::default() },
             failures: Vec::new(),
@@ -277,7 +272,7 @@ impl<'h> Hunter<'h> {
 
     fn count_single(&mut self, seed: u64, outcome: Outcome) {
         if let Some(role) = self.single(seed).map(|single| single.role.clone()) {
-            self.excuses.coverage_of(&self.shard.name()).count(&role.name, outcome);
+            self.record.coverage_of(&self.shard.name()).count(&role.name, outcome);
         }
     }
 
@@ -288,7 +283,7 @@ impl<'h> Hunter<'h> {
         );
         for seed in left {
             self.count_single(seed, Outcome::LeftOut);
-            self.excuses.coverage_of(&self.shard.name()).rest_s +=
+            self.record.coverage_of(&self.shard.name()).rest_s +=
                 self.shard.wall_s / self.shard.runs.max(1) as f64 * 4.0 / 3.0;
         }
     }
@@ -378,7 +373,7 @@ impl<'h> Hunter<'h> {
             let sums = self.shard.properties.entry(one.property.clone()).or_default().entry(one.outcome).or_default();
             *sums = [sums[0] + 1, sums[1] + one.cases];
         }
-        self.excuses.add(&self.shard.name(), &trial.excused);
+        self.record.note_excuses(&self.shard.name(), &trial.excused);
         self.shard.runs += 1;
         self.shard.cpu_s += cpu.as_secs_f64();
         self.shard.simulated_s += trial.simulated.as_secs_f64();

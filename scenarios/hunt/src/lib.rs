@@ -79,7 +79,7 @@ pub struct HuntOptions {
 pub trait HuntReporter {
     /// Gets the results after a round, and returns the marks that other shards have reached.
     #[doc(hidden)]
-    fn share(&mut self, _record: &HuntRecord, _excuses: &tribunal_reports::HuntExcuses) -> Vec<String> {
+    fn share(&mut self, _record: &HuntRecord) -> Vec<String> {
         Vec::new()
     }
 

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use maud::{Html, html};
 use tribunal_contract::StableSort;
 
-use super::{HuntPage, NONE, Section, ShownFinding, escaped, pre, table};
+use super::{HuntPage, Section, ShownFinding, none, pre, table};
 use crate::program_hunt::{Attempt, Finding, Outcome, ProgramHunt};
 
 impl ProgramHunt {
@@ -51,22 +52,24 @@ impl Finding {
 }
 
 fn finding<'h>(found: &'h Finding, folder: &Path) -> ShownFinding<'h> {
-    let faults = found.faults.iter().map(|(request, fault)| escaped(&format!("{fault} at {request}")));
-    let faults: String = faults.map(|fault| format!("<p class=\"cause\">{fault}</p>")).collect();
-    let remedies: String = found.remedies.iter().map(|remedy| format!("<p>Remedy: {}</p>", escaped(remedy))).collect();
+    let steps = html! {
+        @for (request, fault) in &found.faults { p class="cause" { (fault) " at " (request) } }
+        (pre(&found.next.join("\n")))
+        @for remedy in &found.remedies { p { "Remedy: " (remedy) } }
+    };
     ShownFinding {
         harm: found.detail.clone(),
-        steps: faults + &pre(&found.next.join("\n")) + &remedies,
+        steps,
         signature: &found.signature,
         frequency: format!("reproduced {} of {}", found.reproduced.0, found.reproduced.1),
         replay: &found.replay,
         report: Some(Finding::report_in(folder, Path::new(&found.scenario))),
-        details: if found.output.is_empty() { String::new() } else { format!("<h3>Output</h3>{}", pre(&found.output)) },
+        details: html! { @if !found.output.is_empty() { h3 { "Output" } (pre(&found.output)) } },
     }
 }
 
 /// A row for each fault. The first one of a schedule has its outcome.
-fn attempts(attempts: &[&Attempt]) -> String {
+fn attempts(attempts: &[&Attempt]) -> Html {
     let mut rows = Vec::new();
     for attempt in attempts {
         let time =
@@ -77,5 +80,5 @@ fn attempts(attempts: &[&Attempt]) -> String {
             rows.push([request, fault.clone()].into_iter().chain(std::mem::take(&mut result)).collect());
         }
     }
-    if rows.is_empty() { NONE.into() } else { table(&["place", "fault", "outcome", "#time", "note"], &rows) }
+    if rows.is_empty() { none() } else { table(&["place", "fault", "outcome", "#time", "note"], &rows) }
 }

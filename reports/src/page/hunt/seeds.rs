@@ -1,15 +1,15 @@
 //! What the page shows of a hunt over seeds.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
+use maud::{Html, html};
 use tribunal_contract::StableSort;
 
 use super::{HuntPage, ShownFinding};
 use crate::ReportError;
 use crate::charts::{Axis, Draw, Layer, Panel, Scene, write_pictures};
 use crate::hunt::{FailureRecord, HuntRecord};
-use crate::page::html::{escaped, milliseconds, table, thousands};
+use crate::page::html::{folded, milliseconds, table, thousands};
 use crate::page::{Section, answer, charts, run};
 use crate::report::ReportOptions;
 use crate::words::count;
@@ -29,7 +29,7 @@ pub fn write_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf,
     write(record, options, None)
 }
 
-/// The same as [`write_hunt_page`], for a hunt that has not used its seeds or its budget.
+/// Writes the page and the pictures of a hunt that has not used its seeds or its budget. Returns the path of the page.
 ///
 /// # Errors
 /// As for [`write_hunt_page`].
@@ -44,28 +44,28 @@ fn write(record: &Path, options: ReportOptions, problem: Option<&str>) -> Result
     let pictures =
         if record.ends_with("hunt.json") { record.with_file_name("charts") } else { record.with_extension("charts") };
     write_pictures(&panels, &Scene::default(), &pictures, options.png)?;
-    let excuses = crate::HuntExcuses::read(record)?;
     let page = HuntPage {
         subject: "Hunt",
         facts: facts(&hunt),
         problem,
         findings: hunt.failures_in_order().into_iter().map(finding).collect(),
-        coverage: &excuses.coverage(),
+        coverage: &hunt.coverage(),
         warnings: &[],
-        sections: sections(&hunt, &excuses, &panels),
+        sections: sections(&hunt, &panels),
         panels: &panels,
     };
     page.write(record)
 }
 
-fn sections(hunt: &HuntRecord, excuses: &crate::HuntExcuses, panels: &[Panel]) -> Vec<Section> {
-    let shares = excuses.shares(hunt).into_iter();
-    let excused: String =
-        shares.map(|(name, share)| format!("<p><code>{}</code> excused {share}.</p>", escaped(name))).collect();
+fn sections(hunt: &HuntRecord, panels: &[Panel]) -> Vec<Section> {
+    let checked = html! {
+        (run::properties(&hunt.properties()))
+        @for (name, share) in hunt.excused_shares() { p { code { (name) } " excused " (share) "." } }
+    };
     let ids: Vec<&str> = panels.iter().map(|panel| panel.id.as_str()).collect();
     vec![
         Section { id: "behaviour", title: "Behaviour and time", body: charts(&ids) },
-        Section { id: "checked", title: "What was checked", body: run::properties(&hunt.properties()) + &excused },
+        Section { id: "checked", title: "What was checked", body: checked },
         Section { id: "never", title: "Never reached", body: never(hunt) },
         Section { id: "shards", title: "What was hunted", body: shards(hunt) },
     ]
@@ -86,22 +86,21 @@ fn facts(hunt: &HuntRecord) -> String {
 }
 
 fn finding(failure: &FailureRecord) -> ShownFinding<'_> {
-    let (first, finding, mut out) = (&failure.first, failure.finding(), String::new());
-    if let Some(shrunk) = &first.shrunk {
-        let [faults, operations, brokers] = [shrunk.faults, shrunk.operations, shrunk.brokers]
-            .map(|[before, after]| format!("{} → {}", thousands(before), thousands(after)));
-        let _ = write!(
-            out,
-            "<p>Shrunk: faults {faults} · operations {operations} · brokers {brokers}, in {}: <code>{}</code></p>",
-            count(shrunk.runs, "run"),
-            escaped(&shrunk.path)
-        );
-    }
+    let (first, finding) = (&failure.first, failure.finding());
     let mut seeds: Vec<&str> = failure.seeds.iter().map(String::as_str).collect();
     // They are in the order of their texts, in which 0x10 comes before 0x2.
     seeds.stable_sort_by_key(|seed| seed.len());
     seeds.truncate(200);
-    let _ = write!(out, "<details><summary>seeds</summary><p><code>{}</code></p></details>", seeds.join(" "));
+    let change = |[before, after]: [u64; 2]| format!("{} → {}", thousands(before), thousands(after));
+    let details = html! {
+        @if let Some(shrunk) = &first.shrunk {
+            p {
+                "Shrunk: faults " (change(shrunk.faults)) " · operations " (change(shrunk.operations))
+                " · brokers " (change(shrunk.brokers)) ", in " (count(shrunk.runs, "run")) ": " code { (shrunk.path) }
+            }
+        }
+        (folded("seeds", &html! { p { code { (seeds.join(" ")) } } }))
+    };
     ShownFinding {
         steps: answer::steps(&finding, false),
         harm: finding.harm,
@@ -109,7 +108,7 @@ fn finding(failure: &FailureRecord) -> ShownFinding<'_> {
         frequency: format!("in {}", count(failure.seeds.len() as u64, "seed")),
         replay: &first.replay,
         report: Some(Path::new(&first.folder).join("report.html")),
-        details: out,
+        details,
     }
 }
 
@@ -172,17 +171,15 @@ fn panels(hunt: &HuntRecord) -> Vec<Panel> {
     panels
 }
 
-fn never(hunt: &HuntRecord) -> String {
-    let missed: String =
-        hunt.never_reached().iter().map(|name| format!("<li class=\"missed\">✗ {}</li>", escaped(name))).collect();
-    let reached: String =
-        hunt.reached.keys().map(|name| format!("<li class=\"reached\">✓ {}</li>", escaped(name))).collect();
-    format!(
-        "<ul class=\"chips\">{missed}</ul><details><summary>reached</summary><ul class=\"chips\">{reached}</ul></details>"
-    )
+fn never(hunt: &HuntRecord) -> Html {
+    let reached = html! { ul class="chips" { @for name in hunt.reached.keys() { (run::chip(name, true)) } } };
+    html! {
+        ul class="chips" { @for name in hunt.never_reached() { (run::chip(name, false)) } }
+        (folded("reached", &reached))
+    }
 }
 
-fn shards(hunt: &HuntRecord) -> String {
+fn shards(hunt: &HuntRecord) -> Html {
     let rows: Vec<Vec<String>> = hunt
         .shards
         .iter()
@@ -194,10 +191,13 @@ fn shards(hunt: &HuntRecord) -> String {
             [vec![name.clone()], counts.to_vec(), times.to_vec()].concat()
         })
         .collect();
-    let paths: Vec<String> = hunt.paths.iter().map(|path| format!("<li>{}</li>", escaped(path))).collect();
     let header = ["seeds", "#runs", "#violated", "#inconclusive", "#wall", "#speed", "#simulated"];
     let median = crate::compare::Mean::of(hunt.runs.values().filter_map(|run| run.ack_median_ms));
-    let median =
-        median.map(|mean| format!("<p>Median acknowledgement over sampled runs: {}.</p>", milliseconds(mean.mean)));
-    format!("{}{}<ul class=\"chips\">{}</ul>", table(&header, &rows), median.unwrap_or_default(), paths.concat())
+    html! {
+        (table(&header, &rows))
+        @if let Some(median) = median {
+            p { "Median acknowledgement over sampled runs: " (milliseconds(median.mean)) "." }
+        }
+        ul class="chips" { @for path in &hunt.paths { li { (path) } } }
+    }
 }

@@ -21,22 +21,21 @@ use super::{Exit, complain, interrupt, say_error};
 const MAX_SUMMARY: u64 = 1 << 20;
 
 impl MachineArgs {
-    /// Writes what the flags ask for.
+    /// Writes what the flags ask for. An interruption is one more failed case.
     pub(super) fn write(&self, suite: &Suite, summary: &str) -> Result<(), String> {
-        self.write_with(suite, &[], summary)
-    }
-
-    /// The same, with the output of each of the first cases. An interruption is one more failed case.
-    pub(super) fn write_with(&self, suite: &Suite, outputs: &[String], summary: &str) -> Result<(), String> {
         let (mut suite, mut summary) = (suite.clone(), summary.to_owned());
         if interrupt::has_come() {
-            suite.cases.push(Case { name: "interrupted".into(), time: None, failure: Some(interrupted(INTERRUPTED)) });
+            suite.cases.push(Case {
+                name: "interrupted".into(),
+                failure: Some(interrupted(INTERRUPTED)),
+                ..Case::default()
+            });
             let after_heading = summary.find('\n').map_or(0, |end| end + 1);
             summary.insert_str(after_heading, &format!("\n**{INTERRUPTED}**\n"));
         }
         let wrong = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         if let Some(path) = &self.junit {
-            let text = mask_document(&suite.junit_with(outputs)?).into_owned();
+            let text = mask_document(&suite.junit()?).into_owned();
             let folder = path.parent().unwrap_or(Path::new(""));
             fs::create_dir_all(folder)
                 .and_then(|()| tribunal_reports::whole_file::write(path, text))
@@ -60,22 +59,16 @@ impl MachineArgs {
     /// Writes the results of a command that ends with `exit`. A failed command always has a failed case, and a file that
     /// cannot be written fails a command that would pass.
     pub(super) fn finish(&self, name: &'static str, cases: Vec<Case>, exit: Exit, output: OutputArgs) -> Exit {
-        self.finish_with(Suite { name, cases }, (&[], None), exit, output)
+        self.finish_with(Suite { name, cases }, None, exit, output)
     }
 
-    /// The same, with the output of each of the first cases, and with the Markdown of the command's table for the step summary.
-    pub(super) fn finish_with(
-        &self,
-        mut suite: Suite,
-        (outputs, table): (&[String], Option<String>),
-        exit: Exit,
-        output: OutputArgs,
-    ) -> Exit {
+    /// Writes the results of a command. The Markdown of its `table`, if it has one, is the step summary.
+    pub(super) fn finish_with(&self, mut suite: Suite, table: Option<String>, exit: Exit, output: OutputArgs) -> Exit {
         if exit != Exit::AllHeld && !interrupt::has_come() && suite.cases.iter().all(|case| case.failure.is_none()) {
             suite.cases.push(case(suite.name, exit, "The job's log has the error."));
         }
-        let summary = table.unwrap_or_else(|| suite.step_summary_with(outputs));
-        let Err(error) = self.write_with(&suite, outputs, &summary) else { return exit };
+        let summary = table.unwrap_or_else(|| suite.step_summary());
+        let Err(error) = self.write(&suite, &summary) else { return exit };
         say_error(error, output);
         if exit == Exit::AllHeld { Exit::Failed } else { exit }
     }
@@ -93,7 +86,7 @@ impl MachineArgs {
                     file: Some(file.to_owned()),
                     line: Some(line),
                 };
-                cases.push(Case { name: format!("{file}:{line}"), time: None, failure: Some(failure) });
+                cases.push(Case { name: format!("{file}:{line}"), failure: Some(failure), ..Case::default() });
             }
         }
         self.finish(name, cases, complain(wrong, output), output)
@@ -125,7 +118,7 @@ pub(super) fn case(name: &str, exit: Exit, text: &str) -> Case {
         body: text.to_owned(),
         ..Failure::default()
     });
-    Case { name: name.to_owned(), time: None, failure }
+    Case { name: name.to_owned(), failure, ..Case::default() }
 }
 
 /// The verdict of a command or a row that ends with `exit`.

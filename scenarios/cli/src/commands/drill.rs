@@ -138,8 +138,8 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
         MessageFormat::Json => report.json(|outcome| exit(outcome) as u8).iter().for_each(json::print),
     }
     let summary = report.step_summary();
-    let (cases, outputs): (Vec<_>, Vec<_>) = report.cases().into_iter().map(case).unzip();
-    args.machines.write_with(&Suite { name: "drill", cases }, &outputs, &summary).map_err(RunError::new)?;
+    let cases = report.cases().into_iter().map(case).collect();
+    args.machines.write(&Suite { name: "drill", cases }, &summary).map_err(RunError::new)?;
     Ok(exit(report.outcome()))
 }
 
@@ -167,10 +167,12 @@ fn exit(outcome: Outcome) -> Exit {
     }
 }
 
-/// A test case, and its output.
-fn case((name, outcome, lines): (&str, Outcome, Vec<String>)) -> (Case, String) {
+/// A test case. The lines are its failure, or else its output.
+fn case((name, outcome, lines): (&str, Outcome, Vec<String>)) -> Case {
     let mut case = ci::case(name, exit(outcome), &lines.join("\n"));
     case.failure.iter_mut().zip(&lines).for_each(|(failure, first)| failure.message.clone_from(first));
-    let output = if case.failure.is_none() { lines.join("\n") } else { String::new() };
-    (case, output)
+    if case.failure.is_none() {
+        case.output = lines.join("\n");
+    }
+    case
 }

@@ -79,7 +79,7 @@ fn done(
     let mut hunted = tribunal_hunt::internal::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
-    hunted.record.write_with(&hunted.excuses, file)?;
+    hunted.record.write(file)?;
     for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
         say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
     }
@@ -88,9 +88,9 @@ fn done(
     }
     if !args.no_shrink && !hunted.failures.is_empty() {
         shrink_all(&mut hunted, &options, args, world)?;
-        hunted.record.write_with(&hunted.excuses, file)?;
+        hunted.record.write(file)?;
     }
-    report(&hunted.record, &hunted.excuses, &args.machines, output)?;
+    report(&hunted.record, &args.machines, output)?;
     let write_page = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
     let page = (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose()?;
     if output.message_format == MessageFormat::Human {
@@ -126,20 +126,15 @@ pub(super) fn exit_of(record: &HuntRecord) -> Exit {
 }
 
 /// Reports the result of a hunt to people and programs.
-pub(super) fn report(
-    record: &HuntRecord,
-    excuses: &tribunal_reports::HuntExcuses,
-    machines: &MachineArgs,
-    output: OutputArgs,
-) -> Result<(), RunError> {
+pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: OutputArgs) -> Result<(), RunError> {
     match output.message_format {
         MessageFormat::Human => {
             print(
-                &(hunt_text::summary(record, excuses.coverage().share()) + &hunt_text::excused(excuses.shares(record))),
+                &(hunt_text::summary(record, record.coverage().share()) + &hunt_text::excused(record.excused_shares())),
             );
-            excuses.coverage().lines().iter().for_each(|line| print_line(format!("  {line}")));
+            record.coverage().lines().iter().for_each(|line| print_line(format!("  {line}")));
         }
-        MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: &excuses.with(record) }),
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: record }),
     }
     let mut suite = machine::suite(record);
     suite.cases.retain(|case| case.failure.is_some() || !interrupt::has_come());
@@ -322,8 +317,8 @@ impl Progress<'_> {
 }
 
 impl HuntReporter for Progress<'_> {
-    fn share(&mut self, record: &HuntRecord, excuses: &tribunal_reports::HuntExcuses) -> Vec<String> {
-        let save = |file: &Path| record.write_with(excuses, file).map_err(|error| error.to_string());
+    fn share(&mut self, record: &HuntRecord) -> Vec<String> {
+        let save = |file: &Path| record.write(file).map_err(|error| error.to_string());
         self.task
             .and_then(|task| task.share(record.failures.len(), save))
             .into_iter()

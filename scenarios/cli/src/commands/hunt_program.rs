@@ -470,7 +470,7 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
         () => Exit::AllHeld,
     };
     let table = record.overview(super::ci::verdict(exit)).step_summary(written.ok().flatten().as_deref());
-    machines.finish_with(record.suite(), (&[], Some(table)), exit, output)
+    machines.finish_with(record.suite(), Some(table), exit, output)
 }
 
 /// Combines the parts of a hunt in a program. `None` if no record is of that kind.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use tribunal_reports::hunt::HuntRecord;
 use tribunal_reports::words::list;
-use tribunal_reports::{HuntExcuses, ReportError, ReportOptions, write_hunt_page};
+use tribunal_reports::{ReportError, ReportOptions, write_hunt_page};
 
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt::{exit_of, report};
@@ -39,15 +39,12 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
         return exit;
     }
     let mut whole: Option<(HuntRecord, PathBuf)> = None;
-    let (mut complete, mut excuses) = (unfinished.is_none(), HuntExcuses::default());
+    let mut complete = unfinished.is_none();
     unfinished.iter().for_each(|why| say_error(why, output));
     for shard in &args.shards {
         let path = if shard.is_dir() { shard.join("hunt.json") } else { shard.clone() };
-        let record = match HuntRecord::read(&path).and_then(|record| Ok((record, HuntExcuses::read(&path)?))) {
-            Ok((record, own)) => {
-                excuses.merge(own);
-                record
-            }
+        let record = match HuntRecord::read(&path) {
+            Ok(record) => record,
             Err(ReportError::Io { path, source }) if source.kind() == std::io::ErrorKind::NotFound => {
                 say_error(format!("{}: no such file; a hunt writes its record to --out", path.display()), output);
                 complete = false;
@@ -76,11 +73,10 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     if !missing.is_empty() {
         say_error(format!("parts are missing: {}", missing.join(", ")), output);
     }
-    excuses.join_continued(&whole);
     if !complete || !missing.is_empty() {
         // Without findings, the results of some parts would read as a pass.
         if !whole.failures.is_empty()
-            && let Err(error) = report(&whole, &excuses, &args.machines, output)
+            && let Err(error) = report(&whole, &args.machines, output)
         {
             say_error(error, output);
         }
@@ -90,12 +86,11 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     let written = folder.map_err(|error| error.to_string());
     let written = written.and_then(|()| {
         whole
-            .write_with(&excuses, &out)
+            .write(&out)
             .and_then(|()| write_hunt_page(&out, ReportOptions::default()))
             .map_err(|error| error.to_string())
     });
-    let reported =
-        |page| report(&whole, &excuses, &args.machines, output).map(|()| page).map_err(|error| error.to_string());
+    let reported = |page| report(&whole, &args.machines, output).map(|()| page).map_err(|error| error.to_string());
     let Ok(page) = written.and_then(reported).map_err(|error| say_error(error, output)) else { return Exit::Failed };
     if output.message_format == MessageFormat::Human {
         print_line(format!("  report: {}", page.display()));

@@ -104,8 +104,8 @@ impl RunResults {
         let table = self.overview(exit).step_summary(self.page.as_deref());
         // After a failure, the files that have not run have no case.
         let files = self.files.into_iter().filter(|file| !file.runs.is_empty() || interrupt::has_come());
-        let (outputs, cases): (Vec<_>, _) = files.map(|file| (file.output(), file.into_case())).unzip();
-        machines.finish_with(Suite { name: "run", cases }, (&outputs, Some(table)), exit, output)
+        let cases = files.map(|file| file.into_case()).collect();
+        machines.finish_with(Suite { name: "run", cases }, Some(table), exit, output)
     }
 
     fn of(&mut self, path: &str, scenario: &str) -> &mut FileResults {
@@ -197,7 +197,7 @@ impl FileResults {
         let ran =
             format!("interrupted after {} of {}", thousands(self.runs.len() as u64), count(self.requested, "seed"));
         let interrupted = self.is_unfinished().then(|| ci::interrupted(&ran));
-        Case { failure: self.case.failure.or(interrupted), ..self.case }
+        Case { output: self.output(), failure: self.case.failure.or(interrupted), ..self.case }
     }
 
     fn grade(&self) -> Grade {

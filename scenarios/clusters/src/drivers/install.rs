@@ -103,11 +103,11 @@ fn fingerprint(path: &Path) -> u64 {
             && !name.ends_with(".egg-info")
             && !["__pycache__", "build", "node_modules", "target"].contains(&name)
     };
-    let children = fs::read_dir(path).into_iter().flatten().flatten().filter(|one| {
-        one.file_name().to_str().is_some_and(is_source) && !(one.path().is_symlink() && one.path().is_dir())
-    });
-    let children = SortedMap::from_iter(children.map(|one| (one.file_name(), fingerprint(&one.path()))));
-    tribunal_sim::stable_hash(&(path.is_file().then(|| fs::read(path).ok()), children))
+    let walk = walkdir::WalkDir::new(path).sort_by_file_name().into_iter();
+    let sources = walk.filter_entry(|one| one.depth() == 0 || one.file_name().to_str().is_some_and(is_source));
+    let files = sources.flatten().filter(|one| one.path().is_file());
+    let hashes = files.map(|file| tribunal_sim::stable_hash(&(file.relative_path(), fs::read(file.path()).ok())));
+    tribunal_sim::stable_hash(&Vec::from_iter(hashes))
 }
 
 /// Returns the command of the driver. A `local` build takes the place of the library in that version.

@@ -49,7 +49,11 @@ impl ProgramFiles {
         let of_file = plan.live.commands().into_iter().map(|(_, words)| Vec::from_iter(words.iter().map(Path::new)));
         let mut folders = VecDeque::from([PathBuf::from(".")]);
         for words in of_file.chain([options.command.iter().map(Path::new).collect()]) {
-            words.first().and_then(|program| on_path(program)).iter().for_each(|program| files.add(program, None));
+            words
+                .first()
+                .and_then(|program| which::which_global(program).ok())
+                .iter()
+                .for_each(|program| files.add(program, None));
             folders.extend(
                 words.iter().filter(|word| is_source(word)).filter_map(|script| script.parent()).map(Path::to_owned),
             );
@@ -118,10 +122,6 @@ fn is_source(path: &Path) -> bool {
     let name = path.to_string_lossy();
     let is_accept_file = || name.ends_with(".toml") && Accepted::read(path).is_ok();
     SOURCES.split(' ').any(|ending| name.ends_with(ending)) && path.is_file() && !is_accept_file()
-}
-
-fn on_path(program: &Path) -> Option<PathBuf> {
-    std::env::split_paths(&std::env::var_os("PATH")?).map(|folder| folder.join(program)).find(|path| path.is_file())
 }
 
 /// Python reads `__pycache__/NAME.TAG.pyc` in place of `NAME.py`, and that file differs from machine to machine.

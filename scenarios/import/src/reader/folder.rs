@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use tribunal_contract::{SortedSet, StableSort};
+use tribunal_contract::SortedSet;
+use walkdir::{DirEntry, WalkDir};
 
 use super::Reader;
 use crate::compose_files;
@@ -66,29 +67,24 @@ fn is_damaged(path: &Path) -> bool {
 
 /// The files that are not hidden, by name. Links to folders are not followed, because they may form a cycle.
 fn walk(top: &Path) -> Result<Vec<PathBuf>, String> {
-    let (mut files, mut folders, mut entries) = (Vec::new(), vec![top.to_owned()], 0);
-    while let Some(folder) = folders.pop() {
-        let unreadable =
-            |error: std::io::Error| format!("{}: {error}; give --from the files of the cluster", folder.display());
-        for entry in std::fs::read_dir(&folder).map_err(unreadable)? {
-            let path = entry.map_err(unreadable)?.path();
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            entries += 1;
-            if entries > MAX_ENTRIES {
-                return Err(format!(
-                    "{} has over {MAX_ENTRIES} files; give --from the folder or the files of the cluster",
-                    top.display()
-                ));
-            } else if name.starts_with('.') || is_in(GENERATED, &name) {
-                continue;
-            }
-            if path.is_file() {
-                files.push(path);
-            } else if path.is_dir() && !path.is_symlink() {
-                folders.push(path);
-            }
+    let is_wanted = |entry: &DirEntry| !entry.is_hidden() && !is_in(GENERATED, &entry.file_name().to_string_lossy());
+    let unreadable = |error: walkdir::Error| {
+        let why = error.io_error().map(ToString::to_string).unwrap_or_default();
+        format!("{}: {why}; give --from the files of the cluster", error.path().unwrap_or(top).display())
+    };
+    let mut files = Vec::new();
+    let entries = WalkDir::new(top).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_wanted);
+    for (seen, entry) in entries.enumerate() {
+        if seen == MAX_ENTRIES {
+            return Err(format!(
+                "{} has over {MAX_ENTRIES} files; give --from the folder or the files of the cluster",
+                top.display()
+            ));
+        }
+        let path = entry.map_err(unreadable)?.into_path();
+        if path.is_file() {
+            files.push(path);
         }
     }
-    files.stable_sort();
     Ok(files)
 }

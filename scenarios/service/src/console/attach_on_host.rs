@@ -3,8 +3,14 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, CONTENT_TYPE};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
 use serde_json::json;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tribunal_contract::NodeId;
 use tribunal_hosts::{LEAVE_OUT, Stream, clock};
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
@@ -16,46 +22,39 @@ use crate::run::handle::Handle;
 
 pub const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 19_089);
 const POLL: Duration = Duration::from_millis(50);
-/// A longer request is refused.
+/// A request with a longer body is refused.
 const MAX_REQUEST: usize = 1 << 20;
 
 /// Serves the one request of a connection.
-pub(crate) async fn serve(mut stream: Stream, run: Handle) -> Option<()> {
-    let mut bytes = Vec::new();
-    let flags = loop {
-        stream.read_buf(&mut bytes).await.ok().filter(|read| *read > 0)?;
-        if let Some(flags) = flags_in(&bytes) {
-            break flags;
-        }
-    };
-    let (status, body) = match async { attach(&run, flags?).await }.await {
-        Ok(()) => ("200 OK", json!({ "done": "attached" }).to_string()),
-        Err(why) => ("400 Bad Request", json!({ "error": why }).to_string()),
-    };
-    let head = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close");
-    stream.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await.ok()
+pub(crate) async fn serve(stream: Stream, run: Handle) -> hyper::Result<()> {
+    let mut server = http1::Builder::new();
+    // The bytes of a response are an input of a simulated program. A date would make them differ from run to run.
+    server.auto_date_header(false).title_case_headers(true).half_close(true);
+    server.serve_connection(TokioIo::new(stream), service_fn(|request| respond(request, &run))).await
 }
 
-/// The flags of `serve` that a request has. `None` while it is incomplete.
-fn flags_in(bytes: &[u8]) -> Option<Result<Vec<String>, String>> {
-    let mut headers = [httparse::EMPTY_HEADER; 64];
-    let mut request = httparse::Request::new(&mut headers);
-    let body = match request.parse(bytes) {
-        Ok(_) if bytes.len() > MAX_REQUEST => return Some(Err("the request is longer than 1 MiB".to_owned())),
-        Ok(httparse::Status::Complete(start)) => &bytes[start..],
-        Ok(httparse::Status::Partial) => return None,
-        Err(error) => return Some(Err(format!("this is no HTTP request: {error}"))),
+async fn respond(request: Request<Incoming>, run: &Handle) -> hyper::http::Result<Response<String>> {
+    let attached = async { attach(run, flags_in(request).await?).await };
+    let (status, body) = match attached.await {
+        Ok(()) => (StatusCode::OK, json!({ "done": "attached" })),
+        Err(why) => (StatusCode::BAD_REQUEST, json!({ "error": why })),
     };
-    let length = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
-    let body = body.get(..length.and_then(|header| str::from_utf8(header.value).ok()?.parse().ok()).unwrap_or(0))?;
-    Some(match (request.method, request.path) {
-        (Some("POST"), Some("/attach")) => {
-            serde_json::from_slice(body).map_err(|_| "send the flags of `serve` as a JSON array of strings".to_owned())
-        }
-        _ => Err(format!(
+    let head = Response::builder().status(status).header(CONTENT_TYPE, "application/json").header(CONNECTION, "close");
+    head.body(body.to_string())
+}
+
+/// The flags of `serve` that a request has.
+async fn flags_in(request: Request<Incoming>) -> Result<Vec<String>, String> {
+    let is_attach = request.method() == Method::POST && request.uri() == "/attach";
+    let body = Limited::new(request.into_body(), MAX_REQUEST).collect().await;
+    let body = body.map_err(|error| format!("cannot read the request, which may have up to 1 MiB: {error}"))?;
+    if !is_attach {
+        return Err(format!(
             "a simulated test can get its topics, but cannot inject faults, wait or look at the cluster; {LEAVE_OUT}"
-        )),
-    })
+        ));
+    }
+    let flags = serde_json::from_slice(&body.to_bytes());
+    flags.map_err(|_| "send the flags of `serve` as a JSON array of strings".to_owned())
 }
 
 async fn attach(run: &Handle, flags: Vec<String>) -> Result<(), String> {

@@ -1,12 +1,12 @@
 //! Starts, stops and pauses containers.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
-use std::{fs, io};
 
 use rustix::process::{Signal, geteuid};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
@@ -206,8 +206,8 @@ impl Engine {
 }
 
 fn give_to_nobody(path: &Path) -> io::Result<()> {
-    if path.symlink_metadata()?.is_dir() {
-        fs::read_dir(path)?.try_for_each(|entry| give_to_nobody(&entry?.path()))?;
+    for entry in walkdir::WalkDir::new(path).follow_root_links(false).contents_first(true) {
+        std::os::unix::fs::lchown(entry?.path(), Some(NOBODY), Some(NOBODY))?;
     }
-    std::os::unix::fs::lchown(path, Some(NOBODY), Some(NOBODY))
+    Ok(())
 }

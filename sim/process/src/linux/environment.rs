@@ -6,7 +6,6 @@
 use std::env::{join_paths, split_paths, var_os};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::SortedMap;
@@ -24,9 +23,13 @@ const OF_THE_SYSTEM: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
 const JAVA_OPTION: &str = "-XX:TieredStopAtLevel=1";
 const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
+/// The first folder of a search path that has a program. `None` for a name with a slash, which is not searched for.
 fn folder_with(name: &OsStr, search: &OsStr) -> Option<PathBuf> {
-    let runs = |file: std::fs::Metadata| file.is_file() && file.permissions().mode() & 0o111 != 0;
-    split_paths(search).find(|folder| !name.as_bytes().contains(&b'/') && folder.join(name).metadata().is_ok_and(runs))
+    if name.as_bytes().contains(&b'/') {
+        return None;
+    }
+    let program = which::which_in_global(name, Some(search)).ok()?.next()?;
+    program.parent().map(Path::to_owned)
 }
 
 impl Processes {

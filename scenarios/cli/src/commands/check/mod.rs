@@ -77,7 +77,7 @@ pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
         page.iter().for_each(|page| print_line(format!("report: {}", page.display())));
     }
     let table = overview.step_summary(page.as_deref());
-    args.machines.finish_with(Suite { name: "check", cases }, (&[], Some(table)), exit, output)
+    args.machines.finish_with(Suite { name: "check", cases }, Some(table), exit, output)
 }
 
 /// The row of a configuration, or of a scenario that could not be checked.

@@ -19,8 +19,9 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use tribunal_contract::{SortedMap, StableSort};
+use tribunal_contract::SortedMap;
 use tribunal_sim::StableHasher;
+use walkdir::{DirEntry, WalkDir};
 
 use self::file::Written;
 use self::space::Space;
@@ -102,11 +103,9 @@ pub(super) fn content_hash(path: &Path) -> io::Result<u64> {
 
 /// A folder and everything below it, in the order of the names.
 pub(super) fn walk(folder: &Path) -> Vec<PathBuf> {
-    let mut entries = Vec::from_iter(fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()));
-    entries.stable_sort();
-    // A link may lead out of the folder, or back into it.
-    let below = |entry: &PathBuf| if entry.is_symlink() { vec![entry.clone()] } else { walk(entry) };
-    [folder.to_owned()].into_iter().chain(entries.iter().flat_map(below)).collect()
+    // Links are not followed, because one may lead out of the folder, or back into it.
+    let below = WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().flatten();
+    [folder.to_owned()].into_iter().chain(below.map(DirEntry::into_path)).collect()
 }
 
 impl Disk {
