@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -192,8 +191,8 @@ impl ProgramHunt {
     /// Reads a record, given as its file or its folder. `None` if there is no record of this kind.
     pub fn read(path: &Path) -> Option<Result<ProgramHunt, String>> {
         let path = if path.is_dir() { path.join("hunt.json") } else { path.to_owned() };
-        let text = fs::read_to_string(&path).ok()?;
-        let json: serde_json::Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+        let text = tribunal_text::read(&path).ok()?;
+        let json: serde_json::Value = serde_json::from_str(&text).ok()?;
         (json["kind"] == KIND).then(|| match json["format"] == FORMAT {
             true => serde_json::from_value(json).map_err(|error| format!("{}: {error}", path.display())),
             false => Err(format!("{}: format {} needs tribunal {}", path.display(), json["format"], json["tribunal"])),

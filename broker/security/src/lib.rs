@@ -36,16 +36,9 @@ fn denied(why: impl Into<String>) -> std::io::Error {
 
 /// Reads a file of certificates, keys or users.
 fn read_file(path: &std::path::Path) -> Result<String, String> {
-    use std::io::Read;
-    const LIMIT: u64 = 1 << 20;
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(LIMIT + 1).read_to_end(&mut bytes));
-    let path = path.display();
-    if read.map_err(|error| format!("cannot read {path}: {error}"))? as u64 > LIMIT {
-        return Err(format!("{path} is larger than the limit of 1 MiB"));
-    }
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let text =
-        text.ok_or_else(|| format!("{path} is not UTF-8 text; save it as UTF-8, or convert a key store to PEM"))?;
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+    let text = tribunal_text::read_at_most(path, 1).map_err(|error| match error.kind() {
+        std::io::ErrorKind::InvalidData => format!("{}: {error}, or convert a key store to PEM", path.display()),
+        _ => format!("cannot read {}: {error}", path.display()),
+    })?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }

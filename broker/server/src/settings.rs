@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-pub use tribunal_common::settings::properties;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
 use tribunal_core::BrokerConfig;

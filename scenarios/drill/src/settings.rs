@@ -5,10 +5,9 @@ use std::path::Path;
 
 use toml_edit::{InlineTable, Value};
 use tribunal_common::settings;
-use tribunal_common::settings::properties;
 use tribunal_language::internal::{Commit, Scenario, Workload};
 use tribunal_language::settings::{Scope, Settings};
-use tribunal_language::{files, parse_size, parse_span};
+use tribunal_language::{parse_size, parse_span, properties};
 
 use crate::base::Base;
 use crate::draft::{Draft, Place, inner};
@@ -154,8 +153,8 @@ fn keys(scope: Scope) -> impl Iterator<Item = (&'static str, &'static str)> {
 
 /// What `settings` and `settings_file` state. Only values with an effect are taken, so no secret is.
 fn by_name(table: &InlineTable, scope: Scope, passed: &Settings) -> BTreeMap<String, String> {
-    let file = table.get("settings_file").and_then(|path| files::read_settings(Path::new(path.as_str()?)).ok());
-    let entries = file.and_then(|bytes| properties::parse(&bytes).ok()).unwrap_or_default();
+    let file = table.get("settings_file").and_then(|path| path.as_str());
+    let entries = file.and_then(|path| properties::read(Path::new(path)).ok()).unwrap_or_default();
     let mut all = BTreeMap::from_iter(entries.into_iter().map(|entry| (entry.name, entry.value)));
     // TOML reads a name with dots but without quotes as nested tables.
     let mut open = Vec::from_iter(table.get("settings").map(|settings| (Vec::new(), settings)));

@@ -162,9 +162,8 @@ impl Project {
         self.spend(service.from_image.values().map(String::len).sum())
     }
 
-    /// Only regular files are opened, since a pipe or device could block.
     fn read(&mut self, path: &Path) -> Result<Option<String>, String> {
-        let Some(Ok(text)) = path.is_file().then(|| crate::input::read_text(path)) else { return Ok(None) };
+        let Some(text) = crate::input::read_optional(path)? else { return Ok(None) };
         self.spend(text.len() + 4096)?;
         self.also_read.insert(path.components().collect());
         Ok(Some(text))

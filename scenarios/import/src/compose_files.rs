@@ -6,7 +6,7 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
 use crate::compose::{DEFAULTS, Project, folder_of, has_default_name};
 use crate::images::Image;
-use crate::input::{has_override_name, read_text, real_path};
+use crate::input::{has_override_name, mentions, read_optional, real_path};
 use crate::model::Deployment;
 use crate::service::Service;
 use crate::yaml::Yaml;
@@ -29,7 +29,8 @@ pub(crate) fn of_project(
     folder: &Path,
     all: Vec<Vec<(PathBuf, Yaml)>>,
 ) -> Result<(Vec<PathBuf>, Vec<PathBuf>), String> {
-    if let Some(listed) = listed_in_env(folder) {
+    let env_file = read_optional(&folder.join(".env"))?;
+    if let Some(listed) = env_file.and_then(|text| listed_in_env(folder, &text)) {
         return Ok((listed, Vec::new()));
     }
     let mut all = all.into_iter().filter_map(Candidate::of).collect::<Result<Vec<_>, _>>()?;
@@ -77,9 +78,8 @@ pub(crate) fn of_project(
 }
 
 /// The files that `COMPOSE_FILE` names in the folder's `.env`.
-fn listed_in_env(folder: &Path) -> Option<Vec<PathBuf>> {
-    let text = read_text(Some(&folder.join(".env")).filter(|path| path.is_file())?).ok()?;
-    let all = variables::of_file(&text, &SortedMap::new(), &mut SortedSet::new()).ok()?;
+fn listed_in_env(folder: &Path, text: &str) -> Option<Vec<PathBuf>> {
+    let all = variables::of_file(text, &SortedMap::new(), &mut SortedSet::new()).ok()?;
     let names = all.get("COMPOSE_FILE").filter(|list| !list.is_empty())?;
     let names = match all.get("COMPOSE_PATH_SEPARATOR") {
         Some(separator) => Vec::from_iter(names.split(separator.as_str())),
@@ -120,7 +120,7 @@ impl Candidate {
         let path = documents.first()?.0.clone();
         let (project, again) = match Project::of(&documents).and_then(|one| Ok((one, Project::of(&documents)?))) {
             Ok(both) => both,
-            Err(why) => return read_text(&path).ok()?.to_lowercase().contains("kafka").then_some(Err(why)),
+            Err(why) => return mentions(&path, &["kafka"]).then_some(Err(why)),
         };
         let mut alone = Deployment::default();
         // A file without a broker is refused, and leaves no cluster.

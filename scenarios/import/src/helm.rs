@@ -52,15 +52,15 @@ impl Values {
 
     /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
     /// `is_expected` says that the user has named the chart's version.
-    pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> bool {
-        let pinned = versions::pinned(Path::new(path));
+    pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> Result<bool, String> {
+        let pinned = versions::pinned(Path::new(path))?;
         let is_override = is_expected || pinned.is_some() || !self.is_empty();
         let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
         let found = candidates.into_iter().find(|(values, is_named)| is_of_chart(values, *is_named, is_override));
-        let Some((values, _)) = found else { return false };
+        let Some((values, _)) = found else { return Ok(false) };
         self.files.push((path.to_owned(), values.clone()));
         self.pinned = self.pinned.max(pinned);
-        true
+        Ok(true)
     }
 
     /// `given` is the value of `--chart-version`.

@@ -1,15 +1,55 @@
 //! What the readers of all formats do with a file's name and text.
 
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use tribunal_language::files;
 
 /// Reads a file without the colours, line ends and special spaces that terminals and web pages add.
 pub(crate) fn read_text(path: &Path) -> Result<String, String> {
-    let latin_1 = |error: std::string::FromUtf8Error| error.as_bytes().iter().copied().map(char::from).collect();
-    let text = String::from_utf8(files::read_settings(path)?).unwrap_or_else(latin_1);
-    let text = anstream::adapter::strip_str(&text).to_string();
-    Ok(text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(['\u{feff}', '\u{200b}'], ""))
+    files::read_settings(path).map(|text| plain(&text)).map_err(|error| failure(path, &error))
+}
+
+/// Reads a file that a deployment may lack. None if it cannot be read; an error if it is there but is not text.
+pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, String> {
+    // A pipe or device could block.
+    if !path.is_file() {
+        return Ok(None);
+    }
+    match files::read_settings(path) {
+        Ok(text) => Ok(Some(plain(&text))),
+        Err(error) if error.kind() == ErrorKind::InvalidData => Err(failure(path, &error)),
+        Err(_) => Ok(None),
+    }
+}
+
+fn failure(path: &Path, error: &io::Error) -> String {
+    format!("{}: {error}", path.display())
+}
+
+fn plain(text: &str) -> String {
+    let text = anstream::adapter::strip_str(text).to_string();
+    text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{a0}', " ").replace(ZERO_WIDTH_SPACES, "")
+}
+
+const ZERO_WIDTH_SPACES: [char; 2] = ['\u{200b}', '\u{feff}'];
+
+/// Whether a file can be read, but is not text.
+pub(crate) fn is_undecodable(path: &Path) -> bool {
+    read_optional(path).is_err()
+}
+
+/// Whether a file has one of these ASCII words, in any case. It tells whether a file matters even if it is not text.
+pub(crate) fn mentions(path: &Path, words: &[&str]) -> bool {
+    const MAX_SEARCHED: u64 = 16 << 20;
+    let mut bytes = Vec::new();
+    if File::open(path).and_then(|file| file.take(MAX_SEARCHED).read_to_end(&mut bytes)).is_err() {
+        return false;
+    }
+    // UTF-16 has a NUL beside each ASCII letter.
+    bytes.retain(|byte| *byte != 0);
+    words.iter().any(|word| bytes.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word.as_bytes())))
 }
 
 /// One name for all paths of a file.

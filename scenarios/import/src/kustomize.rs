@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use tribunal_contract::{SortedMap, SortedSet};
 
 use self::build::Build;
-use crate::input::{read_text, real_path, refusal};
+use crate::input::{mentions, real_path, refusal};
 use crate::model::Deployment;
 use crate::remarks::joined;
 use crate::strimzi::Resources;
@@ -94,9 +94,7 @@ impl Found {
     /// `files` are all files in and below the folder.
     pub(crate) fn in_folder(folder: &Path, files: &[PathBuf]) -> Result<Found, String> {
         let mut all = builds(&Vec::from_iter(files.iter().filter(|path| is_kustomization(path)).cloned()))?;
-        let mentions_kafka = |path: &PathBuf| {
-            read_text(path).is_ok_and(|text| text.contains("kafka.strimzi.io/") || text.contains("kind: Kafka"))
-        };
+        let mentions_kafka = |path: &PathBuf| path.is_file() && mentions(path, &["kafka.strimzi.io/", "kind: Kafka"]);
         // Another application's kustomization may be invalid without harm.
         all.retain(|one| {
             let beside = files.iter().filter(|path| path.parent() == one.path.parent());

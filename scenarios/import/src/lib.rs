@@ -45,7 +45,7 @@ mod unrolling;
 mod variables;
 mod version;
 mod write;
-mod yaml;
+pub mod yaml;
 
 use std::path::PathBuf;
 

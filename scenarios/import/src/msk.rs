@@ -38,7 +38,8 @@ impl Outputs {
             let decoded =
                 BASE64_STANDARD.decode(text.split_whitespace().collect::<String>()).unwrap_or_else(|_| text.into());
             let place = format!("{path}, ServerProperties");
-            let settings = properties::entries(&place, &String::from_utf8_lossy(&decoded), remarks)?;
+            let text = tribunal_text::decode(&decoded).map_err(|error| format!("{place}: {error}"))?;
+            let settings = properties::entries(&place, &text, remarks)?;
             self.revisions.push((Revision::of(document, "Arn", "Revision"), Node::new(path, settings)));
             return Ok(true);
         }

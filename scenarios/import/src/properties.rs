@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use tribunal_common::settings::{self, properties};
+use tribunal_common::settings;
+use tribunal_language::properties;
 use tribunal_language::settings::{Scope, is_name};
 
 use crate::input::{is_in, refusal};
@@ -33,8 +34,7 @@ const OTHERS: [(&str, &str); 11] = [
 const NOT_ONLY_OF_PRODUCERS: &str = "compression.type retries";
 
 pub(crate) fn entries(path: &str, text: &str, remarks: &mut Remarks) -> Result<Entries, String> {
-    let parsed = properties::parse(text.as_bytes())
-        .map_err(|line| format!("{path}:{line}: \\u needs four hexadecimal digits; write a backslash as \\\\"))?;
+    let parsed = properties::parse(path, text)?;
     let mut entries = Entries::default();
     for properties::Property { line, name, value } in parsed {
         let place = format!("{path}:{line}");

@@ -3,6 +3,7 @@
 mod assignment;
 mod compose;
 mod compose_files;
+mod encodings;
 mod generated;
 mod helm;
 mod kustomize;

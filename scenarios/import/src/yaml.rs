@@ -2,21 +2,23 @@
 
 use std::ops::Index;
 
+use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, StrInput};
 use tribunal_contract::SortedMap;
-use yaml_rust2::parser::{Parser, Tag};
-use yaml_rust2::scanner::TScalarStyle;
-use yaml_rust2::{Event, ScanError};
 
 use crate::model::Entries;
 use crate::remarks::Remarks;
 
+/// A value with its aliases and merge keys expanded.
 #[derive(Clone, Default, PartialEq)]
-pub(crate) enum Yaml {
+pub enum Yaml {
+    /// `null`, `~` or nothing.
     #[default]
     Null,
     /// Any other scalar, as it is written.
     Text(String),
+    /// A sequence.
     List(Vec<Yaml>),
+    /// A mapping. Of a repeated key it has the last value.
     Map(SortedMap<String, Yaml>),
     /// Compose's `!override`, or its `!reset` with null: the value is not merged with an earlier one.
     Replace(Box<Yaml>),
@@ -39,7 +41,8 @@ impl Yaml {
         if let Yaml::Map(map) = self.untagged() { Some(map) } else { None }
     }
 
-    pub(crate) fn text(&self) -> Option<&str> {
+    /// The text of a scalar that is not null.
+    pub fn text(&self) -> Option<&str> {
         if let Yaml::Text(text) = self.untagged() { Some(text) } else { None }
     }
 
@@ -60,7 +63,7 @@ impl Yaml {
     }
 
     /// The items of a list. Another value counts as a list of one.
-    pub(crate) fn items(&self) -> &[Yaml] {
+    pub fn items(&self) -> &[Yaml] {
         match self.untagged() {
             Yaml::Null => &[],
             Yaml::List(items) => items,
@@ -128,53 +131,31 @@ pub(crate) fn is_likely(text: &str) -> bool {
         || text.lines().any(|line| opens(line) || line.starts_with("services:") || line.starts_with("apiVersion:"))
 }
 
-/// The documents that are not empty. Errors never quote the file.
+/// The documents that are not empty, with a remark for each repeated key. Errors never quote the file.
 pub(crate) fn parse(path: &str, text: &str, remarks: &mut Remarks) -> Result<Vec<Yaml>, String> {
-    let (mut text, mut repairs) = (text.to_owned(), ((16 << 20) / (text.len() + 1)).min(500));
-    loop {
-        let mut loader =
-            Loader { parser: Parser::new_from_str(&text), anchors: SortedMap::new(), copied: 0, repeated: Vec::new() };
-        let error = match loader.documents() {
-            Ok(documents) => {
-                for line in loader.repeated {
-                    remarks.list("repeated keys, of which the last counts", format!("{path}:{line}"));
-                }
-                return Ok(documents);
-            }
-            Err(Wrong::TooLarge) => {
-                return Err(format!("{path}: too large or too deeply nested once its aliases are expanded"));
-            }
-            Err(Wrong::Syntax(error)) => error,
-        };
-        let line = error.marker().line();
-        match repaired(&text, &error).filter(|_| repairs > 0) {
-            Some(better) => (text, repairs) = (better, repairs - 1),
-            None if ["{{-", "{{ ", "{{.", "{%"].iter().any(|mark| text.contains(mark)) => {
-                return Err(format!(
-                    "{path}:{line}: this is a template, not YAML; render it first, as `helm template` does"
-                ));
-            }
-            None => return Err(format!("{path}:{line}: not YAML or JSON: {}", error.info())),
+    let mut loader =
+        Loader { parser: Parser::new_from_str(text), anchors: SortedMap::new(), copied: 0, repeated: Vec::new() };
+    let documents = loader.documents().map_err(|wrong| match wrong {
+        Wrong::TooLarge => format!("{path}: too large or too deeply nested once its aliases are expanded"),
+        Wrong::Syntax(error) if is_template(text) => {
+            let line = error.marker().line();
+            format!("{path}:{line}: this is a template, not YAML; render it first, as `helm template` does")
         }
+        Wrong::Syntax(error) => format!("{path}:{}: not YAML or JSON: {}", error.marker().line(), error.info()),
+    })?;
+    for line in loader.repeated {
+        remarks.list("repeated keys, of which the last counts", format!("{path}:{line}"));
     }
+    Ok(documents)
 }
 
-/// Adds the white space that YAML 1.2 requires and libyaml does not. Line numbers and values stay the same.
-fn repaired(text: &str, error: &ScanError) -> Option<String> {
-    let start: usize = text.split_inclusive('\n').take(error.marker().line().checked_sub(1)?).map(str::len).sum();
-    let at = start + text[start..].char_indices().nth(error.marker().col())?.0;
-    let (mut better, indent) = (text.to_owned(), " ".repeat(16));
-    match error.info() {
-        "invalid indentation" | "invalid indentation in flow construct" => better.insert_str(start, &indent),
-        "invalid indentation in quoted scalar" => {
-            let end = at + crate::variables::quoted(&text[at..])?.len() + 1;
-            better.replace_range(at..end, &text[at..end].replace('\n', &format!("\n{indent}")));
-        }
-        info if info.starts_with("comments must be separated") => better.insert(at, ' '),
-        info if info.starts_with("':' must be followed") => better = text.replace(":\t", ": "),
-        _ => return None,
-    }
-    (better != text && better.len() < 32 << 20).then_some(better)
+/// The documents that are not empty. None if the text is not YAML.
+pub fn documents(text: &str) -> Option<Vec<Yaml>> {
+    parse("", text, &mut Remarks::default()).ok()
+}
+
+fn is_template(text: &str) -> bool {
+    ["{{-", "{{ ", "{{.", "{%"].iter().any(|mark| text.contains(mark))
 }
 
 enum Wrong {
@@ -182,9 +163,16 @@ enum Wrong {
     TooLarge,
 }
 
-/// The library's own loader drops tags, refuses repeated keys and copies aliases without a limit.
+impl From<ScanError> for Wrong {
+    fn from(error: ScanError) -> Wrong {
+        if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) { Wrong::TooLarge } else { Wrong::Syntax(error) }
+    }
+}
+
+/// Builds values from the parser's events. Through serde, a value of unknown type would lose its spelling: the version
+/// `3.10` would become the number 3.1.
 struct Loader<'t> {
-    parser: Parser<std::str::Chars<'t>>,
+    parser: Parser<'t, StrInput<'t>>,
     anchors: SortedMap<usize, Yaml>,
     /// The bytes that anchors and aliases have copied.
     copied: usize,
@@ -197,49 +185,49 @@ const MAX_DEPTH: usize = 64;
 impl Loader<'_> {
     fn documents(&mut self) -> Result<Vec<Yaml>, Wrong> {
         let mut documents = Vec::new();
-        loop {
-            match self.parser.next_token().map_err(Wrong::Syntax)?.0 {
-                Event::StreamEnd => return Ok(documents),
-                Event::DocumentStart => documents.extend(self.value(0)?.map(|(value, _)| value).filter(Yaml::is_set)),
-                _ => {}
+        while let Some(next) = self.parser.next_event() {
+            if let (Event::DocumentStart { .. }, _) = next? {
+                documents.extend(self.value(0)?.map(|(value, _)| value).filter(Yaml::is_set));
             }
         }
+        Ok(documents)
     }
 
     /// The next value and its line, or none at the end of a list or mapping.
     fn value(&mut self, depth: usize) -> Result<Option<(Yaml, usize)>, Wrong> {
-        let (event, mark) = self.parser.next_token().map_err(Wrong::Syntax)?;
-        let (value, anchor, tag) = match event {
+        let Some(next) = self.parser.next_event() else { return Ok(None) };
+        let (event, span) = next?;
+        let value = match &event {
             _ if depth > MAX_DEPTH => return Err(Wrong::TooLarge),
-            Event::Alias(anchor) => {
-                let value = self.anchors.get(&anchor).unwrap_or(&Yaml::Null);
+            Event::Alias { anchor_id, .. } => {
+                let value = self.anchors.get(anchor_id).unwrap_or(&Yaml::Null);
                 charge(value, depth, &mut self.copied)?;
-                (value.clone(), 0, None)
+                value.clone()
             }
-            Event::Scalar(text, TScalarStyle::Plain, anchor, tag) if ["", "~", "null"].contains(&text.as_str()) => {
-                (Yaml::Null, anchor, tag)
+            Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. } if ["", "~", "null"].contains(&&**value) => {
+                Yaml::Null
             }
-            Event::Scalar(text, _, anchor, tag) => (Yaml::Text(text), anchor, tag),
-            Event::SequenceStart(anchor, tag) => {
+            Event::Scalar { value, .. } => Yaml::Text(value.to_string()),
+            Event::SequenceStart { .. } => {
                 let mut items = Vec::new();
                 while let Some((item, _)) = self.value(depth + 1)? {
                     items.push(item);
                 }
-                (Yaml::List(items), anchor, tag)
+                Yaml::List(items)
             }
-            Event::MappingStart(anchor, tag) => (self.mapping(depth + 1)?, anchor, tag),
+            Event::MappingStart { .. } => self.mapping(depth + 1)?,
             _ => return Ok(None),
         };
-        let value = match tag.as_ref().map(|Tag { suffix, .. }| suffix.as_str()) {
+        let value = match event.tag().map(|tag| tag.suffix()) {
             Some("override") => Yaml::Replace(Box::new(value)),
             Some("reset") => Yaml::Replace(Box::default()),
             _ => value,
         };
-        if anchor != 0 {
+        if let Some(anchor) = event.anchor_id() {
             charge(&value, depth, &mut self.copied)?;
             self.anchors.insert(anchor, value.clone());
         }
-        Ok(Some((value, mark.line())))
+        Ok(Some((value, span.start.line())))
     }
 
     fn mapping(&mut self, depth: usize) -> Result<Yaml, Wrong> {

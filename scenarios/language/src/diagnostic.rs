@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
+use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use serde::Serialize;
 use tribunal_contract::StableSort;
 
@@ -68,42 +69,34 @@ impl Diagnostic {
 
     /// The form for people, drawn as rustc does, with terminal colours if `colour`.
     pub fn render(&self, colour: bool) -> String {
-        let paint = Paint { colour };
-        let Position { line, column } = self.position();
-        let text = self.source.line(line);
-        let margin = " ".repeat(line.to_string().len());
-        let bar = paint.frame("|");
-        let mut out = format!(
-            "{}{}\n{margin}{} {}:{line}:{column}\n{margin} {bar}\n{} {bar} {}\n{margin} {bar} {}\n",
-            paint.error("error"),
-            paint.strong(&format!(": {}", one_line(&self.message))),
-            paint.frame("-->"),
-            one_line(self.source.name()),
-            paint.frame(&line.to_string()),
-            one_line(text).replace('\t', " "),
-            format!("{}{}", " ".repeat(width(text.chars().take(column - 1))), paint.error(&self.caret(text, column)))
-                .trim_end(),
-        );
-        if let Some(help) = &self.help {
-            out += &format!("{margin} {} help: {}\n", paint.frame("="), one_line(help));
-        }
-        out
+        let (text, marked) = self.escaped_line();
+        let label = (!self.label.is_empty()).then(|| one_line(&self.label));
+        let snippet = Snippet::source(text)
+            .path(one_line(self.source.name()))
+            .line_start(self.position().line)
+            .annotation(AnnotationKind::Primary.span(marked).label(label));
+        let help = self.help.as_ref().map(|help| Level::HELP.message(one_line(help)));
+        let group = Level::ERROR.primary_title(one_line(&self.message)).element(snippet).elements(help);
+        let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
+        renderer.term_width(UNLIMITED_WIDTH).render(&[group]) + "\n"
     }
 
-    /// The carets below the first line of the range, and the label.
-    fn caret(&self, line: &str, column: usize) -> String {
-        let covered = self.source.text().get(self.range.clone()).unwrap_or("");
-        let covered = covered.lines().next().unwrap_or("").chars();
-        let room = line.chars().count().saturating_sub(column - 1);
-        let carets = "^".repeat(width(covered.take(room)).max(1));
-        if self.label.is_empty() { carets } else { format!("{carets} {}", one_line(&self.label)) }
+    /// The first line of the range in a form that no terminal or CI runner obeys, and the range's bytes in it.
+    fn escaped_line(&self) -> (String, Range<usize>) {
+        let number = self.position().line;
+        let (line, line_start) = (self.source.line(number), self.source.line_range(number).start);
+        let escaped = one_line(line);
+        let escaped_offset = |offset: usize| {
+            let before = &line[..line.floor_char_boundary(offset.saturating_sub(line_start))];
+            escaped.floor_char_boundary(one_line(before).len())
+        };
+        let marked = escaped_offset(self.range.start)..escaped_offset(self.range.end.max(self.range.start));
+        (escaped, marked)
     }
 }
 
-/// The columns that characters take once they are escaped.
-fn width(text: impl Iterator<Item = char>) -> usize {
-    one_line(String::from_iter(text)).chars().count()
-}
+/// A width that no line reaches, so that none is shortened.
+const UNLIMITED_WIDTH: usize = usize::MAX / 2;
 
 impl Diagnostics {
     /// All mistakes in the form for people, and their number.
@@ -132,26 +125,6 @@ impl fmt::Display for Diagnostics {
 
 impl std::error::Error for Diagnostics {}
 
-/// Terminal colours, or none.
-struct Paint {
-    colour: bool,
-}
-
-impl Paint {
-    fn with(&self, code: &str, text: &str) -> String {
-        if self.colour { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
-    }
-    fn error(&self, text: &str) -> String {
-        self.with("1;31", text)
-    }
-    fn strong(&self, text: &str) -> String {
-        self.with("1", text)
-    }
-    fn frame(&self, text: &str) -> String {
-        self.with("1;34", text)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -175,6 +148,7 @@ mod tests {
              |\n\
              4 | brokerz = 3\n  \
              | ^^^^^^^ did you mean `brokers`?\n  \
+             |\n  \
              = help: see `tribunal new`\n"
         );
     }
@@ -193,8 +167,29 @@ mod tests {
     }
 
     #[test]
+    fn the_caret_follows_the_escaped_text() {
+        let source = Source::new("a.toml", "\x1b ##[error] é = 1");
+        let drawn = Diagnostic { source, ..diagnostic(12..14, None) }.render(false);
+        assert!(drawn.contains("1 | \\u001b \\u0023#[error] é = 1\n  |                       ^ did"), "{drawn}");
+    }
+
+    #[test]
+    fn the_column_counts_characters() {
+        let source = Source::new("a.csv", "a\r\n語\té\tx\r\n");
+        let drawn = Diagnostic { source, ..diagnostic(10..11, None) }.render(false);
+        assert!(drawn.contains(" --> a.csv:2:5\n"), "{drawn}");
+    }
+
+    #[test]
+    fn a_long_line_is_shown_whole() {
+        let line = "k".repeat(500);
+        let drawn = Diagnostic { source: Source::new("a.toml", &*line), ..diagnostic(100..400, None) }.render(false);
+        assert!(drawn.contains(&format!("1 | {line}\n")), "{drawn}");
+    }
+
+    #[test]
     fn colours_appear_only_on_request() {
         assert!(!diagnostic(22..29, Some("h")).render(false).contains('\x1b'));
-        assert!(diagnostic(22..29, Some("h")).render(true).contains("\x1b[1;31merror\x1b[0m"));
+        assert!(diagnostic(22..29, Some("h")).render(true).contains("merror\x1b[0m"));
     }
 }

@@ -1,7 +1,7 @@
 //! Loads files from the disk, or from the built-in catalog and regressions.
 
 use std::fmt;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::{Diagnostics, Source};
@@ -60,37 +60,13 @@ impl From<FileError> for LoadError {
 /// Reads a file from the disk. If there is none and a built-in file has this path, returns the built-in file.
 pub fn load(path: &Path) -> Result<Source, FileError> {
     let name = path.to_string_lossy().into_owned();
-    match read_text(path) {
+    match tribunal_text::read(path) {
         Ok(text) => Ok(Source::new(name, text)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => match builtin(&name) {
             Some(source) => Ok(source),
             None => Err(FileError { path: name, why: "no such file".into() }),
         },
         Err(error) => Err(FileError { path: name, why: error.to_string() }),
-    }
-}
-
-/// The maximum size of a file, in bytes.
-const MAX_FILE: u64 = 1 << 30;
-
-/// Reads UTF-8, or UTF-16 with a byte order mark, as Excel and PowerShell write it.
-fn read_text(path: &Path) -> io::Result<String> {
-    let (file, mut bytes) = (std::fs::File::open(path)?, Vec::new());
-    if file.metadata()?.len() >= MAX_FILE || file.take(MAX_FILE).read_to_end(&mut bytes)? as u64 == MAX_FILE {
-        return Err(io::Error::other("too large: a file must be smaller than 1 GiB"));
-    }
-    let utf_16 = |unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes[2..].as_chunks();
-        let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-        text.ok().filter(|_| rest.is_empty()).ok_or_else(|| io::Error::other("not UTF-8 text, and not valid UTF-16"))
-    };
-    match bytes[..] {
-        [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf_16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes).map_err(|error| {
-            let line = error.as_bytes()[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count();
-            io::Error::other(format!("not UTF-8 text in line {line}: save the file as UTF-8"))
-        }),
     }
 }
 
@@ -125,33 +101,17 @@ fn in_folder(folder: &'static str) -> impl Iterator<Item = Source> {
     BUILT_IN.iter().filter(move |(path, _)| wanted(path)).map(|(path, text)| Source::new(*path, *text))
 }
 
-/// The path that a renamed built-in file has now. Each line of the list has a released name and the present one.
-fn renamed(path: &str) -> Option<String> {
-    let (folder, name) = path.strip_suffix(".toml")?.rsplit_once('/')?;
-    let mut names = include_str!("former_names.txt").lines().filter_map(|line| line.split_once(' '));
-    names.find(|(former, _)| *former == name).map(|(_, present)| format!("{folder}/{present}.toml"))
-}
-
-/// The built-in file that has this path, or had it in an earlier release.
+/// The built-in file that has this path.
 pub fn builtin(path: &str) -> Option<Source> {
-    let path = renamed(path).unwrap_or_else(|| path.to_owned());
     BUILT_IN.iter().find(|(name, _)| *name == path).map(|(name, text)| Source::new(*name, *text))
 }
 
-/// Reads a file of Kafka's settings, of at most 16 MiB. It may be Latin-1; UTF-16 is converted.
-#[doc(hidden)]
-pub fn read_settings(path: &Path) -> Result<Vec<u8>, String> {
-    const MOST: usize = 16 << 20;
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(MOST as u64 + 1).read_to_end(&mut bytes));
-    let bytes = read.and_then(|length| match bytes[..] {
-        _ if length > MOST => Err(io::Error::other("too large: a file of settings may have 16 MiB")),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => read_text(path).map(String::into_bytes),
-        [0xef, 0xbb, 0xbf, ..] => Ok(bytes.split_off(3)),
-        _ if bytes.contains(&0) => Err(io::Error::other("not a text file")),
-        _ => Ok(bytes),
-    });
-    bytes.map_err(|error| format!("{}: {error}", path.display()))
+/// Reads a file of Kafka's settings or of a deployment.
+///
+/// # Errors
+/// If the file cannot be read, has over 16 MiB, or is not text.
+pub fn read_settings(path: &Path) -> io::Result<String> {
+    tribunal_text::read_at_most(path, 16)
 }
 
 #[cfg(test)]

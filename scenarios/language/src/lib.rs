@@ -15,6 +15,7 @@
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
 //! | the types that our crates work on, and their released forms | `internal.rs`, `compat/mod.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
+//! | Java's properties files | `properties.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |
 //! | generating plans from scenarios; plans as files | `plan/generate.rs`, `plan/file.rs` |
@@ -56,6 +57,7 @@ mod network_action;
 mod objectives;
 pub mod plan;
 mod process_action;
+pub mod properties;
 mod random;
 mod records;
 mod recovery;

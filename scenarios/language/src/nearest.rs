@@ -2,8 +2,8 @@
 
 /// The entry of `known` that `word` most likely means, if one is near enough.
 ///
-/// Case, `_` and `-` do not count. An entry is near if the number of edits is at most a third of the word's length, or
-/// if the word is a prefix of it.
+/// Case, `_` and `-` do not count. An edit inserts, deletes or replaces a character, or swaps two neighbours.
+/// An entry is near if the number of edits is at most a third of the word's length, or if the word is a prefix of it.
 pub fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let word = plain(word);
     let length = word.chars().count();
@@ -15,7 +15,7 @@ pub fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
         .map(|name| {
             let plain_name = plain(name);
             let begins = word.len() >= 3 && plain_name.starts_with(&word);
-            (if begins { 1.min(reach) } else { distance(&word, &plain_name) }, name)
+            (if begins { 1.min(reach) } else { strsim::osa_distance(&word, &plain_name) }, name)
         })
         .filter(|&(edits, _)| edits <= reach)
         .min_by_key(|&(edits, _)| edits)
@@ -36,26 +36,6 @@ fn plain(word: &str) -> String {
     word.chars().map(|c| if c == '_' { '-' } else { c.to_ascii_lowercase() }).collect()
 }
 
-/// The number of edits (insert, delete, replace, swap of neighbours) from `a` to `b`.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let mut before: Vec<usize> = Vec::new();
-    let mut previous: Vec<usize> = (0..=b.len()).collect();
-    for i in 1..=a.len() {
-        let mut current = vec![i];
-        for j in 1..=b.len() {
-            let replaced = previous[j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            let mut least = replaced.min(previous[j] + 1).min(current[j - 1] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                least = least.min(before[j - 2] + 1);
-            }
-            current.push(least);
-        }
-        before = std::mem::replace(&mut previous, current);
-    }
-    previous[b.len()]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,8 +53,7 @@ mod tests {
 
     #[test]
     fn a_swap_of_neighbours_is_one_edit() {
-        assert_eq!(distance("ab", "ba"), 1);
-        assert_eq!(distance("lost-write", "lost-wrtie"), 1);
-        assert_eq!(distance("", "abc"), 3);
+        assert_eq!(nearest("akcs", ["acks"]), Some("acks"));
+        assert_eq!(nearest("kasc", ["acks"]), None);
     }
 }

@@ -2,7 +2,6 @@
 //! page all read this one table.
 
 mod fields;
-pub mod properties;
 mod table;
 
 pub use table::{BROKER, TOPIC};

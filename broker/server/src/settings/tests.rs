@@ -46,18 +46,6 @@ fn wrong_and_misleading_values_are_refused() {
     }
 }
 
-#[test]
-fn properties_are_read_as_in_java() {
-    let text = "# c\\\r\n ! c\r\na = 1 \rb:x\\\n   y\n\nc\\:d  \\u00e9\\\\\ne\nf==é";
-    let wide = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for bytes in [format!("\u{feff}{text}").into_bytes(), text.chars().map(|c| c as u8).collect(), wide] {
-        let read = properties::parse(&bytes).unwrap();
-        let read: Vec<_> = read.iter().map(|one| (one.line, &*one.name, &*one.value)).collect();
-        assert_eq!(read, [(3, "a", "1"), (4, "b", "xy"), (7, "c:d", "é\\"), (8, "e", ""), (9, "f", "=é")]);
-    }
-    assert_eq!(properties::parse(b"\na=C:\\users").err(), Some(2));
-}
-
 /// A list of the settings by what these brokers do with them.
 fn listing(table: &[settings::Setting]) -> String {
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();

@@ -3,22 +3,20 @@
 mod entries;
 mod machine;
 
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use tribunal_clusters::processes::Brokers;
 use tribunal_common::settings::{NO_FLUSH_SCHEDULER, Support, broker};
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_language::nearest::nearest;
-use tribunal_server::settings;
-use tribunal_server::settings::properties::Property;
-use tribunal_server::settings::{WrongSetting, properties};
+use tribunal_language::properties::{self, Property};
+use tribunal_server::settings::{self, WrongSetting};
 
 use super::output::{note, one_line};
 use super::security::SecurityArgs;
 use super::serve_args::ServeArgs;
 
-const MAX_BYTES: u64 = 1 << 20;
+const MAX_MIB: u64 = 1;
 /// A file with more entries that are left out is not a broker's.
 const MAX_LEFT_OUT: usize = 1_000;
 
@@ -158,13 +156,10 @@ fn flag_of(name: &str) -> Option<&'static str> {
 impl ConfigFile {
     fn read(path: Option<&Path>, target: Target) -> Result<ConfigFile, String> {
         let Some(path) = path else { return Ok(ConfigFile { target, ..ConfigFile::default() }) };
-        let (mut bytes, shown) = (Vec::new(), path.display());
-        let read = std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
-        if read.map_err(|error| format!("--config-file {shown}: {error}"))? as u64 > MAX_BYTES {
-            return Err(format!("--config-file {shown}: a properties file may have at most 1 MiB"));
-        }
-        let entries = properties::parse(&bytes)
-            .map_err(|line| format!("{shown}:{line}: \\u needs four hexadecimal digits; write a backslash as \\\\"))?;
+        let shown = path.to_string_lossy();
+        let text =
+            tribunal_text::read_at_most(path, MAX_MIB).map_err(|error| format!("--config-file {shown}: {error}"))?;
+        let entries = properties::parse(&shown, &text)?;
         let entries = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let mut file = ConfigFile { path: path.to_owned(), entries, target };
         let (mut in_order, mut left_out) = (Vec::from_iter(file.entries.values()), Vec::new());

@@ -28,7 +28,7 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
             .find(|(file, _)| file.trim_end_matches(".toml") == name.trim_end_matches(".toml"));
         let (name, text) = match shipped {
             Some((file, text)) if !wanted.is_file() => (file.to_owned(), text.to_owned()),
-            _ => match std::fs::read_to_string(wanted) {
+            _ => match tribunal_text::read(wanted) {
                 Ok(_) if super::select::is_of_deployment(wanted) => {
                     return Err(Wrong::Usage(format!(
                         "{name} is no scenario file; give the files of a deployment with --from"

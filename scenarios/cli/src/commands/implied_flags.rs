@@ -21,7 +21,7 @@ const OF_SEED_HUNTS: [&str; 5] = ["check_determinism", "check_refinement", "clie
 /// Names the command that takes what this one is about to refuse.
 fn suggest_command(words: &[OsString], given: &ArgMatches) {
     let paths = Vec::from_iter(["files", "paths"].into_iter().flat_map(|id| values(given, id)).map(PathBuf::from));
-    let is_toml = |path: &Path| std::fs::read_to_string(path).is_ok_and(|text| text.parse::<toml::Table>().is_ok());
+    let is_toml = |path: &Path| tribunal_text::read(path).is_ok_and(|text| text.parse::<toml::Table>().is_ok());
     if let Some(path) = paths.iter().find(|path| select::is_of_deployment(path) && path.is_file() && !is_toml(path)) {
         let path = path.display();
         note(format!(

@@ -4,9 +4,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use tribunal_import::yaml::{self, Yaml};
 use tribunal_language::command::CommandLine;
 use tribunal_language::template;
-use yaml_rust2::{Yaml, YamlLoader};
 
 use super::output::print_line;
 use super::serve::fail;
@@ -37,7 +37,13 @@ enum System {
 /// Writes the files that do not exist yet.
 pub(super) fn init(args: &InitArgs) -> Exit {
     let root = args.folder.as_deref().unwrap_or(Path::new(""));
-    let pipeline = std::fs::read(root.join(GITLAB_MAIN)).ok().map(|text| String::from_utf8_lossy(&text).into_owned());
+    let pipeline_path = root.join(GITLAB_MAIN);
+    let pipeline = match tribunal_text::read(&pipeline_path) {
+        Err(error) if error.kind() == ErrorKind::InvalidData && !matches!(args.ci, Some(System::Github)) => {
+            return fail(Exit::Failed, format!("{}: {error}", pipeline_path.display()));
+        }
+        read => read.ok(),
+    };
     let (file, text, stage) = match (args.ci, pipeline) {
         (Some(System::Github), _) | (None, None) => (GITHUB_WORKFLOW, GITHUB.to_owned(), None),
         (_, Some(own)) if !own.contains("\ntribunal-scenarios:") => {
@@ -73,10 +79,13 @@ pub(super) fn init(args: &InitArgs) -> Exit {
 /// The stage for our jobs. GitLab refuses a whole pipeline if a job is in a stage that `stages` does not list.
 fn stage_in(pipeline: &str) -> String {
     fn names(list: &Yaml) -> Vec<&str> {
-        list.as_vec().map_or(Vec::from_iter(list.as_str()), |items| items.iter().flat_map(names).collect())
+        match list {
+            Yaml::List(items) => items.iter().flat_map(names).collect(),
+            other => Vec::from_iter(other.text()),
+        }
     }
     // A `spec:` header is a document of its own.
-    let documents = YamlLoader::load_from_str(pipeline.trim_start_matches('\u{feff}')).unwrap_or_default();
+    let documents = yaml::documents(pipeline).unwrap_or_default();
     let mut stages = documents.last().map_or(Vec::new(), |document| names(&document["stages"]));
     // A pipeline does not run if it has jobs only in these two stages, as a scheduled one might.
     stages.retain(|stage| ![".pre", ".post"].contains(stage));

@@ -65,7 +65,7 @@ impl Security {
         if let Some(file) = users {
             security.acceptor.users = Some(Arc::new(Users::read(file)?));
             security.export(variables::USERS, file);
-            let text = std::fs::read_to_string(file).unwrap_or_default();
+            let text = tribunal_text::read(file).unwrap_or_default();
             let users =
                 text.lines().filter(|line| !line.trim_start().starts_with('#')).filter_map(|line| line.split_once('='));
             users.for_each(|(_, password)| tribunal_reports::secrets::add(password));

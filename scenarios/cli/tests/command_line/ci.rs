@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use yaml_rust2::YamlLoader;
+use tribunal_import::yaml;
 
 use crate::support::{TRIBUNAL, err, out, scratch, tribunal};
 
@@ -66,9 +66,9 @@ fn included_jobs_fit_the_users_gitlab_pipeline() {
         fs::write(folder.join(".gitlab-ci.yml"), pipeline).unwrap();
         assert!(out(&tribunal(&folder, &["init"])).contains(&format!("the stage `{stage}`")), "{pipeline}");
         let text = fs::read_to_string(folder.join(".gitlab/tribunal.yml")).unwrap();
-        let jobs = &YamlLoader::load_from_str(&text).unwrap()[0];
-        assert_eq!(jobs[".tribunal"]["stage"].as_str(), Some(stage));
-        let rule = jobs["tribunal-scenarios"]["rules"][0]["if"].as_str().unwrap();
+        let jobs = &yaml::documents(&text).unwrap()[0];
+        assert_eq!(jobs[".tribunal"]["stage"].text(), Some(stage));
+        let rule = jobs["tribunal-scenarios"]["rules"].items()[0]["if"].text().unwrap();
         assert_eq!(!rule.contains(r#"!= "merge_request_event""#), in_merge_requests, "{pipeline}");
     }
 }

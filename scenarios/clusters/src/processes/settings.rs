@@ -141,8 +141,7 @@ mod tests {
     #[test]
     fn a_value_cannot_add_a_setting() {
         let value = "zürich \\\nlisteners=PLAINTEXT://:1";
-        let read =
-            tribunal_server::settings::properties::parse(format!("broker.rack={}", super::escaped(value)).as_bytes());
+        let read = tribunal_language::properties::parse("f", &format!("broker.rack={}", super::escaped(value)));
         assert_eq!(read.unwrap().into_iter().map(|entry| entry.value).collect::<Vec<_>>(), [value]);
     }
 }

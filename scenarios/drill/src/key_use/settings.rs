@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use tribunal_common::settings::{self, properties};
-use tribunal_language::files;
+use tribunal_common::settings;
 use tribunal_language::internal::{Commit, Scenario, Source, Workload};
+use tribunal_language::properties;
 use tribunal_language::settings::{Scope, Settings, of_topics};
 
 use super::table::{CHECK_FLUSHES, CHECK_LACKS, ROWS};
@@ -107,7 +107,7 @@ fn parsed<'s>(scenario: &'s Scenario, table: &Table) -> Option<(Scope, &'s Setti
 
 /// Parsing the scenario has reported a file that cannot be read.
 fn read(path: &Path) -> BTreeMap<String, String> {
-    let entries = files::read_settings(path).ok().and_then(|bytes| properties::parse(&bytes).ok());
+    let entries = properties::read(path);
     entries.into_iter().flatten().map(|entry| (entry.name, entry.value)).collect()
 }
 

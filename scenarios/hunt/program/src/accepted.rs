@@ -33,8 +33,7 @@ impl Accepted {
     /// If the file cannot be read, or has a mistake.
     pub fn read(path: &Path) -> Result<Accepted, String> {
         let file = path.display();
-        let text =
-            std::fs::read_to_string(path).map_err(|error| format!("cannot read {file}: {error}; check --accept"))?;
+        let text = tribunal_text::read(path).map_err(|error| format!("cannot read {file}: {error}; check --accept"))?;
         let mistake = |at: usize, what: &str| {
             let line = 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count();
             format!("{file}:{line}: {what}; {FORM}")

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use super::settings::old_setting;
 use crate::generations::{Generation, Tool};
-use crate::remarks::Remarks;
 use crate::version::Version;
 use crate::yaml::{self, Yaml};
 
@@ -66,9 +65,13 @@ pub(super) fn has_old_key(values: &Yaml) -> bool {
 }
 
 /// The version of Bitnami's chart that the `Chart.yaml` beside a file of values depends on. A range counts if it has one major version.
-pub(super) fn pinned(values: &Path) -> Option<Version> {
-    let text = crate::input::read_text(&values.with_file_name("Chart.yaml")).ok()?;
-    let chart = yaml::parse("", &text, &mut Remarks::default()).ok()?.into_iter().next()?;
+pub(super) fn pinned(values: &Path) -> Result<Option<Version>, String> {
+    let text = crate::input::read_optional(&values.with_file_name("Chart.yaml"))?;
+    Ok(text.and_then(|text| pinned_in(&text)))
+}
+
+fn pinned_in(chart: &str) -> Option<Version> {
+    let chart = yaml::documents(chart)?.into_iter().next()?;
     let is_bitnamis = |one: &&Yaml| {
         one["name"].text() == Some("kafka") && one["repository"].text().is_some_and(|url| url.contains("bitnami"))
     };

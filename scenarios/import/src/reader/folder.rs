@@ -6,7 +6,7 @@ use tribunal_contract::{SortedSet, StableSort};
 
 use super::Reader;
 use crate::compose_files;
-use crate::input::{is_in, read_text, real_path, refusal};
+use crate::input::{is_in, is_undecodable, mentions, read_text, real_path, refusal};
 use crate::remarks::{Remarks, joined};
 use crate::{Versions, kustomize, yaml};
 
@@ -23,6 +23,10 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
         let mut reader = Reader { versions, ..Reader::default() };
         match reader.file(&path) {
             Err(why) if is_damaged(&path) => return Err(format!("{why}; correct it, or give --from the other files")),
+            Err(_) if has_ending(&path, "json properties txt yaml yml") && is_undecodable(&path) => {
+                let name = path.strip_prefix(folder).unwrap_or(&path).to_string_lossy();
+                remarks.list("files that are not UTF-8 text; save them as UTF-8 if they describe the cluster", name);
+            }
             Err(_) => {}
             Ok(()) if reader.resources.are_foreign() || !reader.kustomizations.is_empty() => {}
             Ok(()) if !reader.resources.is_empty() && found.leaves_out(&path) => {}
@@ -54,14 +58,23 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
     Ok(chosen)
 }
 
-/// Whether a file about Kafka is invalid YAML or JSON, and no template. Without it, the cluster might look safer than it is.
+/// Words of which nearly every file about a cluster has one. Kafka's own files of settings need not name Kafka.
+const KAFKA_WORDS: &[&str] = &["kafka", "bootstrap.servers", "insync.replicas", "log.dir", "replication.factor"];
+
+/// Whether a file about Kafka is not text, or is invalid YAML or JSON and no template. Without it, the cluster might look
+/// safer than it is.
 fn is_damaged(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| is_in("json yaml yml", &ending.to_string_lossy()))
+    if has_ending(path, "json properties yaml yml") && is_undecodable(path) {
+        return mentions(path, KAFKA_WORDS);
+    }
+    has_ending(path, "json yaml yml")
         && read_text(path).is_ok_and(|text| {
-            text.to_lowercase().contains("kafka")
-                && !text.contains("{{")
-                && yaml::parse("", &text, &mut Remarks::default()).is_err()
+            text.to_lowercase().contains("kafka") && !text.contains("{{") && yaml::documents(&text).is_none()
         })
+}
+
+fn has_ending(path: &Path, endings: &str) -> bool {
+    path.extension().is_some_and(|ending| is_in(endings, &ending.to_string_lossy()))
 }
 
 /// The files that are not hidden, by name. Links to folders are not followed, because they may form a cycle.

@@ -87,7 +87,7 @@ impl Reader {
                 "compose file"
             } else if describe::read_reassignment(shown, document, &mut self.deployment)? {
                 "kafka-reassign-partitions"
-            } else if self.values.add(shown, document, self.versions.chart_version.is_some()) {
+            } else if self.values.add(shown, document, self.versions.chart_version.is_some())? {
                 "values of Bitnami's Helm chart"
             } else {
                 self.deployment.remarks.list("YAML documents that are not read", format!("{number} of {shown}"));

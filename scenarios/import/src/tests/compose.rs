@@ -213,10 +213,20 @@ fn yaml_is_as_lenient_as_in_compose() {
 }
 
 #[test]
+fn a_repeated_key_is_named_by_its_line() {
+    let text = "services:\n  k:\n    image: apache/kafka\n    environment:\n      KAFKA_NUM_PARTITIONS: 2\n      KAFKA_NUM_PARTITIONS: 4";
+    import(&[("c.yml", text)]).says("of which the last counts: c.yml:6").topics("orders:4:1:1");
+    refused("c.yml", "services:\n  k: a: b", "c.yml:2: not YAML");
+}
+
+#[test]
 fn cycles_and_growth_are_bounded() {
     refused("c.yml", "include: [c.yml]", "cycle");
     refused("c.yml", "services: {a: {extends: b}, b: {extends: a}}", "cycle");
     refused("c.yml", &"- ".repeat(1_000), "nested");
+    let aliases = String::from_iter((1..40).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)));
+    refused("c.yml", &format!("a0: &a0 x\n{aliases}"), "too large");
+    refused("c.yml", &"[".repeat(1_000), "nested");
     let doubling = format!("A=1\n{}", "A=$A$A\n".repeat(80));
     services("  k: {image: apache/kafka, scale: 4000000000}", &[(".env", &doubling)]).says("200 of the 4000000000");
 }

@@ -22,7 +22,7 @@ pub(super) fn is_named(cell: &str, name: &str) -> bool {
 impl Table {
     /// Takes the first line and separator that yield the most of `names`.
     pub(super) fn find(source: &Source, names: &[&str]) -> Table {
-        let first = source.line(1).trim_start_matches(['\u{feff}', '"']);
+        let first = source.line(1).trim_start_matches('"');
         let declared = first.strip_prefix("sep=").and_then(|rest| rest.bytes().next()).filter(u8::is_ascii);
         let (mut best, mut most) = ((1, b','), (0, 0));
         for line in 1..=MAX_PREAMBLE {
@@ -85,5 +85,5 @@ fn unpadded(text: &str, separator: u8) -> String {
         at_start = !is_open && [char::from(separator), '\n', '\r'].contains(c);
         true
     };
-    text.trim_start_matches('\u{feff}').chars().filter(keeps).collect()
+    text.chars().filter(keeps).collect()
 }

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use tribunal_common::settings::properties::{self, Property};
-
 use super::names::Meaning;
 use super::{Given, Givens, MAX_LENGTH, Resolver, Scope, is_name};
 use crate::files;
+use crate::properties::{self, Property};
 
 /// The number of a file's settings without an effect that are listed. Every plan has that list. Kafka has fewer settings.
 const MAX_LISTED: usize = 400;
@@ -36,10 +35,9 @@ impl Resolver<'_> {
 
     /// Returns the entries with an effect, and notes the others.
     fn load(&mut self, path: &Path, file: &str, scope: Scope) -> Result<Vec<Property>, String> {
-        let bytes = files::read_settings(path)?;
-        self.cx.settings_bytes += bytes.len();
-        let entries =
-            properties::parse(&bytes).map_err(|line| format!("{file}:{line}: \\u needs four hexadecimal digits"))?;
+        let text = files::read_settings(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        self.cx.settings_bytes += text.len();
+        let entries = properties::parse(file, &text)?;
         self.has_settings |= !entries.is_empty();
         let last: BTreeMap<_, _> = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let (mut used, mut unused) = (Vec::new(), 0);

@@ -88,6 +88,13 @@ fn spreadsheet_forms_give_the_same_records() {
 }
 
 #[test]
+fn a_file_that_is_not_text_is_refused() {
+    let unmarked_utf_16 = String::from_iter(ROWS.chars().flat_map(|letter| [letter, '\0']));
+    let said = load("not-text", &unmarked_utf_16, "").unwrap_err();
+    assert!(said.contains("not UTF-8 text in line 1; save the file as UTF-8"), "{said}");
+}
+
+#[test]
 fn day_and_month_are_never_guessed() {
     let load = |rows: &str| load("dates", &format!("key,value,timestamp\na,b,02/01/1970\n{rows}"), "");
     let first_day = |rows| records(&load(rows).unwrap().workloads)[0].timestamp_ms / 86_400_000;

@@ -54,7 +54,7 @@ impl LoadedSchema {
             let source = tribunal_language::files::load(file.as_ref())
                 .map_err(|error| format!("{}; give a path from the working folder", error.why))?;
             let kind = if file.ends_with(".proto") { Kind::Protobuf } else { Kind::Avro };
-            let schema = Schema::parse(kind, source.text().trim_start_matches('\u{feff}'), &[])?;
+            let schema = Schema::parse(kind, source.text(), &[])?;
             let codec = Codec::new(&schema, &|name, _| message.as_ref().is_none_or(|message| message == name))?;
             // An empty registry numbers different schemas in their order.
             let text = schema.canonical(false);
