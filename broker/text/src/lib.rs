@@ -40,11 +40,20 @@ pub fn read_at_most(path: &Path, max_mib: u64) -> io::Result<String> {
 /// [`ErrorKind::InvalidData`], with the first line that is not text.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
     let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
-    // UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter.
-    let is_wrong = |character| character == '\0' || is_malformed && character == char::REPLACEMENT_CHARACTER;
-    let Some(wrong) = text.find(is_wrong) else { return Ok(text.into_owned()) };
-    let line = 1 + text[..wrong].matches('\n').count();
-    Err(io::Error::new(ErrorKind::InvalidData, format!("not UTF-8 text in line {line}; save the file as UTF-8")))
+    if is_malformed {
+        let sound = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        return Err(not_text(1 + sound.matches('\n').count()));
+    }
+    // UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter. A later NUL may be part of a record.
+    let first_line = text.lines().find(|line| !line.is_empty()).unwrap_or_default();
+    if first_line.contains('\0') {
+        return Err(not_text(1));
+    }
+    Ok(text.into_owned())
+}
+
+fn not_text(line: usize) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("not UTF-8 text in line {line}; save the file as UTF-8"))
 }
 
 #[cfg(test)]
@@ -57,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_byte_order_mark_selects_the_encoding() {
-        let text = "zürich\r\n🦀\u{fffd}";
+        let text = "zürich\r\n🦀\u{fffd}\0";
         let marked = format!("\u{feff}{text}");
         let (little, big) = (utf_16(&marked, u16::to_le_bytes), utf_16(&marked, u16::to_be_bytes));
         for bytes in [text.as_bytes(), marked.as_bytes(), &little, &big] {
@@ -68,7 +77,7 @@ mod tests {
     #[test]
     fn other_encodings_are_refused_with_their_line() {
         let latin_1 = b"a\nz\xfcrich".to_vec();
-        let unmarked = utf_16("a=1\n", u16::to_le_bytes);
+        let unmarked = utf_16("\na=1\n", u16::to_le_bytes);
         let cut_short = b"\xff\xfea\0\n\0b".to_vec();
         let utf_32 = b"\xff\xfe\0\0a\0\0\0".to_vec();
         for (bytes, line) in [(latin_1, 2), (unmarked, 1), (cut_short, 2), (utf_32, 1)] {

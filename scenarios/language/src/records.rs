@@ -89,7 +89,7 @@ pub(crate) fn parse_columns(
     if file.diagnostics.0.is_empty() { Ok(records.into()) } else { Err(file.diagnostics) }
 }
 
-/// The hash of a file's bytes (FNV-1a, 64 bits), which plans record.
+/// The hash of a file's text (FNV-1a, 64 bits), which plans record.
 pub fn checksum(text: &str) -> String {
     let hash = text
         .bytes()

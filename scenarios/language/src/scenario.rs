@@ -401,7 +401,9 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         Err(why) => return cx.error_at(&at, format!("cannot read {file}"), why.to_string()),
     };
     let found = checksum(source.text());
-    if let Some(noted) = producer.file_checksum.replace(found.clone()).filter(|noted| *noted != found) {
+    let noted = producer.file_checksum.get_or_insert_with(|| found.clone());
+    // Older plans hashed the byte order mark of a UTF-8 file with its text.
+    if *noted != found && *noted != checksum(&format!("\u{feff}{}", source.text())) {
         let label = format!("it hashes to {found} now");
         return cx.error_at(&format!("{path}.file_checksum"), format!("{file} is not what it was ({noted})"), label);
     }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use tribunal_language::checksum;
 use tribunal_language::internal::{FileRecord, Plan, Scenario, Source, Workload};
 
 /// Loads a scenario in a folder of its own, beside a file of records.
@@ -92,6 +93,21 @@ fn a_file_that_is_not_text_is_refused() {
     let unmarked_utf_16 = String::from_iter(ROWS.chars().flat_map(|letter| [letter, '\0']));
     let said = load("not-text", &unmarked_utf_16, "").unwrap_err();
     assert!(said.contains("not UTF-8 text in line 1; save the file as UTF-8"), "{said}");
+}
+
+#[test]
+fn a_value_may_have_a_nul() {
+    let scenario = load("nul", &ROWS.replace(",a,", ",a\0,"), "").unwrap();
+    assert_eq!(records(&scenario.workloads)[0].value.as_deref(), Some("a\0"));
+}
+
+#[test]
+fn a_stored_checksum_may_include_the_byte_order_mark() {
+    let marked = format!("\u{feff}{ROWS}");
+    let plan = Plan::generate(&load("marked", &marked, "").unwrap(), 0).to_toml();
+    assert!(plan.contains(&checksum(ROWS)), "{plan}");
+    let stored = plan.replace(&checksum(ROWS), &checksum(&marked));
+    assert_eq!(Plan::parse(Source::new("plan.toml", &*stored)).unwrap().to_toml(), stored);
 }
 
 #[test]
