@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use tribunal_common::settings::{self, properties};
+use tribunal_common::settings;
+use tribunal_language::properties;
 use tribunal_language::settings::{Scope, Settings, of_topics};
 use tribunal_language::{Commit, Scenario, Source, Workload, files};
 
@@ -106,7 +107,7 @@ fn parsed<'s>(scenario: &'s Scenario, table: &Table) -> Option<(Scope, &'s Setti
 
 /// Parsing the scenario has reported a file that cannot be read.
 fn read(path: &Path) -> BTreeMap<String, String> {
-    let entries = files::read_settings(path).ok().and_then(|bytes| properties::parse(&bytes).ok());
+    let entries = properties::read(path);
     entries.into_iter().flatten().map(|entry| (entry.name, entry.value)).collect()
 }
 
