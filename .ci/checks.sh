@@ -30,17 +30,17 @@ whole_brokers() {
     first_states 100 "${files[@]}" && echo "${#files[@]} configurations of whole brokers hold in their first states"
 }
 
-# The configurations of parts that record fewer than a million states.
-small_configurations() {
+# Requires the state counts of those configurations of parts whose `states` match this pattern.
+configurations_with_states() {
     local files
-    mapfile -t files < <(grep -lE '^states = [0-9_]{1,7}$' model/checker/checks/*.toml | grep -vxFf <(of_whole_brokers))
+    mapfile -t files < <(grep -lE "^states = $1\$" model/checker/checks/*.toml | grep -vxFf <(of_whole_brokers))
     [[ ${#files[@]} -gt 0 ]] && configurations "${files[@]}" || return 1
     echo "${#files[@]} configurations hold, and have their recorded numbers of states"
 }
 
-# Requires that no random search does harm with fewer faults than `check` reports, for three generated deployments.
-generated_deployments() {
-    tests/accuracy/whole_cluster.py "$release" "$work/deployments" 5..8 --limit 400 --runs 40
+# The configurations of parts that record fewer than 100,000 states.
+small_configurations() {
+    configurations_with_states '[0-9_]{1,6}'
 }
 
 # Requires that a counterexample breaks the same property in the kernel.

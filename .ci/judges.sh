@@ -4,5 +4,5 @@
 
 # The judges of .ci/run.
 foreign_judges() {
-    tests/interop/run.sh clients readme answers files groups transactions compaction registry helpers security injected durability
+    tests/interop/run.sh clients readme answers files groups transactions registry helpers security
 }

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154
 # Functions for all steps. .ci/run sources this file, and sets `work` (a scratch folder), and `release` (the binary).
 
 fail() {
@@ -7,11 +8,22 @@ fail() {
 
 # Runs a step: its title, and its command.
 step() {
-    local what=$1
+    local what=$1 TIMEFORMAT='%0R %0U %0S' status=0 real user system
+    local measured=$work/time-$BASHPID
     shift
     printf '\n== %s\n' "$what"
-    local TIMEFORMAT="-- $what: %0R s, CPU %0U + %0S s"
-    time { "$@" || fail "$what"; }
+    # Only the output of `time` goes to the file. The command keeps its standard error.
+    { time { "$@" 2>&3 3>&- || status=$?; }; } 3>&2 2>"$measured"
+    [[ $status -eq 0 ]] || fail "$what"
+    read -r real user system < <(tail -n 1 "$measured")
+    printf -- '-- %s: %d s, CPU %d + %d s\n' "$what" "$real" "$user" "$system"
+    printf '%7d %7d  %s\n' "$real" $((user + system)) "$what" >>"$work/step-times"
+}
+
+# Prints the times of all steps, slowest first. Steps run beside each other, so their real times add up to more than the run's.
+step_times() {
+    printf '\n%7s %7s  %s\n' "real s" "CPU s" step
+    sort -rn "$work/step-times"
 }
 
 # Runs a function beside the following steps, until `joined`: its title, its niceness, and its name.

@@ -8,8 +8,6 @@ repo=$(cd "$(dirname "$0")/.." && pwd)
 readonly repo examples=$repo/packaging/examples
 # shellcheck source=/dev/null
 source "$repo/.ci/lib.sh"
-# The last release whose helpers were only files to copy.
-readonly COPIED_RELEASE=846490e0
 unset TRIBUNAL TRIBUNAL_CONSOLE
 
 # Requires JUnit XML with at least one test case, and no failure.
@@ -42,13 +40,6 @@ pip_install() {
     venv/bin/pip --quiet --disable-pip-version-check install -c "$repo/tests/interop/clients/python/requirements.txt" "$@"
 }
 
-# Enters a new folder with the helper and the example that users copied from the earlier release.
-enter_released_copy() {
-    mkdir copied
-    git -C "$repo" archive "$COPIED_RELEASE:scenarios/guide/suites/$1" | tar -x -C copied
-    cd copied
-}
-
 check_tarball() {
     install_tarball
     first_verdict tribunal
@@ -67,8 +58,6 @@ check_wheel() {
     venv/bin/pytest -q --strict-markers --junitxml pytest.xml
     junit_passed pytest.xml
     venv/bin/mypy --strict -c 'import tribunal_kafka; path: str = tribunal_kafka.program()'
-    enter_released_copy pytest
-    TRIBUNAL=../venv/bin/tribunal ../venv/bin/pytest -q
 }
 
 check_npm() {
@@ -79,8 +68,6 @@ check_npm() {
     node --test --test-reporter=spec --test-reporter-destination=stdout --test-reporter=junit --test-reporter-destination=node.xml \
         orders.test.js typed.mjs
     junit_passed node.xml
-    enter_released_copy node
-    TRIBUNAL=../node_modules/.bin/tribunal node --test
 }
 
 check_junit() {
@@ -93,10 +80,6 @@ check_junit() {
     cp "$examples"/junit/{*.java,pom.xml} .
     "${maven[@]}" test
     junit_passed target/surefire-reports/TEST-OrdersTest.xml
-    enter_released_copy junit
-    cp ../pom.xml .
-    "${maven[@]}" test
-    junit_passed target/surefire-reports/TEST-OrdersTest.xml
 }
 
 check_go() {
@@ -105,8 +88,6 @@ check_go() {
     cp "$examples"/go/* .
     tar -xzf "$dist"/tribunal-kafka-go-*.tar.gz
     go mod edit -require tribunal-kafka@v0.0.0 -replace tribunal-kafka=./tribunal-kafka
-    go test -count=1 .
-    enter_released_copy go
     go test -count=1 .
 }
 

@@ -14,10 +14,6 @@ real_verdict() {
     esac
 }
 
-newer_features() {
-    operations_of --deterministic tests/operations/{share-group,voters-and-features}.toml
-}
-
 # Its arguments are a flag, which may be empty, and the files.
 operations_of() {
     local file said pattern flags=(${1:+"$1"})
@@ -60,10 +56,6 @@ paths() {
     python3 tests/deterministic/paths.py "$release" "$work/paths" "$@"
 }
 
-paths_of_records() {
-    paths mistakes && paths databases postgres:0 && paths positions deletes diverts
-}
-
 # Compares the figures of generated scenarios with those of Kafka and Java: their seeds.
 figures() {
     python3 tests/accuracy/figures.py "$release" "$work/figures" "$@"
@@ -93,16 +85,6 @@ switches() {
 # Compares generated system calls with Linux: the first seed, the number of seeds, and the parts.
 system_calls() {
     tests/interop/install.sh linux_tools && python3 tests/fidelity/calls.py "$release" "$work/calls" "$@"
-}
-
-second_methods() {
-    figures 1..2 && phases 0..14 && same_figures 1..4 9..13 2165599..2165600 && switches --losses 12 --rows &&
-        library_rules --clients librdkafka --rules gives-up-send gives-up-commit gives-up-poll loses-partitions refused-OffsetCommit &&
-        system_calls 0 15 options space && on_hosts backoff
-}
-
-postgresql_and_apps() {
-    on_hosts databases postgres && on_hosts checkpoints postgres && on_hosts faults simulator ours app && on_hosts schemas
 }
 
 suites() {

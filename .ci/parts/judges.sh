@@ -2,10 +2,11 @@
 # The parts of .ci/nightly that run third-party clients and tools against real brokers. tests/interop/README.md lists them.
 
 builds[judges]="release tests"
-# The judges that start many JVMs, or compare two builds.
+# The judges that start many JVMs, compare two builds, or wait for minutes.
 part_judges() {
     check judge registries --seed "$DAY"
     check judge screens
+    check judge compaction injected durability
     rows 1 each_of_todays judge tools applications
     rows 2 judge dock
 }

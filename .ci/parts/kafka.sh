@@ -27,7 +27,7 @@ part_figures() {
     # In the second range, the records of an offline partition fill Java's buffer and hold up a healthy partition.
     check figures "$((DAY * 10))..$((DAY * 10 + 10))" 208239..208240
     check phases "$((DAY * 140))..$((DAY * 140 + 140))"
-    check same_figures "$((DAY * 104))..$((DAY * 104 + 104))"
+    check same_figures "$((DAY * 104))..$((DAY * 104 + 104))" 2165599..2165600
     check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java
 }
 
@@ -46,9 +46,10 @@ same_on_kafka() {
     "$release" compare "$1" --world kafka:4.1.1 --deterministic --tolerance 50 --out "$work/compare"
 }
 
-# Operators' actions take effect on Apache Kafka in real time: each scenario passes, and prints what its `shows` lines say.
+# Operators' actions take effect on Apache Kafka: each scenario passes, and prints what its `shows` lines say.
 part_operations() {
     rows 1 each_of_todays operation tests/operations/*.toml
+    check operations_of --deterministic tests/operations/{share-group,voters-and-features}.toml
 }
 
 operation() {

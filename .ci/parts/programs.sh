@@ -31,22 +31,24 @@ part_linux_behaviour() {
 }
 
 # Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
-# .ci/run has the hosts and servers that are not named here.
+# .ci/run has the recovery of PostgreSQL.
 part_whole_services() {
     tests/interop/install.sh python_clients postgresql debezium
     tests/interop/install.sh other_databases
-    check on_hosts faults kafka driver
+    check on_hosts faults simulator ours app kafka driver
     check on_hosts databases mariadb redis
-    check on_hosts checkpoints redis
+    check on_hosts checkpoints postgres redis
+    check on_hosts schemas
+    check on_hosts backoff
     check on_hosts parallel
     rows 2 on_hosts examples
     rows 1 on_hosts examples --kafka
 }
 
-# Findings show the stacks of Node.js and Go, and the files of a run. The search over releases finds both known regressions.
+# Findings show the stacks of each runtime, and the files of a run. The search over releases finds both known regressions.
 part_ways_to_fixes() {
     tests/interop/install.sh postgresql
-    check findings stacks node go
+    check findings stacks python asyncio jvm node go
     check findings files
     rows 1 each_of_todays findings kafka_releases client_releases
 }
@@ -56,6 +58,7 @@ part_record_paths() {
     tests/interop/install.sh python_clients postgresql suite_clients
     tests/interop/install.sh other_databases
     rows 1 paths databases --seeds 3
+    check paths databases postgres:0
     check paths positions
 }
 
@@ -71,11 +74,12 @@ slurm_hunt() {
 }
 
 # Testcontainers suites in three more languages run, repeat and have their bugs found. Every known image works, also in real time.
+# A suite is judged by its records.
 part_other_suites() {
     local suite
     tests/interop/install.sh postgresql suite_clients
     tests/interop/install.sh other_databases
-    for suite in images node go spring embedded; do
+    for suite in records images node go spring embedded; do
         check suites "$suite"
     done
 }

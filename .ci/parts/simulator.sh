@@ -118,11 +118,12 @@ part_slow_tests() {
     REASON=slow check .ci/long-tests.sh
 }
 
-# The checker's configurations with over a million states hold. .ci/run has the smaller ones.
+# The checker's configurations with 100,000 states or more hold, and those above a million take turns. .ci/run has the smaller ones.
 part_configurations() {
     local usual large
     mapfile -t usual < <(grep -lE '^states = [0-9_]{8,}$' model/checker/checks/*.toml | xargs grep -L '^nightly = true')
     mapfile -t large < <(grep -l '^nightly = true' model/checker/checks/*.toml)
+    check configurations_with_states '[0-9]{3}_[0-9]{3}'
     rows 1 each_of_todays configurations "${usual[@]}"
     rows 1 each_of_todays large_configuration "${large[@]}"
 }

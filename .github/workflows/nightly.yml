@@ -21,16 +21,15 @@ jobs:
       options: --init --privileged --volume /dev:/dev
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # The part `packages` reads an earlier release.
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - run: .ci/nightly
       - if: always()
         run: cat .ci/nightly-results.md >>"$GITHUB_STEP_SUMMARY"
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: nightly
           path: |
@@ -40,7 +39,7 @@ jobs:
           retention-days: 14
       # A run in real time cannot be repeated from its log alone.
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: nightly-runs
           path: target/nightly

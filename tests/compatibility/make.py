@@ -95,24 +95,6 @@ def transact(config):
     consumer.close()
 
 
-def interface():
-    flags = []
-    for command in re.findall(r"^  ([a-z]+)  ", tribunal("--help"), re.MULTILINE):
-        if command != "help":
-            text = tribunal(f"{command} --help")
-            values = ", ".join(re.findall(r"\[possible values: (.*?)\]", " ".join(text.split()))).replace(",", "").split()
-            values += re.findall(r"^ {10}- ([\w-]+)(?::|$)", text, re.MULTILINE)
-            options = re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", text, re.MULTILINE)
-            flags.append(" ".join([command, *(flag for pair in options for flag in pair if flag), *values]))
-    assert flags, "the help names no command"
-    write("flags.txt", flags)
-    items = map(json.loads, tribunal("list --message-format json").splitlines())
-    # `list` leaves out the sweeps, so they are taken from the checkout, which must be that of the release.
-    sweeps = [f"sweep {file.stem}" for file in sorted((HERE.parents[1] / "scenarios/sweeps").glob("*.toml"))]
-    write("names.txt", [*(f"{item['type']} {item['name']}" for item in items), *sweeps])
-    write("keys.txt", sorted(set(re.findall(r"^ +([a-z_]+) ", tribunal("list keys"), re.MULTILINE))))
-
-
 def runs():
     shutil.copy(HERE / "scenario.toml", ".")
     tribunal("run scenario.toml --no-report")
@@ -125,6 +107,41 @@ def runs():
         shutil.copy(path / "plan.toml" if path.is_dir() else path, STORED / name)
     page = Path(re.findall(r"\S+\.html", tribunal("hunt scenario.toml --seeds 0..2"))[-1])
     shutil.copy(page.with_suffix(".json"), STORED / "hunt.json")
+
+
+LOSSY = """
+name = "{name}"
+duration = "20s"
+cluster = {{ fault_atlas = false, {cluster} }}
+topic = [{{ name = "t", partitions = 2, replication = 3 }}]
+workload = [
+    {{ kind = "producer", topic = "t", acks = 1, rate = "5/s" }},
+    {{ kind = "group", group = "billing", topics = ["t"] }},
+]
+fault = [{{ at = "1s", partition = {{ isolate = "leader:t/0", clients = false }}, heal_after = "15s" }}]
+"""
+CLUSTERS = {
+    "default-settings": "brokers = 3",
+    "kafka-defaults": 'defaults = "kafka"',
+    "replica-lists": "brokers = 4, assignment = { t = [[4, 2, 1], [3, 4]] }",
+}
+
+
+def plans() -> None:
+    """The plans and verdicts of runs that lose records, with each way to give a cluster its settings and replicas."""
+    for name, cluster in CLUSTERS.items():
+        Path("lossy.toml").write_text(LOSSY.format(name=name, cluster=cluster))
+        tribunal("run lossy.toml --seed 0 --no-report --out planned")
+        folder = STORED / "plans" / name
+        folder.mkdir(parents=True)
+        for file in ["plan.toml", "verdict.json"]:
+            shutil.copy(Path("planned/latest", file), folder)
+
+
+def counterexample_with_operations() -> None:
+    """A counterexample whose steps include writes and a DeleteRecords."""
+    tribunal("check delete-records --bug KAFKA-9491 --out operations")
+    shutil.copy("operations/delete-records/plan.toml", STORED / "counterexample-with-operations.toml")
 
 
 SMALL = (
@@ -308,8 +325,8 @@ def routes():
 
 STORED.mkdir(parents=True, exist_ok=True)
 with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-    on_kernel = [runs, branched_plan, drill, check, compare]
+    on_kernel = [runs, plans, counterexample_with_operations, branched_plan, drill, check, compare]
     simulated = [deterministic_hunt, dense_hunt, suite_hunt, postgres_run, kafka_run]
-    for part in [interface, data, recording, program_hunt, *on_kernel, *simulated, driver, routes]:
+    for part in [data, recording, program_hunt, *on_kernel, *simulated, driver, routes]:
         if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
             part()

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | the steps of a commit, and determinism | `tests/acceptance/commit_steps.rs`, `tests/acceptance/determinism.rs` |
 //! | a test with an application and properties of its own | `tests/acceptance/own_application.rs` |
+//! | the manual's fragments of Rust, and the names that its text shows | `tests/acceptance/manual.rs` |
 //! | one test body for simulator and real brokers | `src/round_trip.rs`, `tests/acceptance/round_trip.rs` |
 //! | two schema registries at a time | `tests/acceptance/registry.rs` |
 //! | somebody else's client in the kernel | `barnabas/README.md` |

@@ -62,3 +62,5 @@ pub use record::{ProducerRecord, RecordId, TypedRecord};
 pub use serialize::{BytesSerde, Deserializer, Double, Float, Int, Json, Long, SerdeError, Serializer, Short, Text};
 #[doc(hidden)]
 pub use timestamp_lag::TimestampLag;
+pub use tribunal_common::timers;
+pub use tribunal_protocol::Message;

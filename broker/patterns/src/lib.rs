@@ -33,6 +33,7 @@ pub use listener::{Action, Hold, Listener, ListenerConfig, PublishError, Recover
 pub use node::{Attempt, Handler, ListenerNode, NodeConfig};
 pub use received::Received;
 pub use retry_topics::{Hop, RetryTopics, Suffixes, attempt};
+pub use tribunal_common::Bugs;
 
 /// A topic's name and a partition number.
 pub type TopicPartition = (tribunal_protocol::Str, i32);

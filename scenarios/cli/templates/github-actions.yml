@@ -28,8 +28,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/cache@v4
+      - uses: actions/checkout@v7
+      - uses: actions/cache@v6
         if: env.TRIBUNAL_TARBALL == ''
         with:
           path: .tribunal
@@ -50,7 +50,7 @@ jobs:
           .tribunal/bin/tribunal --version
           # An artifact loses file modes, and an archive keeps them.
           tar -cf tribunal-binary.tar .tribunal/bin
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: tribunal-binary
           path: tribunal-binary.tar
@@ -62,8 +62,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: tribunal-binary
       - name: Run scenarios and regressions
@@ -81,7 +81,7 @@ jobs:
             .tribunal/bin/tribunal hunt --scenario "$file" --deterministic --single-faults --budget 10m --min-coverage 80 --accept "$accepted" \
               --out "target/tribunal/services/$name.json" --regressions target/tribunal/services --github --junit "target/tribunal/service-$name.xml"
           done
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: tribunal-reports
@@ -101,8 +101,8 @@ jobs:
       SHARD: ${{ matrix.shard }}
       SHARDS: ${{ strategy.job-total }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: tribunal-binary
       - name: Search new seeds
@@ -114,7 +114,7 @@ jobs:
           .tribunal/bin/tribunal hunt tribunal/*.toml --seeds "$from..$((from + 100000000))" --budget "$BUDGET" \
             --partition "hash:$SHARD/$SHARDS" --out "target/tribunal/part-$SHARD.json" --regressions tribunal/regressions \
             --github --junit "target/tribunal/part-$SHARD.xml"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: tribunal-hunt-${{ matrix.shard }}

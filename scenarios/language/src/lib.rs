@@ -110,6 +110,7 @@ pub use target::{ClientKind, Partition, parse_partition};
 pub use template::template;
 pub use topic_action::{Before, DeleteRecords, RecreateTopic};
 pub use tribunal_common::ObsKind as ObservationName;
+pub use tribunal_model::Property;
 pub use tribunal_model::Property as PropertyName;
 pub use units::{
     After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_rate, parse_seed, parse_seeds, parse_size, parse_span,

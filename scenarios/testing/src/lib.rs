@@ -23,7 +23,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_app::{Application, Context, Outcome};
-use tribunal_common::{Bug, Obs};
 use tribunal_contract::{Machine, Span};
 use tribunal_language::command::CommandLine;
 use tribunal_language::files;
@@ -31,10 +30,13 @@ use tribunal_language::internal::{Plan, Scenario, Seeds, Source};
 use tribunal_protocol::Message;
 use tribunal_reports::Answer;
 use tribunal_world::internal::{How, Violation, World, answer_caught, findings_text, judge, run_caught};
-use tribunal_world::{App, AppSpec, Extras, KernelWorld, Watch, WatchSpec};
+use tribunal_world::{App, AppSpec, Extras, KernelWorld, WatchSpec};
 
 /// What an application may use, for tests of applications that are async functions.
 pub use tribunal_app as app;
+pub use tribunal_common::{Bug, ClientObs, Obs};
+pub use tribunal_contract::{NodeId, Time};
+pub use tribunal_world::Watch;
 /// The node ids of the brokers, ascending. Clients in an application use them to find the cluster.
 pub use tribunal_world::broker_nodes;
 

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import clients
-import internal
+import coordinator_logs
 from clients import BY_NAME, CODECS, b64
 from cluster import Failed, Kafka, Tribunal
 from confluent_kafka import Producer
@@ -160,11 +160,11 @@ def judge(kafka, folder):
     """Both directions at the same time, because most of the time is the start of programs on one core."""
     def ours():
         kafka_reads_ours(folder / "ours")
-        internal.kafka_decodes_ours(folder / "internal", dump)
+        coordinator_logs.kafka_decodes_ours(folder / "internal", dump)
 
     def kafkas():
         ours_goes_on_with_kafkas(kafka, folder / "kafkas")
-        internal.ours_loads_kafkas(kafka, folder / "kafkas-internal")
+        coordinator_logs.ours_loads_kafkas(kafka, folder / "kafkas-internal")
 
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for each in [pool.submit(ours), pool.submit(kafkas)]:

@@ -1,21 +1,17 @@
 //! Applications that are async functions: crashed and judged in the simulator, and run against real brokers.
 
+mod foreign_client;
 mod members;
+mod real_brokers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, Error, GroupConfig, NewTopic, ProducerRecord, Span};
-use tribunal::world::Watch;
+use tribunal::testing::{Bug, ClientObs, NodeId, Obs, Time, Trials, Watch};
 use tribunal_app_database::{DatabaseError, OpenDatabase};
-use tribunal_common::{Bug, ClientObs, Obs};
-use tribunal_contract::{NodeId, Time};
-use tribunal_protocol::messages::metadata_request::MetadataRequest;
-use tribunal_protocol::{ApiKey, Frames, ResponseBody, decode_response, encode_request};
-use tribunal_server::{Cluster, ClusterConfig};
 
 const SCENARIO: &str = r#"
 name = "payments-are-billed"
@@ -263,28 +259,6 @@ fn a_function_does_the_same_in_the_simulator() {
     assert_eq!(done.load(Ordering::Relaxed), 3, "it came to its end at each seed");
 }
 
-#[test]
-fn a_function_does_the_same_with_real_brokers() {
-    let folder = tempfile::tempdir().unwrap();
-    let config = ClusterConfig::local(3, "127.0.0.1:0".parse().unwrap(), &folder.path().join("brokers")).unwrap();
-    let cluster = Cluster::start(config).unwrap();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(cluster.ready(Duration::from_secs(30))).unwrap();
-    let brokers: Vec<String> = cluster.addresses().map(|(_, address)| address.to_string()).collect();
-    let run = tribunal_app_tokio::run(brokers, folder.path().join("app"), async |ctx: Context| {
-        // The outbox library turns on the write-ahead log, and keeps the file open.
-        let outbox = tribunal_outbox::open(&ctx.folder().unwrap().join("shared.db")).unwrap();
-        let database = ctx.database("shared.db").await.unwrap();
-        database.call(|sql| sql.execute_batch("CREATE TABLE shared (id)")).await.unwrap();
-        assert_eq!(outbox.execute("INSERT INTO shared VALUES (1)", []), Ok(1));
-        round_trip(ctx).await
-    });
-    let within = Duration::from_secs(60);
-    let returned = runtime.block_on(async { tokio::time::timeout(within, run).await });
-    returned.expect("it ends in time").unwrap().unwrap();
-    runtime.block_on(cluster.shut_down());
-}
-
 /// Books an entry every 10 ms. Each start must find every entry whose transaction has returned before.
 async fn bookkeeper(ctx: Context, booked: Arc<AtomicU32>) -> Result<(), DatabaseError> {
     let database = ctx.database("book.db").await?;
@@ -323,49 +297,4 @@ fn a_database_keeps_its_transactions_through_power_losses() {
         Trials::of_text(&text).seeds(seed..seed + 1).app("book", move |ctx| bookkeeper(ctx, count.clone())).run();
         assert!(booked.load(Ordering::Relaxed) > 100, "it goes on after each crash");
     }
-}
-
-/// Asks for the brokers' metadata as a foreign client does: with its own bytes.
-async fn foreign(ctx: Context) -> std::io::Result<()> {
-    let stream = ctx.connect(&ctx.bootstrap_servers()[0]).await?;
-    let body = MetadataRequest { topics: None, ..MetadataRequest::default() }.into();
-    let request = encode_request(7, None, 12, &body).expect("a request");
-    let (first, rest) = request.split_at(9);
-    stream.write_all(first).await?;
-    ctx.sleep(Span::from_millis(5)).await;
-    stream.write_all(rest).await?;
-    let mut frames = Frames::new(1 << 20);
-    let answer = loop {
-        if let Some(frame) = frames.next_frame().expect("a frame") {
-            break frame;
-        }
-        let mut buffer = [0; 16];
-        let read = stream.read(&mut buffer).await?;
-        assert!(read > 0, "the broker answers before it closes the connection");
-        frames.received().extend_from_slice(&buffer[..read]);
-    };
-    let (header, body) = decode_response(answer, ApiKey::Metadata, 12).expect("an answer");
-    let ResponseBody::Metadata(metadata) = body else { panic!("another answer") };
-    assert_eq!((header.correlation_id, metadata.brokers.len()), (7, 3));
-    let other = &metadata.brokers[2];
-    ctx.connect(&format!("{}:{}", other.host, other.port)).await?;
-    assert!(ctx.connect("nowhere:1").await.is_err());
-    Ok(())
-}
-
-#[test]
-fn a_foreign_client_speaks_to_simulated_brokers_in_bytes() {
-    let done = Arc::new(AtomicU32::new(0));
-    let count = done.clone();
-    let text = "name = \"bytes\"\nseeds = \"0..2\"\nduration = \"2s\"\n[[topic]]\nname = \"other\"\nreplication = 3\n";
-    let app = move |ctx: Context| {
-        let count = count.clone();
-        async move {
-            foreign(ctx).await?;
-            count.fetch_add(1, Ordering::Relaxed);
-            Ok::<(), std::io::Error>(())
-        }
-    };
-    Trials::of_text(text).app("foreign", app).run();
-    assert_eq!(done.load(Ordering::Relaxed), 2, "it came to its end at each seed");
 }

@@ -4,6 +4,7 @@ mod async_application;
 mod commit_steps;
 mod determinism;
 mod flush;
+mod manual;
 mod map;
 mod own_application;
 mod registry;

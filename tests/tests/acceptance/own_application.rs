@@ -1,12 +1,10 @@
 //! An example of a user's test: an application that uses the client library and is killed, a property of the test, and
 //! many seeds; and the way in which it fails.
 
-use tribunal::testing::{Trials, broker_nodes};
-use tribunal::world::Watch;
-use tribunal_client::{ClientIo, Producer, ProducerConfig, ProducerRecord};
-use tribunal_common::{Bug, ClientObs, Obs, timers};
+use tribunal::testing::app::Str;
+use tribunal::testing::{Bug, ClientObs, Obs, Trials, Watch, broker_nodes};
+use tribunal_client::{ClientIo, Message, Producer, ProducerConfig, ProducerRecord, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
-use tribunal_protocol::{Message, Str};
 
 const SCENARIO: &str = r#"
 name = "payments-in-order"

@@ -7,9 +7,8 @@ use std::net::TcpListener;
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, ProducerRecord, Span};
 use tribunal_app_database::OpenDatabase;
-use tribunal_common::Bugs;
 use tribunal_outbox::{Outbox, PollerConfig, Retries, Schedule, Stored};
-use tribunal_patterns::BackOff;
+use tribunal_patterns::{BackOff, Bugs};
 use tribunal_patterns_app::{Service, report_to_topic, send_or_keep, send_stored};
 use tribunal_webhook::Webhook;
 

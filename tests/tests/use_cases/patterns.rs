@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, Error, GroupConfig, ProducerRecord, Span};
 use tribunal_app_database::OpenDatabase;
-use tribunal_common::Bugs;
 use tribunal_outbox::{PollerConfig, Retries, Schedule, create, enqueue, rusqlite};
-use tribunal_patterns::{BackOff, Classifier, DeadLetters, Failure, ListenerConfig, Origin, Recovery};
+use tribunal_patterns::{BackOff, Bugs, Classifier, DeadLetters, Failure, ListenerConfig, Origin, Recovery};
 use tribunal_patterns_app::{Service, listen, send_stored};
 
 use super::audit::audit;

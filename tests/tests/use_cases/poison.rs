@@ -5,9 +5,8 @@ use std::rc::Rc;
 
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, Error, Header, NewTopic, ProducerConfig, ProducerRecord, SerdeError, Span};
-use tribunal_common::Bugs;
 use tribunal_patterns::{
-    BackOff, Classifier, DeadLetters, Failure, ListenerConfig, OMITTED, Origin, Received, Recovery,
+    BackOff, Bugs, Classifier, DeadLetters, Failure, ListenerConfig, OMITTED, Origin, Received, Recovery,
 };
 use tribunal_patterns_app::{Replayed, listen, replay_dead_letters};
 

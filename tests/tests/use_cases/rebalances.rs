@@ -6,8 +6,7 @@ use std::rc::Rc;
 
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, Error, ProducerRecord, Span};
-use tribunal_common::Bugs;
-use tribunal_patterns::{BackOff, Classifier, DeadLetters, ListenerConfig, Received, Recovery};
+use tribunal_patterns::{BackOff, Bugs, Classifier, DeadLetters, ListenerConfig, Received, Recovery};
 use tribunal_patterns_app::listen;
 
 use super::Compared;

@@ -5,9 +5,8 @@ use std::cell::RefCell;
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, ProducerRecord, Span};
 use tribunal_app_database::OpenDatabase;
-use tribunal_common::Bugs;
 use tribunal_outbox::{Outbox, Overlap, PollerConfig, Retries, Schedule, enqueue};
-use tribunal_patterns::BackOff;
+use tribunal_patterns::{BackOff, Bugs};
 use tribunal_patterns_app::{Sender, StoreError, Timetable};
 
 use super::Compared;

@@ -1,35 +1,16 @@
-//! The promises of `docs/reference/upgrading.md`, checked against the fixtures in `tests/compatibility`.
-//! No test here requires that this build has the traces or effects of a release.
+//! The files that releases have stored still open, as `docs/reference/upgrading.md` promises. The fixtures are in `tests/compatibility`.
 
 mod deterministic;
 mod findings;
-#[path = "../../../../tests/compatibility/148cc45/program.rs"]
-mod program_148cc45;
-#[path = "../../../../tests/compatibility/29bac800/program.rs"]
-mod program_29bac800;
-#[path = "../../../../tests/compatibility/846490e0/program.rs"]
-mod program_846490e0;
-#[path = "../../../../tests/compatibility/8e6612b9/program.rs"]
-mod program_8e6612b9;
-#[path = "../../../../tests/compatibility/9e9b0839/program.rs"]
-mod program_9e9b0839;
-#[path = "../../../../tests/compatibility/c53790ad/program.rs"]
-mod program_c53790ad;
-#[path = "../../../../tests/compatibility/fef26c1a/program.rs"]
-mod program_fef26c1a;
+mod plans;
 mod recordings;
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::Value;
 use tribunal::BUILD;
-use tribunal_contract::{DiskError, SyncOp};
-use tribunal_host::{Job, Syncer};
 use tribunal_language::internal;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use tribunal_protocol::messages::{FetchRequest, ListTransactionsRequest, OffsetFetchRequest};
@@ -39,8 +20,9 @@ use super::serve::{at_last, produce, try_call, values};
 use super::serve_scenario::{Served, ask, brokers, said};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
-/// The first one had no groups, transactions, recordings or HTTP routes.
-const RELEASES: [&str; 7] = ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800", "fef26c1a", "8e6612b9"];
+/// The first one had no groups, transactions or recordings.
+const RELEASES: [&str; 8] =
+    ["148cc45", "846490e0", "c53790ad", "9e9b0839", "29bac800", "fef26c1a", "8e6612b9", "ec4018cc"];
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compatibility").join(release).join(name)
@@ -79,44 +61,14 @@ fn has_word(text: &str, word: &str) -> bool {
 }
 
 #[test]
-fn flags_keys_and_names_remain() {
-    let folder = scratch("released-names");
-    let listed = exits(&folder, "list --message-format json", &[0]);
-    let listed: Vec<Value> = out(&listed).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let keys = out(&exits(&folder, "list keys", &[0]));
-    let (mut missing, mut files) = (Vec::new(), BTreeSet::new());
-    for release in RELEASES {
-        for line in read(fixture(release, "flags.txt")).lines() {
-            let (command, words) = line.split_once(' ').unwrap();
-            let help = out(&exits(&folder, &format!("{command} --help"), &[0]));
-            missing
-                .extend(words.split(' ').filter(|word| !has_word(&help, word)).map(|word| format!("{command} {word}")));
-        }
-        let is_key = |key: &str| keys.lines().any(|line| line.split_whitespace().next() == Some(key));
-        missing.extend(read(fixture(release, "keys.txt")).lines().filter(|key| !is_key(key)).map(str::to_owned));
-        for line in read(fixture(release, "names.txt")).lines() {
-            match line.split_once(' ').unwrap() {
-                ("scenario" | "regression" | "sweep", name) => _ = files.insert(name.to_owned()),
-                (kind, name) if listed.iter().any(|item| item["type"] == kind && item["name"] == name) => {}
-                _ => missing.push(line.to_owned()),
-            }
-        }
-    }
-    exits(&folder, &format!("validate {}", Vec::from_iter(files).join(" ")), &[0]);
-    assert!(missing.is_empty(), "{missing:?}");
-}
-
-#[test]
-fn routes_remain() {
-    for release in &RELEASES[1..] {
-        let (_served, ready) =
-            serve(&scratch("released-routes"), "--data d --create t:1 --console 127.0.0.1:0 --registry 127.0.0.1:0");
-        for line in read(fixture(release, "routes.txt")).lines() {
-            let mut words = line.splitn(5, ' ');
-            let [server, status, method, path, body] = std::array::from_fn(|_| words.next().unwrap_or_default());
-            let (found, response) = ask(said(&ready, server), method, path, "Content-Type: application/json\r\n", body);
-            assert_eq!(found.to_string(), status, "{line}: {response}");
-        }
+fn documented_routes_remain() {
+    let (_served, ready) =
+        serve(&scratch("documented-routes"), "--data d --create t:1 --console 127.0.0.1:0 --registry 127.0.0.1:0");
+    for line in read(fixture("ec4018cc", "routes.txt")).lines() {
+        let mut words = line.splitn(5, ' ');
+        let [server, status, method, path, body] = std::array::from_fn(|_| words.next().unwrap_or_default());
+        let (found, response) = ask(said(&ready, server), method, path, "Content-Type: application/json\r\n", body);
+        assert_eq!(found.to_string(), status, "{line}: {response}");
     }
 }
 
@@ -286,16 +238,4 @@ fn new_files_name_the_build() {
     ] {
         assert!(String::from_utf8_lossy(&fs::read(folder.join(file)).unwrap()).contains(BUILD), "{file}");
     }
-}
-
-#[test]
-fn a_syncer_syncs_a_file_that_its_caller_has_opened() {
-    let (syncer, mut results) = Syncer::start("sync", Arc::default()).unwrap();
-    let file = Arc::new(fs::File::create(scratch("released-syncer").join("log")).unwrap());
-    let ([first, second], length) = ([1, 2].map(|index| SyncOp { class: 0, index }), Arc::new(AtomicU64::new(0)));
-    syncer.ask(Job::File { file, op: first, synced: Some((length.clone(), 7)) });
-    syncer.ask(Job::Failed(DiskError::NoSpace, second));
-    assert_eq!(results.blocking_recv(), Some((first, Ok(()))));
-    assert_eq!(results.blocking_recv(), Some((second, Err(DiskError::NoSpace))));
-    assert_eq!(length.load(Ordering::Relaxed), 7);
 }

@@ -58,7 +58,7 @@ fn format_5_lists_every_event_and_replays_while_effects_agree() {
 
 #[test]
 fn format_6_is_checked_whole_though_effects_differ() {
-    for release in ["format-6", "c53790ad", "9e9b0839", "29bac800", "fef26c1a", "8e6612b9"] {
+    for release in ["format-6", "c53790ad", "9e9b0839", "29bac800", "fef26c1a", "8e6612b9", "ec4018cc"] {
         let folder = stored(release, "recording");
         exits(&folder, REPLAY, &[0]);
         diverge(&folder, 6, "0.1.0+other", 1);
