@@ -73,7 +73,7 @@ build_junit() {
     { printf 'package tribunal.junit; ' && cat packaging/junit/Tribunal.java; } >"$main/java/tribunal/junit/Tribunal.java"
     cp LICENSE "$main/resources/META-INF"
     sed "s/@VERSION@/$version/" packaging/junit/pom.xml >"$stage/junit/pom.xml"
-    mvn --quiet --batch-mode -f "$stage/junit/pom.xml" resources:resources compiler:compile jar:jar
+    mvn --quiet --batch-mode -f "$stage/junit/pom.xml" validate resources:resources compiler:compile jar:jar
     cp "$stage"/junit/target/*.jar "$stage/out"
 }
 
@@ -104,7 +104,7 @@ for package in "${packages[@]}"; do
     case $package in
     wheel) need python3 "Python 3.15 or later" ;;
     npm) need npm "Node.js 26 or later" ;;
-    junit) need mvn "Maven and a JDK, 17 or later" ;;
+    junit) need mvn "Maven 3.10 and Java 25, or later" ;;
     esac
 done
 

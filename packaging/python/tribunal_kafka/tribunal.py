@@ -8,8 +8,6 @@ Environment: TRIBUNAL names the binary, TRIBUNAL_TIMEOUT limits each wait (secon
 running cluster. TRIBUNAL_WORLD is the default for `--world`, such as `processes` or `kafka:4.1.1`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
