@@ -33,7 +33,7 @@ part_linux_behaviour() {
 # Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
 # .ci/run has the recovery of PostgreSQL.
 part_whole_services() {
-    tests/interop/install.sh python_clients postgresql debezium
+    tests/interop/install.sh python_clients registry_clients postgresql debezium
     tests/interop/install.sh other_databases
     check on_hosts faults simulator ours app kafka driver
     check on_hosts databases mariadb redis
@@ -47,7 +47,7 @@ part_whole_services() {
 
 # Findings show the stacks of each runtime, and the files of a run. The search over releases finds both known regressions.
 part_ways_to_fixes() {
-    tests/interop/install.sh postgresql
+    tests/interop/install.sh python_clients apache_kafka postgresql
     check findings stacks python asyncio jvm node go
     check findings files
     rows 1 each_of_todays findings kafka_releases client_releases
