@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from compression import zstd
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -215,11 +216,20 @@ def driver():
         shutil.copy(next(Path("cache").glob(f"client-librdkafka-*/{name}")), STORED / "driver")
 
 
+def without_local_paths(text: str) -> str:
+    """Replaces the names of the working folder, the home folder, and the folders of toolchains in /opt."""
+    text = text.replace(str(Path.cwd()), ".").replace(f"{Path.home()}/", "~/")
+    return re.sub(r"/opt/[\w.-]+", "/usr", text)
+
+
 def copy_run(source: str, name: str) -> None:
-    """Stores a folder without what `report` computes from it, and without the names of the working and the home folder."""
+    """Stores a folder without what `report` computes from it, and without the paths of this machine."""
     shutil.copytree(source, STORED / name, symlinks=True, ignore=shutil.ignore_patterns("charts", "csv", "*.html", "latest"))
     for inputs in (STORED / name).rglob("inputs.json"):
-        inputs.write_text(inputs.read_text().replace(f"{Path.cwd()}/", "./").replace(f"{Path.home()}/", "~/"))
+        inputs.write_text(without_local_paths(inputs.read_text()))
+    for calls in (STORED / name).rglob("system-calls.txt.zst"):
+        text = without_local_paths(zstd.decompress(calls.read_bytes()).decode())
+        calls.write_bytes(zstd.compress(text.encode()))
 
 
 def deterministic_hunt() -> None:

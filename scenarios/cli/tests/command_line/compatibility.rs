@@ -9,7 +9,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use serde_json::Value;
 use tribunal::BUILD;
 use tribunal_language::internal;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -175,7 +174,7 @@ fn a_plan_keeps_its_branches() {
 
 #[test]
 fn drill_rows_run_with_their_faults_and_remedies() {
-    for (release, count) in [("9e9b0839", 22), ("29bac800", 18), ("fef26c1a", 34), ("8e6612b9", 37)] {
+    for (release, count) in [("9e9b0839", 22), ("29bac800", 18), ("fef26c1a", 34), ("8e6612b9", 37), ("ec4018cc", 40)] {
         let folder = stored(release, "drill");
         let rows = Vec::from_iter(fs::read_dir(folder.join("drill")).unwrap().map(|row| row.unwrap().path()));
         assert_eq!(rows.len(), count);

@@ -8,6 +8,7 @@ const FINDINGS: [(&str, &str); RELEASES.len() - 4] = [
     ("MESSAGE_TOO_LARGE", "1 missing of 4"),
     ("NOT_LEADER_OR_FOLLOWER", "3 missing of 19"),
     ("MESSAGE_TOO_LARGE", "1 missing of 4"),
+    ("MESSAGE_TOO_LARGE", "1 missing of 4"),
 ];
 
 #[test]

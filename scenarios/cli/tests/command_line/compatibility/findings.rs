@@ -7,6 +7,8 @@ use crate::support::out;
 
 /// The step at which the path of the relay's lost record differs from that of another.
 const FIRST_DIFFERENCE: &str = "sends it to out/0: NOT_ENOUGH_REPLICAS";
+/// The harm of each release's dense finding.
+const DENSE_HARMS: [&str; RELEASES.len() - 6] = ["3 missing of 4", "9 missing of 19"];
 const TEST_OUTPUT: &str = "TestOrder: the order is written twice";
 
 fn releases() -> &'static [&'static str] {
@@ -31,10 +33,10 @@ fn writes(folder: &Path, line: &str, texts: &[&str]) {
 
 #[test]
 fn a_dense_finding_keeps_its_path() {
-    for release in releases() {
+    for (release, harm) in releases().iter().zip(DENSE_HARMS) {
         let folder = stored(release, "dense-folders");
         writes(&folder, "report dense-run", &[FIRST_DIFFERENCE, "class=\"sequence\""]);
-        writes(&folder, "export dense-run --as ticket", &[FIRST_DIFFERENCE, "3 missing of 4"]);
+        writes(&folder, "export dense-run --as ticket", &[FIRST_DIFFERENCE, harm]);
         writes(&folder, "report dense-hunt.json", &[FIRST_DIFFERENCE, "17 faults in 1 dense trial"]);
         prints(&folder, "merge dense-hunt.json", 100, &[FIRST_DIFFERENCE, "17 faults in 1 dense trial"]);
     }
@@ -100,7 +102,7 @@ mod with_programs {
     use std::process::Command;
 
     use super::super::{fixture, stored};
-    use super::{FIRST_DIFFERENCE, TEST_OUTPUT, prints, releases};
+    use super::{DENSE_HARMS, FIRST_DIFFERENCE, TEST_OUTPUT, prints, releases};
 
     const HUNT: &str = "hunt --deterministic -j 1 --budget 10m --no-report";
     const STARTS_OVER: &str = "another build, so all faults are tried again";
@@ -116,11 +118,11 @@ mod with_programs {
     #[test]
     #[ignore = "long; `.ci/run` runs it"]
     fn a_dense_finding_fails_again_and_its_hunt_continues() {
-        for release in releases() {
+        for (release, harm) in releases().iter().zip(DENSE_HARMS) {
             let folder = with_program(release, "relay/relay.c", "relay");
             let replay = |what: &str| format!("replay --deterministic {what} --no-report");
             for finding in ["dense-finding.toml --seed 0x0", "dense-run"] {
-                prints(&folder, &replay(finding), 100, &["3 missing of 4", FIRST_DIFFERENCE]);
+                prints(&folder, &replay(finding), 100, &[harm, FIRST_DIFFERENCE]);
             }
             // Only the input of the trial's episodes makes so many records.
             prints(&folder, &replay("dense-trial.toml --seed 0x0"), 100, &["missing of 134", "which is lost"]);
