@@ -130,6 +130,7 @@ pub use template::template;
 pub use timing::Timing;
 pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
 pub use topology::MAX_VOTERS;
+pub use tribunal_model::Property;
 pub use tribunal_records::Compression;
 pub use trigger::{Condition, Trigger};
 pub use units::{

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use java_properties::{LineContent, PropertiesIter};
+use regex_lite::{Captures, Regex};
 
 use crate::files;
 
@@ -34,7 +35,7 @@ pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, String> {
     // Text from a web page may be indented with no-break spaces.
     let lines = Vec::from_iter(text.split(['\n', '\r']).map(str::trim_start));
     // Without a line end, the library drops a last entry that ends in a backslash.
-    let text = lines.join("\n") + "\n";
+    let text = with_whole_characters(&lines.join("\n")) + "\n";
     let mut properties = Vec::new();
     for parsed in PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8) {
         match parsed {
@@ -56,6 +57,20 @@ pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, String> {
     Ok(properties)
 }
 
+/// Java writes a character beyond U+FFFF as the escapes of two surrogates, and the library refuses each of them.
+fn with_whole_characters(text: &str) -> String {
+    // An escaped backslash is matched too, so that it cannot begin an escape.
+    let pairs = Regex::new(r"\\\\|\\u([dD][89abAB][[:xdigit:]]{2})\\u([dD][c-fC-F][[:xdigit:]]{2})").expect("it is valid");
+    let joined = pairs.replace_all(text, |found: &Captures<'_>| {
+        let unit = |group| u16::from_str_radix(found.get(group)?.as_str(), 16).ok();
+        match (unit(1), unit(2)) {
+            (Some(high), Some(low)) => String::from_utf16_lossy(&[high, low]),
+            _ => found[0].to_owned(),
+        }
+    });
+    joined.into_owned()
+}
+
 const WRONG_ESCAPE: &str =
     r"\u needs four hexadecimal digits that are a whole character; write the character itself, or a backslash as \\";
 
@@ -72,6 +87,12 @@ mod tests {
             read,
             [(3, "a", "1"), (4, "b", "xy"), (7, "c:d", "é\\"), (8, "e", ""), (9, "f", "=é"), (10, "g", "2")]
         );
+    }
+
+    #[test]
+    fn two_surrogates_are_one_character() {
+        let read = parse("f", r"a=\uD83E\udd80 \\ud83e\\udd80").unwrap();
+        assert_eq!(read[0].value, r"🦀 \ud83e\udd80");
     }
 
     #[test]

@@ -30,7 +30,7 @@ use tribunal_world::{App, AppSpec, Extras, KernelWithExtras, WatchSpec};
 
 /// What an application may use, for tests of applications that are async functions.
 pub use tribunal_app as app;
-pub use tribunal_common::{Bug, Obs};
+pub use tribunal_common::{Bug, ClientObs, Obs};
 pub use tribunal_contract::{NodeId, Time};
 pub use tribunal_world::Watch;
 /// The node ids of the brokers, ascending. Clients in an application use them to find the cluster.
