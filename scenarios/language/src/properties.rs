@@ -60,7 +60,8 @@ pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, String> {
 /// Java writes a character beyond U+FFFF as the escapes of two surrogates, and the library refuses each of them.
 fn with_whole_characters(text: &str) -> String {
     // An escaped backslash is matched too, so that it cannot begin an escape.
-    let pairs = Regex::new(r"\\\\|\\u([dD][89abAB][[:xdigit:]]{2})\\u([dD][c-fC-F][[:xdigit:]]{2})").expect("it is valid");
+    let pairs =
+        Regex::new(r"\\\\|\\u([dD][89abAB][[:xdigit:]]{2})\\u([dD][c-fC-F][[:xdigit:]]{2})").expect("it is valid");
     let joined = pairs.replace_all(text, |found: &Captures<'_>| {
         let unit = |group| u16::from_str_radix(found.get(group)?.as_str(), 16).ok();
         match (unit(1), unit(2)) {

@@ -6,7 +6,7 @@ use std::path::Path;
 use tribunal_common::settings;
 use tribunal_language::properties;
 use tribunal_language::settings::{Scope, Settings, of_topics};
-use tribunal_language::{Commit, Scenario, Source, Workload, files};
+use tribunal_language::{Commit, Scenario, Source, Workload};
 
 use super::table::{CHECK_FLUSHES, CHECK_LACKS, ROWS};
 use super::written::{self, Table};
