@@ -5,14 +5,12 @@ mod last_value;
 use bytes::Bytes;
 use tribunal_contract::{SortedMap, SortedSet};
 
-#[doc(hidden)]
 pub use self::last_value::LastValues;
 use crate::ProgramCheck;
 use crate::Property::{self, AtLeastOnce, AtMostOnce, DeliveryChecked, FilteredOut, OrderPerKey};
 
 /// The records of one delivery, and the words for it in sentences.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Comparison {
     /// The input topic. `None` for input from a command.
     pub from: Option<String>,
@@ -31,7 +29,6 @@ pub struct Comparison {
 
 /// Whether an input must arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Arrival {
     /// The filter excludes it.
     Forbidden,
@@ -56,7 +53,6 @@ struct Identical {
 
 /// The result of a comparison.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Compared {
     /// The result for each checked property.
     pub checks: Vec<ProgramCheck>,
@@ -86,7 +82,6 @@ pub struct Compared {
 
 /// An identity that has arrived too seldom or too often.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Anomaly {
     /// The identity.
     pub id: Vec<u8>,
@@ -100,7 +95,6 @@ pub struct Anomaly {
 
 impl Compared {
     /// Whether a property is violated that further output could still fulfil.
-    #[doc(hidden)]
     pub fn lacks_output(&self) -> bool {
         self.violated().any(Property::awaits_output)
     }

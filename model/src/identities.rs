@@ -8,7 +8,6 @@ use crate::{Entity, Truth, Violation};
 
 /// What a violation is about. An epoch is `None` if no broker has reported it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the fields have Kafka's names")]
 pub enum Identity {
     /// The records from `offset` to `last_offset`. The first was written in `leader_epoch`.

@@ -28,37 +28,30 @@
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
 //! simulator, the checker and the server.
 
-#[doc(hidden)]
 pub mod at_most;
 mod check;
 mod cycle;
-#[doc(hidden)]
 pub mod delivery;
 mod digest;
 mod excuses;
-#[doc(hidden)]
 pub mod final_logs;
 mod groups;
 mod history;
 mod identities;
 mod invariants;
-#[doc(hidden)]
 pub mod libraries;
 mod listeners;
 mod names;
 mod objectives;
 mod outboxes;
-#[doc(hidden)]
 pub mod processes;
 mod program;
 mod progress;
 mod property;
 mod reached;
-#[doc(hidden)]
 pub mod recovery;
 mod refinement;
 mod service;
-#[doc(hidden)]
 pub mod share_groups;
 mod static_members;
 mod subjects;
@@ -70,7 +63,6 @@ pub use check::{Check, Checks, End, Findings, Finish, Seen};
 pub use cycle::CycleStep;
 pub use digest::optional as digest_bytes;
 pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
-#[doc(hidden)]
 pub use excuses::{ClockUse, UncleanElection, holds_up_a_broker, programs as program_excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{

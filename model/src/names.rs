@@ -19,7 +19,6 @@ impl Names {
     }
 
     /// The same names, with times that count from `origin`.
-    #[doc(hidden)]
     #[must_use]
     pub fn counting_from(self, origin: Time) -> Names {
         Names { origin, ..self }

@@ -38,7 +38,6 @@ impl Property {
 
 /// The result of one check of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ProgramCheck {
     /// What was checked.
     pub property: Property,

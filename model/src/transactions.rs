@@ -468,7 +468,6 @@ impl Transactions {
     }
 
     /// Whether a loss in this partition or in `__transaction_state` has touched the open transaction of a transactional id.
-    #[doc(hidden)]
     pub fn is_hanging_excused(&self, id: TopicIdPartition, name: Option<&Str>, truth: &Truth) -> bool {
         let (Some(ledger), property) = (self.ledgers.get(&id), Property::HangingTransaction) else { return false };
         ledger.all_open().filter(|(producer, _)| self.name_of(*producer) == name).any(|(producer, first)| {

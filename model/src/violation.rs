@@ -48,7 +48,6 @@ pub struct Violation {
 
 impl Violation {
     /// A violation without a node, a cause or subjects.
-    #[doc(hidden)]
     pub fn new(property: Property, partition: Option<TopicIdPartition>, at: Time, detail: String) -> Violation {
         Violation { property, partition, at, node: None, detail, cause: Vec::new(), subjects: Vec::new() }
     }

@@ -13,7 +13,6 @@ const LONG_PATH: usize = 40;
 /// The key figures and the findings of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Answer {
     /// `None` if the run was cut short, or its clients report no history.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,7 +58,6 @@ pub struct Answer {
 /// The share of one topic in the key figures.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct TopicFigures {
     /// The lost records, except those that were sent with `acks=0`.
     pub lost: u64,
@@ -77,7 +75,6 @@ pub struct TopicFigures {
 /// Where a broker or a dedicated controller is, and what it holds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct NodePlacement {
     /// The target by which faults name it.
     pub name: String,
@@ -92,7 +89,6 @@ pub struct NodePlacement {
 /// A harm, with the steps that led to it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Finding {
     /// The harm, in a sentence.
     pub harm: String,
@@ -120,7 +116,6 @@ pub struct Finding {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known_bug: Option<String>,
     /// The calls of a service for the harmed record.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<crate::RecordPath>,
 }
@@ -128,7 +123,6 @@ pub struct Finding {
 /// The frames of one thread.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Stack {
     /// The program, the moment and the thread.
     pub title: String,
@@ -146,7 +140,6 @@ impl Stack {
 /// An event that led to a harm.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Step {
     /// Seconds since the workload's zero.
     pub time_s: f64,
@@ -222,7 +215,6 @@ impl FailureRecord {
     }
 
     /// The lines of that finding for a terminal, and the key figures of its whole run.
-    #[doc(hidden)]
     pub fn lines(&self) -> Vec<String> {
         let figures = self.answer().and_then(|answer| answer.figures).map(|figures| format!("  {}", figures.line()));
         self.finding().lines("").into_iter().chain(figures).collect()

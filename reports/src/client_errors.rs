@@ -7,7 +7,6 @@ use crate::{Answer, thousands};
 /// How often one operation ended with one error.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ClientError {
     /// `send` for an application's record, or else the API of a response.
     pub operation: String,

@@ -73,7 +73,7 @@ impl Bins {
     }
 
     /// The middle of a bin, in seconds.
-    pub fn middle_s(&self, bin: usize) -> f64 {
+    pub(crate) fn middle_s(&self, bin: usize) -> f64 {
         (bin as f64 + 0.5) * self.width_s
     }
 }

@@ -8,7 +8,6 @@ use crate::program_hunt::Outcome;
 
 /// What has become of the single faults. It is empty if the record has not counted them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FaultCoverage {
     kinds: BTreeMap<String, Counts>,
     /// The same for the generators other than [`FaultCoverage::REQUESTS`], which has `kinds`.
@@ -47,7 +46,6 @@ fn sum<'c>(all: impl Iterator<Item = &'c Counts>) -> Counts {
 
 impl FaultCoverage {
     /// The generator of faults at Kafka requests.
-    #[doc(hidden)]
     pub const REQUESTS: &str = "requests";
 
     /// Counts one fault at a Kafka request.
@@ -70,14 +68,12 @@ impl FaultCoverage {
     }
 
     /// The numbers of injected and of counted faults at Kafka requests.
-    #[doc(hidden)]
     pub fn of_requests(&self) -> (usize, usize) {
         let all = sum(self.kinds.values());
         (all.injected, all.possible())
     }
 
     /// Counts one fault of a generator.
-    #[doc(hidden)]
     pub fn count_of(&mut self, generator: &str, kind: &str, outcome: Outcome) {
         let counts = self.counts(generator, kind);
         match outcome {
@@ -120,7 +116,6 @@ impl FaultCoverage {
     }
 
     /// The injected share in words, if there are any faults.
-    #[doc(hidden)]
     pub fn share(&self) -> Option<String> {
         let (injected, possible) = (self.total().injected, self.possible());
         let percent = injected.saturating_mul(100).checked_div(possible)?;

@@ -9,7 +9,6 @@ use crate::words::{count, duration, percent};
 /// What the clients of a run's workload experienced. Times are seconds since the workload's zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct KeyFigures {
     /// The records that their producer reported as written.
     pub acknowledged: u64,
@@ -66,7 +65,6 @@ fn is_zero(count: &u64) -> bool {
 /// A call in which an application waited for its client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct BlockedCall {
     /// The client's name.
     pub client: String,
@@ -81,7 +79,6 @@ pub struct BlockedCall {
 /// A time in which a partition did not serve a client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Outage {
     /// The partition's topic.
     pub topic: String,
@@ -198,7 +195,6 @@ impl KeyFigures {
     }
 
     /// The redelivered records. `None` if the run has followed no reader.
-    #[doc(hidden)]
     pub fn observed_redelivered(&self) -> Option<u64> {
         (self.redelivered > 0 || self.skipped.or(self.peak_lag).is_some()).then_some(self.redelivered)
     }

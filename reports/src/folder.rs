@@ -113,14 +113,12 @@ impl RunFolder {
     }
 
     /// Creates the folder once no other command claims it, and claims it. The claim ends with the last clone.
-    #[doc(hidden)]
     pub fn claim(path: &Path) -> Result<RunFolder, ReportError> {
         let lock = RunFolder::wait_for(path)?;
         Ok(RunFolder { _lock: lock.map(Arc::new), ..RunFolder::create(path)? })
     }
 
     /// Creates and claims the folder without waiting. `None` if another command has the folder.
-    #[doc(hidden)]
     pub fn try_claim(path: &Path) -> Result<Option<RunFolder>, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
         let lock = fs::File::open(path).ok();
@@ -131,14 +129,12 @@ impl RunFolder {
     }
 
     /// Creates any folder, and locks it until the result is dropped. Some file systems have no locks.
-    #[doc(hidden)]
     pub fn wait_for(path: &Path) -> Result<Option<fs::File>, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
         Ok(fs::File::open(path).ok().filter(|lock| lock.lock().is_ok()))
     }
 
     /// Removes the files of a run that could not be written whole.
-    #[doc(hidden)]
     pub fn discard(self) {
         _ = RunFolder::create(&self.path);
         _ = fs::remove_dir(&self.path);
@@ -285,7 +281,6 @@ impl RunFolder {
     }
 
     /// Writes `waits.json`.
-    #[doc(hidden)]
     pub fn write_waits(&self, waits: &crate::WaitsRecord) -> Result<(), ReportError> {
         self.write_json(crate::waits::FILE, waits)
     }
@@ -302,7 +297,7 @@ impl RunFolder {
     }
 
     /// Reads `conditions.json`. Empty for a folder without it.
-    pub fn read_conditions(&self) -> Result<Conditions, ReportError> {
+    pub(crate) fn read_conditions(&self) -> Result<Conditions, ReportError> {
         let name = "conditions.json";
         if self.path.join(name).exists() {
             self.read_json(name, "record of conditions", FORMAT)
@@ -317,19 +312,16 @@ impl RunFolder {
     }
 
     /// Reads `observations.jsonl`.
-    #[doc(hidden)]
     pub fn read_observations(&self) -> Result<Vec<crate::ObservationRecord>, ReportError> {
         crate::data::lines(&self.path.join("observations.jsonl"), Vec::push)
     }
 
     /// Reads `faults.jsonl`.
-    #[doc(hidden)]
     pub fn read_faults(&self) -> Result<Vec<crate::FaultRecord>, ReportError> {
         crate::data::lines(&self.path.join("faults.jsonl"), Vec::push)
     }
 
     /// Reads `trace.bin`.
-    #[doc(hidden)]
     pub fn read_trace(&self) -> Result<tribunal_sim::trace::Trace, ReportError> {
         let path = self.path.join("trace.bin");
         let bytes = crate::stored::read(&path).map_err(ReportError::io(&path))?;

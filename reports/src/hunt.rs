@@ -16,7 +16,7 @@ use crate::fault_coverage::FaultCoverage;
 use crate::{Outcome, PropertyRecord, thousands};
 
 /// The version of the format of `hunt.json` that this crate writes, and the only one it reads.
-pub const HUNT_FORMAT: u32 = 1;
+pub(crate) const HUNT_FORMAT: u32 = 1;
 
 /// The result of a hunt.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -35,7 +35,6 @@ pub mod cases;
 pub mod causal;
 pub mod charts;
 mod client_errors;
-#[doc(hidden)]
 pub mod cluster;
 pub mod compare;
 mod conditions;
@@ -53,7 +52,6 @@ pub mod machine;
 mod observations;
 pub mod operations;
 mod output;
-#[doc(hidden)]
 pub mod overview;
 pub mod page;
 pub mod program_hunt;
@@ -63,11 +61,9 @@ pub mod replicas;
 mod report;
 mod reruns;
 mod run;
-#[doc(hidden)]
 pub mod secrets;
 pub mod series;
 mod shares;
-#[doc(hidden)]
 pub mod steps;
 pub mod stored;
 mod subjects;
@@ -75,9 +71,7 @@ mod tables;
 mod text;
 mod verdict;
 mod waits;
-#[doc(hidden)]
 pub mod whole_file;
-#[doc(hidden)]
 pub mod words;
 
 pub use answer::{Answer, Finding, NodePlacement, Stack, Step, TopicFigures};
@@ -86,7 +80,6 @@ pub use conditions::{Conditions, ObjectiveRecord, ReaderRecord};
 pub use error::ReportError;
 pub use excuses::ExcuseRecord;
 pub use export::{Format, export};
-#[doc(hidden)]
 pub use figures::range_and_median;
 pub use figures::{BlockedCall, KeyFigures, Outage, SeedFigures};
 pub use folder::RunFolder;
@@ -100,12 +93,10 @@ pub use record_path::{PathRow, PathStep, RecordPath};
 pub use report::{Reading, ReportOptions, write_report};
 pub use reruns::Reruns;
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};
-#[doc(hidden)]
 pub use shares::ShareDelivery;
 pub use subjects::SubjectRecord;
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
-#[doc(hidden)]
 pub use waits::WaitsRecord;
 
 /// Begins the note of a verdict that names the real brokers on which its plan ran.

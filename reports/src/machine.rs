@@ -6,7 +6,7 @@ use crate::text::{markdown, markdown_code};
 use crate::words::count;
 
 /// The number of annotations that GitHub shows for a step.
-pub const MAX_ANNOTATIONS: usize = 10;
+pub(crate) const MAX_ANNOTATIONS: usize = 10;
 
 /// JUnit XML with a case for each failure, or one passing case if there is no failure.
 ///

@@ -57,7 +57,7 @@ pub struct Operation {
 
 impl Operation {
     /// Stands for a partition that is not known.
-    pub const NO_PARTITION: u16 = u16::MAX;
+    pub(crate) const NO_PARTITION: u16 = u16::MAX;
 
     /// Its latency in milliseconds. Infinite if it was not answered.
     pub fn latency_ms(&self) -> f64 {

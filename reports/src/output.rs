@@ -7,7 +7,6 @@ pub(crate) const FILE: &str = "output.jsonl";
 
 /// A line that a program printed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OutputLine {
     /// The time in simulated seconds since the workload's zero. Negative in the warm-up.
     pub time_s: f64,
@@ -20,7 +19,6 @@ pub struct OutputLine {
 }
 
 /// How grave a logger calls a line.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
     Debug,
@@ -34,7 +32,6 @@ const HEAD: usize = 160;
 
 impl OutputLine {
     /// The level that the line names, in any of the usual formats. Many programs log everything to standard error, so that says nothing.
-    #[doc(hidden)]
     pub fn level(&self) -> Option<LogLevel> {
         let head = crate::text::printable(&self.text[..self.text.floor_char_boundary(HEAD)]);
         match head.as_bytes() {
@@ -71,7 +68,6 @@ impl OutputLine {
     }
 
     /// Its text without escape sequences and control characters.
-    #[doc(hidden)]
     pub fn plain_text(&self) -> String {
         crate::text::printable(&self.text)
     }

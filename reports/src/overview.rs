@@ -19,7 +19,6 @@ const SUMMARY_NOTES: usize = 5;
 
 /// How bad a result is, from the best to the worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Grade {
     /// There is no result.
     #[default]
@@ -34,7 +33,6 @@ pub enum Grade {
 
 /// One result. Every text is plain.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Cell {
     /// How bad it is.
     pub grade: Grade,
@@ -62,7 +60,6 @@ impl Cell {
 
 /// A scenario, a configuration or some topics.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Row {
     /// Its name.
     pub name: String,
@@ -87,7 +84,6 @@ impl Row {
 
 /// The table of a command.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Overview {
     /// The command, such as `run`.
     pub command: &'static str,

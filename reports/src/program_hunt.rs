@@ -13,13 +13,10 @@ use crate::overview::{Cell, Grade, Overview, Row};
 use crate::words::count;
 
 /// The beginning of the note of an attempt that has shown the mistake of a finding again. Its signature follows.
-#[doc(hidden)]
 pub const SAME_AS: &str = "same as: ";
 
 /// The causes of the failures that harm no record in silence. All failures with one of them are one line of the summary.
-#[doc(hidden)]
 pub const PASSED_ON: &str = "error-passed-on";
-#[doc(hidden)]
 pub const FRAGILE_TEST: &str = "fragile-test";
 
 const KIND: &str = "program";
@@ -149,13 +146,11 @@ pub struct Finding {
 }
 
 impl Finding {
-    #[doc(hidden)]
     pub fn is_silent_loss(&self) -> bool {
         self.property.as_deref() == Some("silent-loss")
     }
 
     /// Whether it stands for all failures in which the program has passed an error on, or no record was harmed.
-    #[doc(hidden)]
     pub fn is_summary_line(&self) -> bool {
         [PASSED_ON, FRAGILE_TEST].contains(&self.signature.as_str())
     }
@@ -264,7 +259,6 @@ impl ProgramHunt {
     }
 
     /// The record of a suite, with that of one more of its tests.
-    #[doc(hidden)]
     pub fn with_test(mut self, name: &str, mut of_test: ProgramHunt) -> ProgramHunt {
         let requests = of_test.attempts.iter_mut().flat_map(|one| one.faults.iter_mut().map(|(request, _)| request));
         requests
@@ -298,19 +292,16 @@ impl ProgramHunt {
     }
 
     /// Whether any fault has a result.
-    #[doc(hidden)]
     pub fn has_injected(&self) -> bool {
         self.count(Outcome::Passed) + self.count(Outcome::Failed) > 0 || self.dense_faults > 0
     }
 
     /// Whether it has a finding that is more than a line of the summary.
-    #[doc(hidden)]
     pub fn has_found_harm(&self) -> bool {
         self.findings.iter().any(|found| !found.is_summary_line())
     }
 
     /// The other single faults that end in the mistake of a finding, in words.
-    #[doc(hidden)]
     pub fn also_after(&self, found: &Finding) -> Vec<String> {
         let same = self.attempts.iter().filter(|one| one.note.strip_prefix(SAME_AS) == Some(&found.signature));
         let singles =
@@ -369,7 +360,6 @@ impl ProgramHunt {
     }
 
     /// The table of the findings, for a CI summary. Without a finding it has one row, with the hunt's verdict.
-    #[doc(hidden)]
     pub fn overview(&self, verdict: Cell) -> Overview {
         let row = |found: &Finding| {
             let mut row = Row::new(&found.signature, Cell::new(Grade::Bad, "FAIL"));

@@ -6,10 +6,8 @@ use serde::{Deserialize, Serialize};
 const COLUMN: usize = 78;
 
 /// The path of a harmed record.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RecordPath {
     /// The record and its harm, such as `p0-17, which is lost`.
     pub harmed: String,
@@ -21,10 +19,8 @@ pub struct RecordPath {
 }
 
 /// A step of either record, or the same step of both.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct PathRow {
     pub harmed: Option<PathStep>,
     pub compared: Option<PathStep>,
@@ -33,10 +29,8 @@ pub struct PathRow {
 }
 
 /// A call of a process, or something that happens to it.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct PathStep {
     /// Seconds since the workload's zero.
     pub time_s: f64,

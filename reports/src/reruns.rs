@@ -7,7 +7,6 @@ use crate::charts::{Draw, Layer, Panel, axis};
 /// The reruns from one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Reruns {
     /// Until this many seconds after the workload's zero they equal the failing run.
     pub time_s: f64,

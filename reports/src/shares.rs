@@ -13,7 +13,6 @@ pub(crate) const CHARTS: [&str; 2] = ["share-latency", "share-deliveries"];
 const MOST_POINTS: usize = 3_000;
 
 /// A record that a broker has given to a member.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ShareDelivery {
     pub time_s: f64,
@@ -29,7 +28,6 @@ pub struct ShareDelivery {
 }
 
 impl RunFolder {
-    #[doc(hidden)]
     pub fn write_share_deliveries(&self, all: &[ShareDelivery]) -> Result<(), ReportError> {
         let mut file = JsonLines::create(&self.path().join(FILE))?;
         all.iter().try_for_each(|one| file.push(one))?;

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// The subjects of a violation's first case. A field is missing if it does not apply, or if no broker has reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the fields have Kafka's names")]
 pub struct SubjectRecord {
     pub property: String,

@@ -11,7 +11,6 @@ pub(crate) const FILE: &str = "waits.json";
 /// The waits that a run has measured while it went on. Times are seconds since the workload's zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct WaitsRecord {
     /// The longest outage, and all of at least 0.5 s. Those of one partition may overlap.
     pub outages: Vec<Outage>,

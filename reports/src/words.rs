@@ -78,14 +78,12 @@ pub fn shown_note(note: &str) -> String {
 }
 
 /// A note without the figures and details that differ from seed to seed. A line number is none of those.
-#[doc(hidden)]
 pub fn kind_of_note(note: &str) -> String {
     let head = note.split(':').next().unwrap_or(note);
     head.chars().filter(|c| head.contains(" line ") || c.is_alphabetic()).collect()
 }
 
 /// The notes of several named things, each once. A note that only some of them have begins with their names.
-#[doc(hidden)]
 pub fn merged_notes(all: &[(String, Vec<String>)]) -> Vec<String> {
     let mut seen = tribunal_contract::SortedSet::new();
     let distinct = all.iter().flat_map(|(_, notes)| notes).filter(|note| seen.insert(*note));

@@ -38,7 +38,6 @@ pub use disk::NodeDisk;
 pub use fault::{DiskOp, Fault, Repeat};
 pub use judge::{Digest, Judge, Lifecycle, Machines, Step, Stop, Wire};
 pub use kernel::{Command, Kernel, Mode, Ran, Stats};
-#[doc(hidden)]
 pub use net::streams;
 pub use net::{Place, Saturation};
 pub use seed::{Seed, StableHasher, stable_hash};

@@ -78,7 +78,6 @@ impl StableHasher {
     }
 
     /// Takes in the whole words of some bytes, as [`Hasher::write`] does before their rest and their number.
-    #[doc(hidden)]
     pub fn write_words(&mut self, bytes: &[u8]) {
         bytes.as_chunks::<8>().0.iter().for_each(|word| self.word(u64::from_le_bytes(*word)));
     }

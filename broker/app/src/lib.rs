@@ -62,7 +62,6 @@ pub use admin::{Admin, NewTopic};
 pub use clients::Observed;
 pub use consumer::{Consumer, Rebalance};
 pub use context::Context;
-#[doc(hidden)]
 pub use detached::Detached;
 pub use error::{AdminError, Error, ProduceError};
 pub use files::Files;

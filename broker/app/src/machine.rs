@@ -87,7 +87,6 @@ impl Application {
     }
 
     /// An application without a function. Tasks of another executor use its context.
-    #[doc(hidden)]
     pub fn detached(brokers: Vec<NodeId>) -> (Application, Detached) {
         let application = Application::new(|_| std::future::pending::<()>(), brokers);
         let detached = Detached(application.context.clone());
@@ -117,7 +116,6 @@ impl Application {
     }
 
     /// Ends the tasks and all clients but the producers, which go on with what they have accepted. Consumers commit nothing more.
-    #[doc(hidden)]
     pub fn end<D: Disk, F: Effects<Message, Observed>>(&mut self, disk: &mut D, fx: &mut F) {
         self.tasks.clear();
         while let Some(ask) = self.next_ask() {
@@ -132,7 +130,6 @@ impl Application {
     }
 
     /// The number of records that its producers have accepted, and whose outcome is open.
-    #[doc(hidden)]
     pub fn undelivered(&self) -> u64 {
         let of = |client: &Client| {
             if let Client::Producer(core) = client { core.borrow().producer.undelivered() } else { 0 }

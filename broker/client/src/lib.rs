@@ -48,11 +48,9 @@ pub use config::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, Produc
 pub use consumer::{Consumer, ConsumerRecord, SeekTo};
 pub use election::{Elected, Election, ElectionConfig};
 pub use io::ClientIo;
-#[doc(hidden)]
 pub use io::DynClientIo;
 pub use partitioner::{Partitioner, partition_for_key};
 pub use pattern::{PatternError, TopicPattern};
-#[doc(hidden)]
 pub use producer::transaction::verdict::is_fatal_for_producer;
 pub use producer::{
     Delivery, DeliveryError, GroupMetadata, Producer, RecordMetadata, SendError, Sender, TransactionError,
@@ -60,7 +58,6 @@ pub use producer::{
 };
 pub use record::{ProducerRecord, RecordId, TypedRecord};
 pub use serialize::{BytesSerde, Deserializer, Double, Float, Int, Json, Long, SerdeError, Serializer, Short, Text};
-#[doc(hidden)]
 pub use timestamp_lag::TimestampLag;
 pub use tribunal_common::timers;
 pub use tribunal_protocol::Message;

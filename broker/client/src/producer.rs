@@ -163,7 +163,6 @@ impl Producer {
     }
 
     /// Makes the timestamps that it gives older. A record gets its own only after any wait for metadata.
-    #[doc(hidden)]
     pub fn set_timestamp_lag(&mut self, lag: Option<TimestampLag>) {
         self.timestamp_lag = lag;
     }

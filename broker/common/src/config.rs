@@ -491,13 +491,11 @@ impl BrokerConfig {
     }
 
     /// Whether a new cluster gets eligible leader replicas (KIP-966).
-    #[doc(hidden)]
     pub fn starts_with_eligible_leaders(&self) -> bool {
         self.given("eligible.leader.replicas.version") != Some("0")
     }
 
     /// Lets a new cluster start without eligible leader replicas, as one of Kafka 4.0 and earlier does.
-    #[doc(hidden)]
     pub fn start_without_eligible_leaders(&mut self) {
         self.give("eligible.leader.replicas.version", "0");
     }

@@ -6,7 +6,6 @@ use crate::BrokerConfig;
 
 /// `flush.messages` and `flush.ms` of a topic. The default has neither limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct FlushIntervals {
     /// The number of unsynced records at which an append waits for a sync. 1 is [`crate::FlushPolicy::EveryWrite`] instead.
     pub messages: Option<i64>,
@@ -26,13 +25,11 @@ const FLUSH_INDEXES: &str = "internal.log.flush.indexes";
 
 impl BrokerConfig {
     /// Lets a write that waits for a flush also wait for the syncs of both indexes, and the followers for all three, as on Kafka.
-    #[doc(hidden)]
     pub fn flush_indexes(&mut self) {
         self.give(FLUSH_INDEXES, "true");
     }
 
     /// Whether [`BrokerConfig::flush_indexes`] has been called.
-    #[doc(hidden)]
     pub fn flushes_indexes(&self) -> bool {
         self.given(FLUSH_INDEXES).is_some()
     }

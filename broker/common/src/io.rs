@@ -30,7 +30,6 @@ pub type DynFx<'a> = DynEffects<'a, Message, Obs>;
 pub type DynIo<'a> = Io<'a, DynDisk<'a>, DynFx<'a>>;
 
 /// Shadows a `&mut Io` with a `&mut DynIo`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! erase {
     ($io:ident) => {

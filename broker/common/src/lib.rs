@@ -47,7 +47,6 @@ pub use config::{
 };
 pub use flush::FlushIntervals;
 pub use guards::Guard;
-#[doc(hidden)]
 pub use io::{DynFx, DynIo};
 pub use io::{Fx, Io};
 pub use member::Member;

@@ -15,7 +15,6 @@ use crate::Fx;
 
 crate::named! {
     /// A path on which this broker avoids a failure of Kafka. Its description is the note of a run that takes it.
-    #[non_exhaustive]
     pub enum SaferPath
     /// The first cell of its row in the manual.
     by situation {

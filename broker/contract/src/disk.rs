@@ -106,7 +106,6 @@ pub trait Disk {
     fn sync_dir(&mut self, dir: &str, op: SyncOp);
 
     /// This disk without its type.
-    #[doc(hidden)]
     #[inline(always)]
     fn erased(&mut self) -> crate::DynDisk<'_>
     where

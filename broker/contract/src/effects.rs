@@ -72,7 +72,6 @@ pub trait Effects<M, O> {
     fn halt(&mut self, reason: &'static str);
 
     /// These effects without their type.
-    #[doc(hidden)]
     #[inline(always)]
     fn erased(&mut self) -> crate::DynEffects<'_, M, O>
     where

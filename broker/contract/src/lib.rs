@@ -22,16 +22,13 @@ mod effects;
 mod erased;
 mod event;
 mod machine;
-#[doc(hidden)]
 pub mod sorted;
 mod time;
 
 pub use disk::{Disk, DiskError, FileId, SyncOp};
 pub use effects::{Caller, Effects};
-#[doc(hidden)]
 pub use erased::{DynDisk, DynEffects};
 pub use event::{ConnId, Event, Lane, NodeId, TimerId};
 pub use machine::Machine;
-#[doc(hidden)]
 pub use sorted::{SortedMap, SortedSet, StableSort};
 pub use time::{Span, Time};

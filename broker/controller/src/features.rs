@@ -9,7 +9,7 @@ use crate::MetadataImage;
 /// The feature whose level determines which metadata records may be written.
 pub const METADATA_VERSION: &str = "metadata.version";
 /// The feature that turns on eligible leader replicas (KIP-966).
-pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.version";
+pub(crate) const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.version";
 
 /// The feature that says that brokers have groups of the consumer protocol (KIP-848).
 const GROUP_VERSION: &str = "group.version";

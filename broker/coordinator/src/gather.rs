@@ -18,7 +18,7 @@ const TOP_ERROR_SINCE: i16 = 2;
 
 /// An answer whose parts are being collected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Gather {
+pub(crate) struct Gather {
     pub(crate) version: i16,
     /// The number of missing parts.
     pub(crate) missing: usize,

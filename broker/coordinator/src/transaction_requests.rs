@@ -29,7 +29,7 @@ const PATTERN_BYTES: (usize, usize) = (16 << 10, 10 << 20);
 
 /// An answer to AddPartitionsToTxn in the making.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Gather {
+pub(crate) struct Gather {
     missing: usize,
     results: Vec<AddPartitionsToTxnResult>,
 }

@@ -39,7 +39,6 @@ mod verify;
 
 pub use api::{api_versions, find_coordinator, metadata, serves_clients};
 pub use broker::{Broker, BrokerInput};
-#[doc(hidden)]
 pub use forward::{offsets_topic, transactions_topic};
 pub use publish::{Unpublished, observation_of, observe_change, set_strays_aside};
 pub use transactions::TransactionParts;

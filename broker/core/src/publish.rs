@@ -88,7 +88,6 @@ pub fn observe_change<D: Disk, F: Fx>(image: &MetadataImage, offset: i64, change
 }
 
 /// What [`observe_change`] reports, if anything.
-#[doc(hidden)]
 pub fn observation_of(image: &MetadataImage, offset: i64, change: Change) -> Option<Obs> {
     Some(match change {
         Change::TopicCreated(_) | Change::TopicConfig(_) => return None,

@@ -27,7 +27,6 @@ macro_rules! refusals {
 
         /// The response that fails a whole request. `None` if [`can_refuse`] is false.
         #[allow(clippy::needless_update, reason = "some structs have no other fields")]
-        #[doc(hidden)]
         pub fn refuse(body: &RequestBody, $version: i16, $error: ErrorCode) -> Option<ResponseBody> {
             let ($code, $message) = ($error.code(), || Some(Str::from_static($error.sentence())));
             match body {

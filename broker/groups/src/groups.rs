@@ -104,7 +104,6 @@ impl Groups {
     }
 
     /// Whether a group has left the consumer protocol, and waits for that write before it rebalances.
-    #[doc(hidden)]
     pub fn is_downgrading(&self, group: &Str) -> bool {
         self.downgrading.contains(group)
     }

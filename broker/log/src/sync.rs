@@ -249,13 +249,11 @@ impl Log {
 
     /// Lets the round in flight end with syncs of the active segment's two indexes, one after the other, as Kafka's flush does.
     /// Recovery does not need them, so they only cost time.
-    #[doc(hidden)]
     pub fn sync_indexes_in_turn(&mut self) {
         self.sync.round.iter_mut().for_each(|round| round.indexes = Some(2));
     }
 
     /// Whether such a round is in flight.
-    #[doc(hidden)]
     pub fn syncs_in_turn(&self) -> bool {
         self.sync.round.as_ref().is_some_and(|round| round.indexes.is_some())
     }

@@ -84,7 +84,7 @@ impl Attributes {
     }
 
     /// These attributes with another codec.
-    pub const fn with_compression(self, codec: Compression) -> Attributes {
+    pub(crate) const fn with_compression(self, codec: Compression) -> Attributes {
         Attributes(self.0 & !7 | codec as i16)
     }
 

@@ -1,7 +1,7 @@
 //! Control records: markers among the data, which only brokers write and read.
 
 /// The size of a control record's key in bytes: version and type.
-pub const CONTROL_KEY_LEN: usize = 4;
+pub(crate) const CONTROL_KEY_LEN: usize = 4;
 
 /// The type of a control record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -34,7 +34,8 @@ pub use assign::{Append, assign, create_time, sent_by};
 pub use attributes::{Attributes, Compression, TimestampType};
 pub use batches::{Batch, BatchHeaders, Batches};
 pub use builder::{BatchBuilder, BatchOptions, size_of_record};
-pub use control::{CONTROL_KEY_LEN, ControlType, control_key};
+pub use control::{ControlType, control_key};
+pub(crate) use control::{CONTROL_KEY_LEN};
 pub use header::{
     BatchError, BatchHeader, HEADER_LEN, MAGIC, ProduceError, framed, is_intact, is_transactional, validate,
 };
@@ -43,12 +44,12 @@ pub use records::{Header, Record, RecordView, Records, RecordsError};
 pub use walk::{Decompression, MAX_DECOMPRESSED, RecordMark, walk};
 
 /// The producer id of a batch that is not idempotent.
-pub const NO_PRODUCER_ID: i64 = -1;
+pub(crate) const NO_PRODUCER_ID: i64 = -1;
 /// The producer epoch that stands for none.
 pub const NO_PRODUCER_EPOCH: i16 = -1;
 /// The sequence number that stands for none.
 pub const NO_SEQUENCE: i32 = -1;
 /// The leader epoch of a batch that no leader has appended yet.
-pub const NO_LEADER_EPOCH: i32 = -1;
+pub(crate) const NO_LEADER_EPOCH: i32 = -1;
 /// The timestamp that stands for none.
 pub const NO_TIMESTAMP: i64 = -1;

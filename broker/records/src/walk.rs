@@ -46,7 +46,7 @@ pub struct Decompression {
 
 impl Decompression {
     /// The maximum number of records and headers in a compressed batch. A header may have only two bytes.
-    pub const MAX_ITEMS: u64 = MAX_DECOMPRESSED / ITEM_COST;
+    pub(crate) const MAX_ITEMS: u64 = MAX_DECOMPRESSED / ITEM_COST;
 
     /// Whether further compressed batches must wait for another request.
     pub fn is_exhausted(&self) -> bool {

@@ -33,7 +33,6 @@ mod route;
 pub mod schema;
 pub mod state;
 mod subject;
-#[doc(hidden)]
 pub mod values;
 pub mod wire;
 mod write;

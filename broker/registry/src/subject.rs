@@ -6,7 +6,7 @@
 /// The default context.
 pub const DEFAULT: &str = ".";
 /// The context whose settings apply to all others.
-pub const GLOBAL: &str = ".__GLOBAL";
+pub(crate) const GLOBAL: &str = ".__GLOBAL";
 
 /// The context and the bare name of a subject.
 pub fn split(subject: &str) -> (&str, &str) {

@@ -10,7 +10,6 @@ use crate::{Partition, Replicas};
 
 /// One partition of a parked request.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct ParkedPart<'r> {
     /// The connection of the request.
     pub conn: ConnId,
@@ -28,7 +27,6 @@ pub struct ParkedPart<'r> {
 
 /// The offset of a partition that a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Awaited {
     /// None: a fetch waits for its `min_bytes`.
     Bytes,

@@ -22,7 +22,6 @@ const TLS_HANDSHAKE: u8 = 0x16;
 
 /// What a listener requires of its callers. The default requires nothing.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Acceptor {
     /// `None` for plaintext.
     pub tls: Option<ServerTls>,

@@ -29,7 +29,7 @@ pub mod variables {
     /// `sasl.mechanism`.
     pub const MECHANISM: &str = "TRIBUNAL_SASL_MECHANISM";
     /// The user name.
-    pub const USERNAME: &str = "TRIBUNAL_SASL_USERNAME";
+    pub(crate) const USERNAME: &str = "TRIBUNAL_SASL_USERNAME";
     /// The password.
     pub const PASSWORD: &str = "TRIBUNAL_SASL_PASSWORD";
     /// A file of users. Its first one logs in if no user name is set.

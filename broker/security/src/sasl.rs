@@ -14,7 +14,6 @@ const MAX_ITERATIONS: NonZeroU32 = NonZeroU32::new(16_384).unwrap();
 
 /// A SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mechanism {
     /// `PLAIN`.
     Plain,

@@ -101,7 +101,6 @@ pub struct TransactionView {
 
 impl View {
     /// What this broker knows now.
-    #[doc(hidden)]
     pub fn of(broker: &Broker) -> View {
         let mut view = View { broker: broker.config().node_id, ..View::default() };
         if broker.is_active_controller() {

@@ -17,7 +17,6 @@ pub(crate) fn update(broker: &Broker, stage: &watch::Sender<Stage>) {
 }
 
 /// Whether a broker has come far enough in its start to serve clients.
-#[doc(hidden)]
 pub fn has_started(broker: &Broker) -> bool {
     stage_of(broker) > Stage::Starting
 }

@@ -24,7 +24,6 @@ use crate::world::{Budget, Budgets, UNLIMITED, World};
 pub use choices::{Clients, Machines, Replication, Syncs, Until};
 use cluster::{Cluster, Uses};
 use file::Source;
-#[doc(hidden)]
 pub use keys::KEYS;
 use operations::StartStep;
 pub use operations::{Brokers, Operation};

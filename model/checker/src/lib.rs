@@ -23,11 +23,9 @@
 //! | counterexamples as steps for another world | `script.rs` |
 
 mod beliefs;
-#[doc(hidden)]
 pub mod brokers;
 pub mod cluster;
 pub mod config;
-#[doc(hidden)]
 pub mod configuration;
 mod disk;
 pub mod estimate;
@@ -38,11 +36,9 @@ pub mod kip320;
 pub mod node;
 pub mod parts;
 mod remembered;
-#[doc(hidden)]
 pub mod rules;
 pub mod script;
 pub mod search;
-#[doc(hidden)]
 pub mod tolerance;
 pub mod world;
 

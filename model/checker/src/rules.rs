@@ -13,7 +13,6 @@ use crate::{Truth, World};
 
 /// What a part has received and done in one step.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Stepped {
     /// The part before the step.
     pub before: Option<Part>,

@@ -75,7 +75,6 @@ pub struct Found {
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Ends every search of this process, as its time limit would.
-#[doc(hidden)]
 pub fn interrupt_searches() {
     IS_INTERRUPTED.store(true, Ordering::Relaxed);
 }
@@ -195,13 +194,11 @@ impl World {
     }
 
     /// Searches the states, but does not estimate how many are left, which takes seconds.
-    #[doc(hidden)]
     pub fn search_without_estimate(self: &Arc<World>, search: Search) -> Found {
         self.search_and_sample(search).0
     }
 
     /// The beliefs that are wrong at the end of a path, each after the number of the action since which it is.
-    #[doc(hidden)]
     pub fn wrong_beliefs(&self, path: &[Action], violation: &Violation) -> Vec<(usize, String)> {
         let mut beliefs = Beliefs::default();
         let mut actions = path.iter();

@@ -28,7 +28,6 @@ macro_rules! require {
 mod calls;
 mod causes;
 mod compaction;
-#[doc(hidden)]
 pub mod examination;
 mod exchange;
 mod fetch;
@@ -51,10 +50,8 @@ use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
 pub use self::calls::{AutoCommitCall, CallChecks, ClientCall, Content};
 use self::exchange::{Exchange, Open};
-#[doc(hidden)]
 pub use self::images::Images;
 pub use self::responses::error_of;
-#[doc(hidden)]
 pub use self::rules::{BeliefRules, PartState, PartStep};
 pub use self::rules::{NodeView, Rules};
 pub use self::schemas::{DRAFTS, Schemas};

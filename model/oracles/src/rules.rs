@@ -211,7 +211,6 @@ impl Rules {
     }
 
     /// The step that has begun is that of this process of a broker.
-    #[doc(hidden)]
     pub fn broker_steps(&mut self, node: NodeId, incarnation: Uuid) {
         self.stepping = Some((node, incarnation));
     }

@@ -9,7 +9,6 @@ use crate::Property::{DeliveryChecked, LastValue};
 
 /// The records of one delivery with `last_value`, and the words for it in sentences.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct LastValues {
     /// The input topic.
     pub from: String,

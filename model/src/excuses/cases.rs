@@ -14,7 +14,6 @@ use crate::{Entity, FUZZED, Pipeline, Property, RunEvent, Truth};
 
 /// What an anomaly depends on. The check says this much, and the rows decide the rest.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Case<'a> {
     /// The records of a partition up to this offset.
     Records(TopicIdPartition, i64),
@@ -192,7 +191,6 @@ impl Truth {
     }
 
     /// The greatest [`Case::AgeError`] that moved clocks explain at this time.
-    #[doc(hidden)]
     pub fn age_error(&self, topic: Option<Uuid>, at: Time) -> Span {
         if self.noted().any(|(since, event)| since <= at && matches!(event, RunEvent::MovedClock(_))) {
             return Span(u64::MAX);
@@ -202,7 +200,6 @@ impl Truth {
     }
 
     /// The greatest [`Case::TimerError`] that the node's clock explains in this interval.
-    #[doc(hidden)]
     pub fn timer_error(&self, node: NodeId, since: Time, until: Time) -> Span {
         match self.events.get(&RunEvent::MovedClock(node)) {
             Some(period) if period.first <= until => Span(u64::MAX),

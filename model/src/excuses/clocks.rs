@@ -5,7 +5,6 @@ use tribunal_protocol::Str;
 
 /// The timestamps that a node's clock sets or is compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClockUse {
     /// All of them, as on a broker.
     Broker,

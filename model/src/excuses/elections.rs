@@ -3,7 +3,6 @@
 use super::Excuse;
 
 /// What a world knows of such an election.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct UncleanElection {
     /// Whether the winner was the partition's last leader.

@@ -75,14 +75,12 @@ impl Excuses {
     }
 
     /// Also looks for late requests if no excuse is accepted, as `old-transaction-protocol` needs.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_old_protocol(self, is_old: bool) -> Excuses {
         Excuses { follows_requests: self.follows_requests || is_old, ..self }
     }
 
     /// Sets the least time for which each named topic keeps a tombstone. Until then no replica can miss it.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_tombstone_lives(mut self, lives: SortedMap<String, Span>) -> Excuses {
         self.losses.tombstone_lives = lives;
@@ -91,19 +89,16 @@ impl Excuses {
 
     /// Says what has permitted the unclean election of this leader epoch, and forgets what was said of later epochs. Without
     /// this call, an election counts as one that its topic allows.
-    #[doc(hidden)]
     pub fn note_election(&mut self, partition: TopicIdPartition, epoch: i32, election: UncleanElection) {
         self.losses.note_election(partition, epoch, election);
     }
 
     /// The partition of each election of a last known leader.
-    #[doc(hidden)]
     pub fn last_known_leaders(&self) -> Vec<TopicIdPartition> {
         self.losses.last_known_leaders()
     }
 
     /// When the first request was sent that a broker then served in a later transaction than its own.
-    #[doc(hidden)]
     pub fn first_late_request(&self) -> Option<Time> {
         self.late.first_sent
     }
@@ -148,7 +143,6 @@ impl Excuses {
     }
 
     /// Whether a violation is about the records of a workload beside a program, which the program cannot have harmed.
-    #[doc(hidden)]
     pub fn is_about_workload(violation: &Violation, truth: &Truth) -> bool {
         let is_noted = |event| truth.events.contains_key(&event);
         // Compaction that the scenario does not give removes records unseen.
@@ -199,14 +193,12 @@ impl Excuses {
     }
 
     /// The same for the records that were written in one leader epoch.
-    #[doc(hidden)]
     pub fn sift_epoch(&self, violation: &mut Violation, epoch: i32, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
         let origin = if epoch < 0 { Origin::Unknown } else { Origin::Epoch(epoch) };
         self.sift_records(violation, Some(origin), truth, excused)
     }
 
     /// The same for a result of [`crate::Checks::finish`], whose history has already left out the records that a loss excuses.
-    #[doc(hidden)]
     pub fn sift_judged(&self, violation: &mut Violation, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
         let origin = (!BY_RECORD.contains(&violation.property)).then_some(Origin::Unknown);
         self.sift_records(violation, origin, truth, excused)

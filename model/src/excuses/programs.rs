@@ -80,7 +80,6 @@ pub struct RefusedSend {
 
 /// What an episode has done to a service, as far as that explains a time without progress afterwards.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Recovery {
     /// The length of its longest fault. `None` if it has only input.
     pub longest_fault: Option<f64>,

@@ -4,7 +4,6 @@ use crate::Property::{self, *};
 
 /// Why an excuse exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Basis {
     /// Kafka shows the anomaly too.
     Kafka,
@@ -29,7 +28,6 @@ macro_rules! excuses {
     ($($variant:ident = $name:literal, $standing:literal, $basis:ident, $event:literal, $covers:literal, $source:literal, [$($property:ident),*];)*) => {
         /// A named rule from an observed event to the anomalies that it explains.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[non_exhaustive]
         pub enum Excuse { $(#[doc = $event] $variant),* }
 
         impl Excuse {

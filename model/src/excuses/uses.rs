@@ -8,7 +8,6 @@ use crate::Property;
 
 /// The cases of one property that an excuse has covered in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ExcuseUse {
     /// The excuse.
     pub rule: Excuse,

@@ -10,7 +10,6 @@ use crate::{Names, Truth};
 
 /// The outcomes of a workload's sends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SendCounts {
     /// The records that their producer reported as written. Those of a transaction count if it has committed.
     pub acknowledged: u64,
@@ -30,7 +29,6 @@ pub struct SendCounts {
 
 /// The acknowledged records that a partition has lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LostRecords {
     /// Their number.
     pub count: u64,
@@ -60,7 +58,6 @@ impl History {
     }
 
     /// The acknowledged records of the partitions that no longer exist, except those of `prober` and those deleted before.
-    #[doc(hidden)]
     pub fn records_of_vanished(
         &self,
         promises: &Promises,

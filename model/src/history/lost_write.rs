@@ -127,7 +127,6 @@ impl Acknowledgements {
     }
 
     /// Each leader epoch whose last acknowledged record the newest leader lacks, with its violation. Deleted records do not count.
-    #[doc(hidden)]
     pub fn lost_by_epoch(&self, truth: &Truth) -> Vec<(i32, Violation)> {
         let lost = self.0.iter().filter_map(|(&(id, epoch), &OfEpoch { last: (offset, at), ref runs })| {
             let partition = truth.partition(id).filter(|partition| !partition.removed)?;

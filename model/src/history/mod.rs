@@ -191,13 +191,11 @@ impl History {
     }
 
     /// Notes that a producer has `acks` above 0. Only a library that may report a success without an offset needs this.
-    #[doc(hidden)]
     pub fn note_waiting_producer(&mut self, node: NodeId) {
         self.waiting_producers.insert(node);
     }
 
     /// Notes that the library of a producer promises no order.
-    #[doc(hidden)]
     pub fn note_unordered_producer(&mut self, node: NodeId) {
         self.unordered_producers.insert(node);
     }

@@ -8,7 +8,6 @@ use crate::Kept;
 
 impl History {
     /// From this time on, retention must keep these records of a topic. That replaces [`Promises::kept`].
-    #[doc(hidden)]
     pub fn note_retention(&mut self, at: Time, topic: Uuid, kept: Kept) {
         let all = self.retentions.entry(topic).or_default();
         if all.last().is_none_or(|(_, last)| (last.age, last.bytes) != (kept.age, kept.bytes)) {

@@ -107,7 +107,6 @@ impl Invariants {
     }
 
     /// The world has taken the disk with its votes from `node`. It need not know them, but a second vote is still a violation.
-    #[doc(hidden)]
     pub fn on_votes_lost(&mut self, node: NodeId) {
         let member = self.truth.quorum.member(node);
         member.votes_lost_until = member.votes.keys().copied().max().unwrap_or(-1);
@@ -119,7 +118,6 @@ impl Invariants {
     }
 
     /// A fault makes a clock jump by so many nanoseconds. Without `drift_ppm` the clock keeps its speed.
-    #[doc(hidden)]
     pub fn note_clock(&mut self, at: Time, node: NodeId, used_for: crate::ClockUse, jump: i64, drift_ppm: Option<i32>) {
         self.truth.clocks.change(at, node, used_for, jump, drift_ppm);
     }
@@ -136,7 +134,6 @@ impl Invariants {
 
     /// A batch for this partition number reaches a broker whose wall clock shows `clock`. Old timestamps make a producer
     /// expire sooner, and observations do not have them. With `at`, the time of the run, the batch gets older until it is appended.
-    #[doc(hidden)]
     pub fn on_batch(&mut self, at: Option<Time>, partition: i32, header: &BatchHeader, clock: Time) {
         let age = clock.as_millis().saturating_sub(header.max_timestamp.max(0)).max(0);
         self.truth.expiry.ages.insert((header.producer_id, partition), (Span::from_millis(age as u64), at));

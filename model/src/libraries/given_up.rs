@@ -7,9 +7,7 @@ use crate::AppCall;
 use crate::excuses::incidents::DisturbedClient;
 
 /// What a library has given up. Its times count back from the moment of the report.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum GivenUp {
     /// A send or a call has failed after an error, with retries left.
     Retriable {

@@ -17,7 +17,6 @@ const SPARE_ASSIGNMENTS: u32 = 2;
 
 /// A time in which some brokers are stopped, no leader changes, and all other nodes are undisturbed.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Outage {
     /// Its start.
     pub since: Time,

@@ -14,7 +14,6 @@ const START: Span = Span::from_secs(10);
 
 /// A call of a client library that makes the application wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 #[allow(missing_docs)]
 pub enum AppCall {
     AbortTransaction,
@@ -38,7 +37,6 @@ impl AppCall {
 
 /// What an application reports. Unlike the observations of its library, these events are no part of the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum AppEvent {
     /// It waits in this call from now on, or in none.
     WaitsIn(Option<AppCall>),
@@ -54,7 +52,6 @@ pub enum AppEvent {
 
 /// A call that took longer than a prompt send.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct BlockedCall {
     /// The client.
     pub node: NodeId,
@@ -106,7 +103,6 @@ impl Application {
 
 impl Objectives {
     /// Takes an event of an application. `topic` is the one that it writes to, if that is known.
-    #[doc(hidden)]
     pub fn observe_application(&mut self, at: Time, node: NodeId, topic: Option<Uuid>, event: AppEvent) {
         let partition = topic.map(|topic| TopicIdPartition { topic, partition: -1 });
         let first = || Application { started: at, partition, ..Application::default() };

@@ -12,7 +12,6 @@ type Send = (NodeId, u64, Time);
 
 /// The waits of a run that are no difference of two times in its history.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct WaitLog {
     /// Since when each record has waited that was due before it entered a batch.
     pub due: SortedMap<Send, Time>,
@@ -28,7 +27,6 @@ pub struct WaitLog {
 
 /// A wait of more than 0.5 s that is no send.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct OtherWait {
     /// The client.
     pub node: NodeId,
@@ -56,7 +54,6 @@ impl WaitLog {
 
 impl Objectives {
     /// Takes the log of a run that ends at `end`.
-    #[doc(hidden)]
     pub fn take_log(&mut self, end: Time) -> WaitLog {
         self.complete_all(end);
         self.log.others.sort_unstable_by_key(|wait| (wait.until, wait.since, wait.node, wait.is_commit));

@@ -9,7 +9,6 @@ use super::{BlockedCall, Measure, Objectives, PROMPT, Partition, Reader, Samples
 
 /// The waits of a run's workload. Each is `None` without a sample.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Waits {
     /// The longest time in which a partition acknowledged nothing while a record waited.
     pub outage: Option<Wait>,
@@ -35,7 +34,6 @@ pub struct Waits {
 
 /// A send that was not prompt.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct SlowSend {
     /// The client.
     pub node: NodeId,
@@ -57,7 +55,6 @@ const LONG: Span = Span::from_secs(3);
 
 /// What a client waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum WaitKind {
     /// An acknowledgement.
     Write,
@@ -82,7 +79,6 @@ impl LongWaits {
 
 /// A time in which a partition did not serve a client.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Wait {
     /// The partition.
     pub partition: TopicIdPartition,

@@ -28,7 +28,6 @@ impl<'a> PolledCluster<'a> {
     }
 
     /// Notes all events that another truth of the same run has.
-    #[doc(hidden)]
     pub fn note_events_of(&mut self, other: &Truth) {
         self.truth.events.extend(other.events.iter().map(|(event, period)| (*event, *period)));
     }
@@ -46,7 +45,6 @@ impl<'a> PolledCluster<'a> {
     }
 
     /// Adds a partition that no broker is known to lead. Its records can hold up those of other partitions.
-    #[doc(hidden)]
     pub fn add_offline_partition(&mut self, partition: TopicIdPartition) {
         self.truth.index(partition);
     }

@@ -11,7 +11,6 @@ use crate::{Names, Scene};
 
 /// An event that an excuse can need. The world notes it with [`crate::Invariants::note`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum RunEvent {
     /// A fault has corrupted the node's disk or made it fail.
     HarmedDisk(NodeId),
@@ -173,7 +172,6 @@ impl Truth {
     }
 
     /// Whether a disk that a fault has harmed returns neither errors nor wrong bytes now.
-    #[doc(hidden)]
     pub fn is_disk_repaired(&self, node: NodeId) -> bool {
         self.events.contains_key(&RunEvent::RepairedDisk(node))
     }

@@ -174,7 +174,6 @@ impl Truth {
     }
 
     /// Whether a partition's topic is deleted or unknown. Its replicas are not followed then.
-    #[doc(hidden)]
     pub fn is_removed(&self, partition: TopicIdPartition) -> bool {
         self.get(partition).is_none_or(|known| known.removed)
     }
@@ -201,7 +200,6 @@ impl Truth {
     }
 
     /// The number of offsets that a partition had committed, and that a later leader lacked.
-    #[doc(hidden)]
     pub fn lost_offsets(&self, partition: TopicIdPartition) -> u64 {
         self.get(partition)
             .map_or(0, |known| known.committed.void.iter().map(|lost| (lost.end - lost.start) as u64).sum())
@@ -244,37 +242,31 @@ impl Truth {
     }
 
     /// The leader epoch of the record at this offset of `node`'s log.
-    #[doc(hidden)]
     pub fn epoch_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i32> {
         Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.epoch)
     }
 
     /// The base offset of the batch that holds an offset in a replica's log.
-    #[doc(hidden)]
     pub fn base_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i64> {
         Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.base)
     }
 
     /// A replica's log start offset, and the highest one that it had before its log was last opened.
-    #[doc(hidden)]
     pub fn log_starts(&self, partition: TopicIdPartition, node: NodeId) -> Option<(i64, i64)> {
         self.get(partition)?.replica(node).map(|replica| (replica.log.start(), replica.began_at))
     }
 
     /// Whether the process of `node` that had this broker epoch still runs. An unknown epoch is -1.
-    #[doc(hidden)]
     pub fn still_runs(&self, node: NodeId, broker_epoch: i64) -> bool {
         self.node(node).is_none_or(|known| known.crashes.is_empty() || known.registered && known.epoch == broker_epoch)
     }
 
     /// The candidate for which a voter has voted in a quorum epoch, if it has.
-    #[doc(hidden)]
     pub fn vote(&self, voter: NodeId, epoch: i32) -> Option<i32> {
         self.quorum.get(voter)?.votes.get(&epoch).copied()
     }
 
     /// The same, unless the voter has since lost the disk with that vote.
-    #[doc(hidden)]
     pub fn stored_vote(&self, voter: NodeId, epoch: i32) -> Option<i32> {
         self.vote(voter, epoch).filter(|_| self.quorum.get(voter).is_some_and(|own| epoch > own.votes_lost_until))
     }

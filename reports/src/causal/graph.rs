@@ -60,7 +60,7 @@ impl CausalGraph {
     }
 
     /// The indexes of an event and of all events before it, ascending. Empty if there is no such event.
-    pub fn cone(&self, event: usize) -> Vec<usize> {
+    pub(crate) fn cone(&self, event: usize) -> Vec<usize> {
         if event >= self.len() {
             return Vec::new();
         }
@@ -107,7 +107,7 @@ impl CausalGraph {
     }
 
     /// Whether `first` happens before `second`. If not, they are concurrent or in the opposite order.
-    pub fn happens_before(&self, first: usize, second: usize) -> bool {
+    pub(crate) fn happens_before(&self, first: usize, second: usize) -> bool {
         first < second && self.cone(second).binary_search(&first).is_ok()
     }
 }

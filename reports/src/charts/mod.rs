@@ -18,11 +18,11 @@ pub use panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
 pub(crate) use panels::{axis, lines, log_axis, mark_key_figures, offsets, scene_of};
 pub use panels::{distributions, panels, scene};
 pub(crate) use pictures::write_overlaid;
-pub use pictures::write_pictures;
+pub(crate) use pictures::{write_pictures};
 pub(crate) use thumbnail::thumbnail;
 
 /// The colours, by the index that panels use. The page has a lighter set for its dark theme.
-pub const PALETTE: [[u8; 3]; 8] = [
+pub(crate) const PALETTE: [[u8; 3]; 8] = [
     [0, 114, 178],   // blue
     [230, 159, 0],   // orange
     [0, 158, 115],   // bluish green

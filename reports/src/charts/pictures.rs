@@ -10,7 +10,7 @@ use crate::ReportError;
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn write_pictures(panels: &[Panel], scene: &Scene, folder: &Path, also_png: bool) -> Result<(), ReportError> {
+pub(crate) fn write_pictures(panels: &[Panel], scene: &Scene, folder: &Path, also_png: bool) -> Result<(), ReportError> {
     write_overlaid(panels, (scene, &Overlay::default()), folder, also_png)
 }
 

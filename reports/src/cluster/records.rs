@@ -8,7 +8,6 @@ const FILE: &str = "cluster.jsonl";
 
 /// A line of `cluster.jsonl`. Lines are in the order of time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClusterRecord {
     /// Seconds since the workload's zero.
     pub time_s: f64,
@@ -19,7 +18,6 @@ pub struct ClusterRecord {
 /// What has changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum ClusterChange {
     /// A node has become the active controller.
     Controller { node: String, epoch: i32 },
@@ -37,7 +35,6 @@ pub enum ClusterChange {
 
 /// A partition as the controller has committed it. Brokers are known by their ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Committed {
     pub leader: Option<i32>,
     pub epoch: i32,
@@ -50,7 +47,6 @@ pub struct Committed {
 /// The state of an app's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum ProcessState {
     Down,
     Paused,

@@ -14,7 +14,6 @@ const LEAST_SHARE_OF_ONE_RUN: f64 = 0.1;
 
 impl Comparison {
     /// What the comparison shows. For a sweep, that is which figures respond to its knob.
-    #[doc(hidden)]
     pub fn conclusions(&self) -> Vec<String> {
         if self.is_sweep() { Vec::from_iter(self.responses()) } else { self.against_first() }
     }

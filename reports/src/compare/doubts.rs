@@ -44,7 +44,6 @@ impl Figures {
 
 impl Group {
     /// The runs that were cut short or never began.
-    #[doc(hidden)]
     pub fn cut_short(&self) -> usize {
         self.not_run + self.runs.iter().filter(|run| run.is_cut_short()).count()
     }
@@ -60,13 +59,11 @@ impl Group {
 
 impl Comparison {
     /// Whether every run was made and reached its end.
-    #[doc(hidden)]
     pub fn is_conclusive(&self) -> bool {
         self.groups.iter().all(Group::is_conclusive)
     }
 
     /// How many runs make the comparison inconclusive. `None` if it is conclusive.
-    #[doc(hidden)]
     pub fn doubt(&self) -> Option<String> {
         let sum = |of: fn(&Group) -> usize| self.groups.iter().map(of).sum::<usize>() as u64;
         let (cut, all) = (sum(Group::cut_short), count(sum(Group::requested), "run"));
@@ -83,7 +80,6 @@ impl Comparison {
     }
 
     /// A line for each group and cause, with its seeds. Of causes that differ only in their figures, it has the first.
-    #[doc(hidden)]
     pub fn reasons(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for group in &self.groups {

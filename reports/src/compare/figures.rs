@@ -50,8 +50,7 @@ pub struct Figures {
 
 impl Figures {
     /// A figure of sends, which means nothing without any.
-    #[doc(hidden)]
-    pub fn if_sent(&self, value: f64) -> Option<f64> {
+    pub(crate) fn if_sent(&self, value: f64) -> Option<f64> {
         (!self.moments.is_empty()).then_some(value)
     }
 
@@ -196,7 +195,6 @@ impl Group {
     }
 
     /// Notes that the group should have this many runs.
-    #[doc(hidden)]
     pub fn expect_runs(&mut self, runs: usize) {
         self.not_run = runs.saturating_sub(self.runs.len());
     }

@@ -50,7 +50,6 @@ impl Comparison {
     }
 
     /// The medians of the leading figure over the values. `None` if this is no sweep, or no run has a figure.
-    #[doc(hidden)]
     pub fn line(&self) -> Option<String> {
         let metric = self.leading()?;
         let groups = self.groups_by_value();
@@ -66,7 +65,6 @@ impl Comparison {
     }
 
     /// A bar for the median at each swept value, from zero. A dot stands for a value without one.
-    #[doc(hidden)]
     pub fn bars(&self) -> String {
         let Some(metric) = self.leading() else { return String::new() };
         let medians = || self.groups_by_value().into_iter().map(|group| metric.median(group));

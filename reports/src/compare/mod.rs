@@ -68,7 +68,6 @@ impl Comparison {
     }
 
     /// Compares groups. Those with the same label are told apart by the path that they come from.
-    #[doc(hidden)]
     pub fn of_groups(all: Vec<(Group, &PathBuf)>) -> Comparison {
         let labels = Vec::from_iter(all.iter().map(|(group, _)| group.label.clone()));
         let mut groups: Vec<Group> = Vec::new();

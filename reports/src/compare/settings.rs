@@ -59,7 +59,6 @@ impl Settings {
 
 impl Comparison {
     /// Each setting that differs, followed by its value in each group that has runs.
-    #[doc(hidden)]
     pub fn different_settings(&self) -> Vec<Vec<String>> {
         let keys: SortedSet<&String> = self.groups.iter().flat_map(|group| group.settings.0.keys()).collect();
         // The settings of a group without runs are unknown, and must not count as a difference.

@@ -21,11 +21,9 @@ use maud::{DOCTYPE, Html, html};
 use serde::Serialize;
 
 pub(crate) use cursor::Cursor;
-#[doc(hidden)]
 pub use drill::DrillPage;
 pub use html::thousands;
 pub(crate) use html::{folded, paragraphs, table};
-#[doc(hidden)]
 pub use hunt::write_interrupted_hunt_page;
 pub use hunt::{hunt_file, write_hunt_page};
 pub(crate) use run::RunPage;

@@ -52,7 +52,7 @@ impl Share {
     }
 
     /// The share that succeeded in a bin, from 0 to 1. `None` without sends.
-    pub fn in_bin(&self, bin: usize) -> Option<f64> {
+    pub(crate) fn in_bin(&self, bin: usize) -> Option<f64> {
         (self.sends[bin] > 0).then(|| self.ok[bin] as f64 / self.sends[bin] as f64)
     }
 }

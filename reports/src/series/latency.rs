@@ -12,7 +12,7 @@ use crate::operations::{Operation, Outcome};
 use crate::{GroupEvent, WaitsRecord};
 
 /// The quantiles that reports show.
-pub const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
+pub(crate) const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
 
 /// The label of each of [`QUANTILES`].
 pub(crate) const QUANTILE_NAMES: [&str; 4] = ["p50", "p95", "p99", "max"];

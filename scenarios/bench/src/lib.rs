@@ -55,9 +55,7 @@ use tribunal_world::run::World;
 
 pub use check::find_with_checker;
 pub use figure::{Figure, Goal};
-#[doc(hidden)]
 pub use first_commands::measure as measure_first_commands;
-#[doc(hidden)]
 pub use long::measure as measure_long_runs;
 pub use worlds::compare_worlds;
 pub use zoo::{Find, Zoo, ZooFigure, zoo};

@@ -74,7 +74,6 @@ pub mod plan {
     pub use tribunal_world::Script;
 }
 
-#[doc(hidden)]
 pub use allocator::ExitOnFailure;
 pub use tribunal_bench as bench;
 pub use tribunal_hunt::{self as hunt, shrink, sweep};

@@ -68,7 +68,6 @@ thread_local! {
 }
 
 /// The world of `--deterministic`: programs, client libraries and perhaps the brokers are simulated processes.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct DeterministicWorld {
     /// `None` for our brokers as machines of the kernel.

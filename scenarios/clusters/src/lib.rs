@@ -12,7 +12,6 @@
 //! | stacks, log lines and known library bugs in its findings; tickets | `deterministic/explanation.rs`, `deterministic/known_bugs.rs`, `ticket.rs` |
 //! | real client libraries as workloads | `drivers/mod.rs` |
 //! | the releases of Kafka and of libraries | `releases.rs` |
-#![doc(hidden)]
 
 mod connections;
 pub mod deterministic;

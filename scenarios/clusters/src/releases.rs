@@ -11,7 +11,6 @@ use tribunal_language::Library;
 use crate::drivers::install::package;
 
 /// The three numbers of a final release.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version([u32; 3]);
 

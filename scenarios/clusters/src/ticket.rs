@@ -90,7 +90,6 @@ fn excerpt(lines: &[OutputLine], findings: &[Finding]) -> Vec<String> {
 
 /// # Errors
 /// If the folder is damaged, or its run has no violation.
-#[doc(hidden)]
 pub fn ticket(folder: &RunFolder) -> Result<String, ReportError> {
     let read = |name: &str| fs::read_to_string(folder.path().join(name));
     let wrong = |why: String| ReportError::Corrupt { path: folder.path().to_owned(), why };

@@ -17,7 +17,6 @@ const REPLICATED_EXAMPLE: &str = "replicated-example";
 
 /// Where a scenario's workloads and faults come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Origin {
     /// The user has written them.
     Written,

@@ -15,7 +15,6 @@ use crate::zones::{Sequence, Sought};
 /// A kind of failure. `docs/reference/drills.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[expect(missing_docs, reason = "clap would print a line for each variant in the help")]
-#[non_exhaustive]
 pub enum Kind {
     BrokerCrash,
     BrokerIsolated,

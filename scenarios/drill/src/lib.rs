@@ -26,7 +26,6 @@ mod failures;
 mod figures;
 mod files;
 mod harm;
-#[doc(hidden)]
 pub mod key_use;
 mod load;
 pub mod measure;
@@ -42,7 +41,6 @@ mod row;
 mod runner;
 mod runs;
 mod schedule;
-#[doc(hidden)]
 pub mod search;
 mod settings;
 mod stops;
@@ -76,7 +74,6 @@ pub struct Drill {
 }
 
 /// How a drill runs.
-#[non_exhaustive]
 pub struct Options<'o> {
     /// The world of the rows.
     pub world: &'o dyn World,

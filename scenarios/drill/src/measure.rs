@@ -11,7 +11,6 @@ use tribunal_world::run::{
 };
 
 /// A run with its figures.
-#[non_exhaustive]
 pub struct Measured {
     /// Its verdict and violations.
     pub run: RunOutcome,

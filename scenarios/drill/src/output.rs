@@ -20,7 +20,6 @@ const NO_CAUSE: &str = "interrupted before the cause was found";
 /// The stops that fail a drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 #[expect(missing_docs, reason = "clap would print a line for each variant in the help")]
-#[non_exhaustive]
 pub enum Stops {
     Risk,
     Any,
@@ -28,7 +27,6 @@ pub enum Stops {
 
 /// How a drill or a row ends, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Outcome {
     /// Nothing fails it, although there may be risks.
     Held,

@@ -11,7 +11,7 @@ impl Accounts<'_> {
     }
 
     /// The value of `MARIADB_NAME`, or else of `MYSQL_NAME`.
-    pub fn of_mysql(&self, name: &str) -> Option<String> {
+    pub(crate) fn of_mysql(&self, name: &str) -> Option<String> {
         self.first([&format!("MARIADB_{name}"), &format!("MYSQL_{name}")])
     }
 

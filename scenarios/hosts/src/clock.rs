@@ -141,7 +141,7 @@ impl Tasks {
         self.now.get()
     }
 
-    pub fn wake_main(&self) {
+    pub(crate) fn wake_main(&self) {
         lock(&self.ready).insert(MAIN);
     }
 
@@ -151,7 +151,7 @@ impl Tasks {
     }
 
     /// The same with a further future, which may borrow, or until that ends.
-    pub fn run_with_main<T>(&self, mut main: Pin<&mut impl Future<Output = T>>) -> Poll<T> {
+    pub(crate) fn run_with_main<T>(&self, mut main: Pin<&mut impl Future<Output = T>>) -> Poll<T> {
         while self.due().is_some_and(|due| due <= self.now.get()) {
             lock(&self.ready).extend(self.timers.borrow_mut().pop_first().map(|(_, task)| task));
         }

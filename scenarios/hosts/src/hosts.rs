@@ -160,7 +160,7 @@ impl Hosts {
         self.addresses.get(to.ip()).copied().or_else(|| Some(self.streams.address(*self.local_ports.get(&to.port())?)))
     }
 
-    pub fn is_broker_at(&self, address: SocketAddrV4) -> bool {
+    pub(crate) fn is_broker_at(&self, address: SocketAddrV4) -> bool {
         self.broker_aliases.contains_key(&address)
             || self.route(address).is_some_and(|to| self.nodes[&to.node()].is_broker)
     }

@@ -23,7 +23,6 @@
 //! | how PostgreSQL, MariaDB, Redis and the schema registry start | `servers.rs`, `image_defaults.rs`, `registry.rs` |
 //! | a command that prepares files for later runs | `preparation.rs` |
 //! | why two runs of a plan differ | `differences.rs` |
-#![doc(hidden)]
 
 mod accounts;
 mod addresses;

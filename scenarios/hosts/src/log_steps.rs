@@ -85,7 +85,6 @@ fn is_complaint(line: &OutputLine) -> bool {
 }
 
 /// An error that an app has printed.
-#[non_exhaustive]
 pub struct AppError {
     pub time_s: f64,
     pub process: String,

@@ -12,7 +12,6 @@ use crate::request_names::RequestNames;
 const NO_DATA: [&str; 4] = ["/dev/", "/proc/", "/sys/", "/tmp/hsperfdata_"];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Place {
     #[serde(with = "Call")]
     pub call: PlaceCall,
@@ -51,7 +50,7 @@ pub enum Visit {
 
 impl SimulatedProcess {
     /// Shows `see` each place before its call has an effect. A process that it pauses goes on at SIGCONT.
-    pub fn watch_places(&self, see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
+    pub(crate) fn watch_places(&self, see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
         self.watch_places_and_waits(see, |_, _| {});
     }
 

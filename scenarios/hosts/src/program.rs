@@ -44,7 +44,6 @@ impl fmt::Display for Role {
 
 /// All that is needed to start a program, in real time or on a host.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Launch {
     pub role: Role,
     pub command: Command,

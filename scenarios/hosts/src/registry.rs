@@ -14,9 +14,7 @@ use crate::at;
 const ORDERS: &str = "orders.json";
 
 /// What the registry does at its start.
-#[doc(hidden)]
 #[derive(Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RegistryOrders {
     /// Each with its subject, the id that it must get, and the request that registers it.
     pub schemas: Vec<(String, i32, String)>,

@@ -16,7 +16,6 @@ const CLIENT_ID: usize = 12;
 
 /// An attempt to connect.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Attempt {
     /// The end at the target, which must be accepted or reset.
     pub end: StreamEnd,
@@ -264,7 +263,7 @@ impl Hosts {
     }
 
     /// The attempts that have reached a broker since the last call, and the changed ends of those that no task has.
-    pub fn take_arrivals(&mut self) -> (Vec<Attempt>, impl Iterator<Item = StreamEnd> + use<>) {
+    pub(crate) fn take_arrivals(&mut self) -> (Vec<Attempt>, impl Iterator<Item = StreamEnd> + use<>) {
         (std::mem::take(&mut self.arrived), std::mem::take(&mut self.news).into_iter())
     }
 }

@@ -76,7 +76,6 @@ pub struct HuntOptions {
 /// Shows the progress of a hunt to people or programs.
 pub trait HuntReporter {
     /// Gets the results after a round, and returns the marks that other shards have reached.
-    #[doc(hidden)]
     fn share(&mut self, _record: &HuntRecord) -> Vec<String> {
         Vec::new()
     }

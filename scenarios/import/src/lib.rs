@@ -5,7 +5,6 @@
 //! disagree, `durability` decides. Each step adds a remark for whatever it assumes, changes or skips.
 //! Only checked values of settings with an effect are copied into a cluster, so no password or address is.
 //! The API is for Tribunal's own crates.
-#![doc(hidden)]
 
 mod affinity;
 mod assignment;

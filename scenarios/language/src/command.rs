@@ -21,13 +21,11 @@ impl CommandLine {
     }
 
     /// A command line that does not name the world of this process.
-    #[doc(hidden)]
     pub fn in_any_world(subcommand: &str) -> CommandLine {
         CommandLine(format!("tribunal {subcommand}"))
     }
 
     /// Makes every later command line run in another world. Only the first call counts.
-    #[doc(hidden)]
     pub fn set_world(program: &'static str, flags: Vec<String>) {
         WORLD.get_or_init(|| (program, flags));
     }

@@ -303,7 +303,7 @@ impl Expect {
     }
 
     /// Removes the defaults that contradict what the file expects or allows.
-    pub fn yield_defaults(&mut self) {
+    pub(crate) fn yield_defaults(&mut self) {
         let Expect { never, also_never, must, allow, .. } = self;
         never.retain(|name| !must.contains(name) && !allow.contains(name));
         also_never.iter_mut().for_each(|named| named.retain(|name| never.contains(name)));

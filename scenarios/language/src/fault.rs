@@ -213,7 +213,7 @@ impl Keys for FaultKeys {
 }
 
 /// The keys of all actions.
-pub const ACTIONS: [&str; 35] = [
+pub(crate) const ACTIONS: [&str; 35] = [
     "add_controller",
     "alter_broker",
     "alter_topic",

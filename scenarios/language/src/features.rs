@@ -28,7 +28,7 @@ impl Features {
     /// The feature that the others depend on.
     pub const METADATA: &str = "metadata.version";
     /// The feature of a dynamic quorum.
-    pub const KRAFT: &str = "kraft.version";
+    pub(crate) const KRAFT: &str = "kraft.version";
     /// The feature of share groups.
     pub const SHARE: &str = "share.version";
     /// The feature of eligible leader replicas (KIP-966).

@@ -8,7 +8,6 @@ use toml::de::DeValue;
 
 /// Who answers a program that asks Docker for a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Containers {
     /// The engine of this computer, if it has one.
     Docker,
@@ -43,7 +42,6 @@ pub const FILL_IN: &str = "FILL-IN";
 
 /// `[[image]]`
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Image {
     /// Its name, perhaps with a tag.
     pub name: String,
@@ -98,7 +96,6 @@ impl Image {
 /// The images that need no `[[image]]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each is the name of a product")]
-#[non_exhaustive]
 pub enum ImageKind {
     Kafka,
     MariaDb,

@@ -63,7 +63,6 @@ mod request_action;
 mod retries;
 mod scenario;
 mod service_action;
-#[doc(hidden)]
 pub mod settings;
 mod share_group;
 mod source;
@@ -71,7 +70,6 @@ mod sweep;
 mod target;
 mod targets;
 mod template;
-#[doc(hidden)]
 pub mod text;
 mod timing;
 mod topic_action;
@@ -93,7 +91,8 @@ pub use disk_action::{
     Corrupt, Corruption, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, SlowDisk, StallDisk,
 };
 pub use expect::{AllowOn, AtMost, CountedError, CountedRecords, Eventually, Expect, Milestone};
-pub use fault::{ACTIONS, Fault, ScenarioFault};
+pub use fault::{Fault, ScenarioFault};
+pub(crate) use fault::{ACTIONS};
 pub use features::Features;
 pub use filter::Filter;
 pub use group::{Assignor, Commit, Group, Protocol};
@@ -125,7 +124,8 @@ pub use settings::libraries::Unwritten;
 pub use share_group::Sharing;
 pub use source::{Position, Source};
 pub use sweep::{Sweep, SweepPoint};
-pub use target::{ClientKind, Partition, Target, parse_partition, parse_target};
+pub use target::{ClientKind, Partition, Target, parse_partition};
+pub(crate) use target::{parse_target};
 pub use template::template;
 pub use timing::Timing;
 pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
@@ -133,10 +133,8 @@ pub use topology::MAX_VOTERS;
 pub use tribunal_model::Property;
 pub use tribunal_records::Compression;
 pub use trigger::{Condition, Trigger};
-pub use units::{
-    After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_rate, parse_seed, parse_seeds, parse_size, parse_span,
-    parse_span_range,
-};
+pub use units::{After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_seed, parse_seeds, parse_size, parse_span};
+pub(crate) use units::{parse_rate, parse_span_range};
 pub use workload::{
     Acks, Client, Consumer, From, Isolation, Library, Outbox, Partitioner, Partitions, Producer, RecordKeys,
     Serializer, Store, Workload,

@@ -103,14 +103,12 @@ impl Live {
     }
 
     /// Whether a run with these workloads ends with a write to every partition and the final reads.
-    #[doc(hidden)]
     pub fn has_final_reads(&self, workloads: &[Workload]) -> bool {
         let feeds = |workload: &Workload| matches!(workload, Workload::Producer(of) if of.outbox.is_none());
         self.serve.final_reads == Some(true) || !workloads.iter().all(|workload| self.has_service() && feeds(workload))
     }
 
     /// Whether the program is a command, with at most servers beside it.
-    #[doc(hidden)]
     pub fn is_only_command(&self) -> bool {
         self.serve.command.is_some() && self.deliveries.is_empty() && self.apps.iter().all(|app| app.server.is_some())
     }
@@ -133,7 +131,6 @@ pub fn variable_name(text: &str) -> Result<String, String> {
 
 /// Flags of `tribunal serve`, so that a file reproduces a run without them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Serve {
     /// Values of `--create`.
     pub create: Option<Vec<String>>,
@@ -168,31 +165,23 @@ pub struct Serve {
     /// The most runs of a saved finding, with other seeds and with its faults at nearby places.
     pub tries: Option<u32>,
     /// Who answers a program that asks Docker for a container.
-    #[doc(hidden)]
     pub containers: Option<crate::images::Containers>,
     /// `[[image]]`: what the stand-in for Docker runs in place of an image.
-    #[doc(hidden)]
     pub images: Vec<crate::images::Image>,
     /// For each broker in turn, its further addresses with commas between them.
-    #[doc(hidden)]
     pub broker_names: Option<Vec<String>>,
     /// The number of records that the command stores in each topic without faults. `None` turns the check `silent-loss` off.
-    #[doc(hidden)]
     pub healthy_records: Option<BTreeMap<String, u32>>,
     /// The number of rows or keys that it then writes to each table.
-    #[doc(hidden)]
     pub healthy_writes: Option<BTreeMap<String, u32>>,
     /// Hashes of the lines that it then prints, and that look like errors.
-    #[doc(hidden)]
     pub healthy_errors: Option<Vec<String>>,
     /// Whether the command may fail if it has given up a record and has printed an error.
-    #[doc(hidden)]
     pub allows_reported_loss: Option<bool>,
 }
 
 /// Processes that Tribunal starts and supervises.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct App {
     /// The name in `app:NAME`.
     pub name: String,
@@ -219,28 +208,21 @@ pub struct App {
     /// The server's settings, each as `NAME=VALUE`.
     pub config: Option<Vec<String>>,
     /// `skip_faults`: what a hunt must not assume to happen to it.
-    #[doc(hidden)]
     pub never: Option<Vec<Circumstance>>,
     /// The image whose variables the server reads from `env`.
-    #[doc(hidden)]
     pub image: Option<String>,
     /// The files that this image would find in its folder of init scripts.
-    #[doc(hidden)]
     pub init_scripts: Option<Vec<String>>,
     /// The apps that must be ready, or have ended, before its first start.
-    #[doc(hidden)]
     pub starts_after: Option<Vec<String>>,
     /// A further port of `localhost` that leads to its server.
-    #[doc(hidden)]
     pub published_port: Option<u32>,
     /// A command that runs once its server is ready and has had its `init`.
-    #[doc(hidden)]
     pub init_command: Option<Vec<String>>,
 }
 
 /// A server that Tribunal knows how to start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Server {
     /// MariaDB.
     MariaDb,
@@ -254,7 +236,6 @@ pub enum Server {
 
 impl Server {
     /// The name of the simulated host of its containers.
-    #[doc(hidden)]
     pub fn container_host(self) -> Option<&'static str> {
         match self {
             Server::MariaDb => Some("mariadb-container"),
@@ -267,7 +248,6 @@ impl Server {
 
 /// What must become of the records of an input topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Delivery {
     /// Its name in verdicts and in the causes of findings.
     pub name: Option<String>,
@@ -305,7 +285,6 @@ impl Delivery {
     const WITHIN: Span = Span::from_secs(10);
 
     /// Whether the user has chosen `within`, so that no excuse may lengthen it.
-    #[doc(hidden)]
     pub fn has_chosen_within(&self) -> bool {
         self.has_within || self.within != Delivery::WITHIN
     }
@@ -337,7 +316,6 @@ pub enum Identity {
 
 /// A time in which the schema registry responds with status 503.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RegistryOutage {
     /// The first HTTP request that fails, from 1.
     pub nth: u32,
@@ -381,7 +359,6 @@ impl Keys for Live {
 
 impl Serve {
     /// Each of `broker_names`: the index of its entry, the name, and the port unless that is wrong.
-    #[doc(hidden)]
     pub fn broker_addresses(&self) -> impl Iterator<Item = (u32, &str, Option<u16>)> {
         (0..).zip(self.broker_names.iter().flatten()).flat_map(|(index, all)| {
             all.split(',').map(str::trim).map(move |one| {

@@ -26,7 +26,6 @@ pub struct ProcessFault {
 
 impl ProcessFault {
     /// Whether it has a part that Tribunal's simulated brokers and clients cannot have. They only lose packets.
-    #[doc(hidden)]
     pub fn needs_process(&self) -> bool {
         self.connect_hangs || self.full_send_buffer || self.unresolved_names || self.delayed_thread.is_some()
     }

@@ -237,13 +237,11 @@ impl Places {
     }
 
     /// The value at this path as it is written.
-    #[doc(hidden)]
     pub fn text(&self, path: &str) -> Option<&str> {
         self.source.text().get(self.spans.get(path)?.clone())
     }
 
     /// What the file itself forbids, without the language's defaults.
-    #[doc(hidden)]
     pub fn forbidden(&self, expect: &Expect) -> Vec<Property> {
         let also = self.text("expect.also_never").unwrap_or_default();
         let is_named = |property: &Property| {
@@ -253,13 +251,11 @@ impl Places {
     }
 
     /// Whether the file forbids or requires `lost-write` by name.
-    #[doc(hidden)]
     pub fn names_lost_write(&self, expect: &Expect) -> bool {
         self.forbidden(expect).contains(&Property::LostWrite) || expect.must.contains(&Property::LostWrite)
     }
 
     /// Whether the file sets a bound that only the final reads can check.
-    #[doc(hidden)]
     pub fn asks_for_final_reads(&self) -> bool {
         self.has("expect.eventually.produce_within") || self.has("expect.eventually.consume_within")
     }

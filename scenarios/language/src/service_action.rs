@@ -112,7 +112,6 @@ pub enum PlaceEvent {
 
 /// Something that a hunt assumes to happen to a service, unless `never` of an app rules it out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Circumstance {
     /// Far more input at once than the scenario has.
     Burst,

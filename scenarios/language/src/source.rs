@@ -38,7 +38,6 @@ impl Source {
     }
 
     /// The same file for a run with simulated processes, in which every command can run the tables of programs.
-    #[doc(hidden)]
     pub fn for_simulated_processes(self) -> Source {
         Source(self.0, Purpose::SimulatedProcesses)
     }
@@ -48,7 +47,6 @@ impl Source {
     }
 
     /// The same file with another text.
-    #[doc(hidden)]
     pub fn with_text(&self, text: String) -> Source {
         Source(Source::new(self.name(), text).0, self.1)
     }
@@ -82,7 +80,7 @@ impl Source {
     }
 
     /// The range of bytes of a line, counted from 1.
-    pub fn line_range(&self, line: usize) -> Range<usize> {
+    pub(crate) fn line_range(&self, line: usize) -> Range<usize> {
         let start = line.checked_sub(1).and_then(|i| self.0.line_starts.get(i).copied()).unwrap_or(self.0.text.len());
         start..start + self.line(line).len()
     }

@@ -170,7 +170,7 @@ pub(crate) fn rack_name(text: &str) -> bool {
 }
 
 /// Parses a target such as `leader:orders/0`.
-pub fn parse_target(text: &str) -> Result<Target, String> {
+pub(crate) fn parse_target(text: &str) -> Result<Target, String> {
     let text = text.trim();
     if let Some((role, partition)) = text.split_once(':') {
         if role.trim() == "rack" {

@@ -12,7 +12,8 @@ use tribunal_contract::Span;
 use tribunal_model::Property;
 
 use self::quantities::{parse_bandwidth, show_rate};
-pub use self::quantities::{parse_rate, parse_size, parse_span};
+pub use self::quantities::{parse_size, parse_span};
+pub(crate) use self::quantities::{parse_rate};
 use super::keys::{Context, Value, wrong_type};
 use super::nearest::suggestion;
 
@@ -96,7 +97,7 @@ impl Seeds {
 pub(crate) const LONGEST: Span = Span(365 * 24 * 3_600_000_000_000);
 
 /// The duration as text, exact: `12.345678s`.
-pub fn show_span(span: Span) -> String {
+pub(crate) fn show_span(span: Span) -> String {
     let (unit, nanos) = match span.0 {
         0 | 1_000_000_000.. => ("s", 1_000_000_000),
         1_000_000.. => ("ms", 1_000_000),
@@ -112,7 +113,7 @@ pub fn show_span(span: Span) -> String {
 }
 
 /// Parses a range such as `1ms..4ms`. A single duration is a range of only that.
-pub fn parse_span_range(text: &str) -> Result<SpanRange, String> {
+pub(crate) fn parse_span_range(text: &str) -> Result<SpanRange, String> {
     let Some((min, max)) = text.split_once("..") else { return parse_span(text).map(SpanRange::exactly) };
     let (min, max) = (parse_span(min)?, parse_span(max.trim_start_matches('='))?);
     if min > max {

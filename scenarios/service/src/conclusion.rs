@@ -21,7 +21,6 @@ const VIEWPOINT: &str = "a program's sends and polls are read off its requests, 
 
 /// The result of a [`crate::real_time::LiveRun`].
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Conclusion {
     /// What was seen, against what was expected.
     pub verdict: Verdict,

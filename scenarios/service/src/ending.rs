@@ -22,8 +22,7 @@ pub enum Ending {
 
 impl Ending {
     /// The ending of a program that has reached its time limit.
-    #[doc(hidden)]
-    pub fn after_timeout(timeout: Duration) -> Ending {
+    pub(crate) fn after_timeout(timeout: Duration) -> Ending {
         Ending::Hung(format!(
             "the program hangs: it did not end within {timeout:?} (`timeout` of [serve], or a hunt's --timeout)"
         ))

@@ -19,7 +19,6 @@
 //! | the remedies of a failed run | `remedies.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
-#![doc(hidden)]
 
 pub mod app_faults;
 pub mod broker_reports;

@@ -26,7 +26,6 @@ const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// What to start.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Invocation<'i> {
     /// The words after `--`. Without any, the scenario's command runs.
     pub command: &'i [OsString],
@@ -151,7 +150,6 @@ async fn run_to_its_end(
 }
 
 /// A command that still runs is killed when this is dropped.
-#[doc(hidden)]
 pub struct Program {
     command: Option<Process>,
     service: Option<Service>,
@@ -196,7 +194,7 @@ impl Program {
     ///
     /// # Errors
     /// If its topics are too large to compare.
-    pub async fn run_to_end(&mut self, hung: impl Future<Output = Ending>) -> Result<Ending, String> {
+    pub(crate) async fn run_to_end(&mut self, hung: impl Future<Output = Ending>) -> Result<Ending, String> {
         let ending = tokio::select! {
             biased;
             ending = self.finished() => ending?,

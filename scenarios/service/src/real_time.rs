@@ -125,7 +125,7 @@ impl LiveRun {
     }
 
     /// Waits until the time of the scenario's workloads is over.
-    pub async fn workloads_ended(&self) {
+    pub(crate) async fn workloads_ended(&self) {
         self.handle.workloads_ended().await;
     }
 
@@ -152,7 +152,6 @@ impl LiveRun {
     }
 
     /// Makes the run inconclusive, because a signal has ended its program.
-    #[doc(hidden)]
     pub fn note_interruption(&self) {
         self.handle.send(|_, run| run.reach_limit("the command was interrupted during this run"));
     }
@@ -162,7 +161,7 @@ impl LiveRun {
     ///
     /// # Errors
     /// If a command cannot be run.
-    pub fn start_service(&self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
+    pub(crate) fn start_service(&self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
         let environment = environment.clone();
         self.handle
             .blocking(move |context, run| context.start_service(run, environment, one_stream))

@@ -42,7 +42,6 @@ fn heading(plan: &Plan) -> Option<String> {
 }
 
 /// The runs that test a saved finding.
-#[doc(hidden)]
 pub struct Variations<'p> {
     plan: &'p Plan,
     /// The property that must fail. `None` for any.

@@ -115,7 +115,6 @@ impl LiveScenario {
     ///
     /// # Errors
     /// Those of [`LiveScenario::read`].
-    #[doc(hidden)]
     pub fn check_for_simulation(source: Source) -> Result<(), Diagnostics> {
         LiveScenario::read_for(source, Capabilities::ANY_DETERMINISTIC).map(drop)
     }

@@ -164,7 +164,7 @@ pub(super) fn admin_config(plan: &Plan) -> AdminAppConfig {
 }
 
 /// The request that creates a topic of a scenario.
-pub fn creatable_topic(topic: &Topic) -> CreatableTopic {
+pub(crate) fn creatable_topic(topic: &Topic) -> CreatableTopic {
     let mut configs = vec![
         ("min.insync.replicas", topic.min_insync.to_string()),
         ("unclean.leader.election.enable", topic.unclean_election.to_string()),

@@ -13,7 +13,6 @@ macro_rules! features {
     ($($variant:ident = $text:literal,)*) => {
         /// Something that not every world has.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Feature { $(#[doc = $text] $variant),* }
 
         impl Feature {
@@ -96,7 +95,6 @@ pub struct Capabilities {
 
 /// A part of a plan that a world lacks the feature for.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Unsupported {
     /// The part, as the subject of a sentence.
     pub what: String,
@@ -312,7 +310,6 @@ impl Capabilities {
     }
 
     /// What the world lacks for a fault.
-    #[doc(hidden)]
     pub fn of_fault(self, fault: &Fault) -> Option<Unsupported> {
         let (name, line) = (fault.action.name(), Some(fault.line));
         if let Trigger::When(Condition::Observed { event, .. }) = fault.trigger

@@ -40,11 +40,9 @@
 mod app;
 pub mod apps;
 mod build;
-#[doc(hidden)]
 pub mod capabilities;
 mod checks;
 mod cluster;
-#[doc(hidden)]
 pub mod external;
 mod faults;
 mod findings;
@@ -54,7 +52,6 @@ mod node;
 mod phases;
 mod recording;
 mod replay;
-#[doc(hidden)]
 pub mod requests;
 pub mod run;
 mod stand_in;
@@ -63,14 +60,14 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
-pub use build::{
-    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic,
-    note_on_changed_defaults, note_on_own_brokers, producers,
-};
+pub use build::{apply_settings, broker_config, broker_settings, conditions, consumer_sessions, note_on_changed_defaults, note_on_own_brokers, producers};
+pub(crate) use build::{creatable_topic};
 pub use checks::activities::{Activities, Activity, Occurrence};
-pub use faults::cuts::shaped;
-pub use faults::triggers::{Fired, Scene, Triggers};
-pub use findings::cautions::{longer_stalls_of_java, short_timeouts, waits_note};
+pub(crate) use faults::cuts::{shaped};
+pub use faults::triggers::{Fired, Scene};
+pub(crate) use faults::triggers::{Triggers};
+pub use findings::cautions::{longer_stalls_of_java, waits_note};
+pub(crate) use findings::cautions::{short_timeouts};
 pub use findings::remedy;
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};

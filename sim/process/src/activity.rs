@@ -8,9 +8,7 @@ use tribunal_contract::{SortedMap, SortedSet, Time};
 use crate::{ProcessStacks, Tree};
 
 /// What a run is asked to note.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Following {
     /// The beginnings of the names of the commands.
     pub commands: Vec<String>,
@@ -21,9 +19,7 @@ pub struct Following {
 }
 
 /// What a run has noted.
-#[doc(hidden)]
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Followed {
     pub activities: Vec<Activity>,
     /// Whether later ones are left out for their size.
@@ -31,9 +27,7 @@ pub struct Followed {
     pub stacks: SortedMap<u64, ProcessStacks>,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Activity {
     pub at: Time,
     /// The program's clock, in milliseconds since the Unix epoch.
@@ -46,7 +40,6 @@ pub struct Activity {
     pub what: Act,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Act {
     /// A call on a connection that the program has opened.
@@ -58,7 +51,6 @@ pub enum Act {
     Terminated,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Link {
     pub id: u64,
@@ -66,7 +58,6 @@ pub struct Link {
     pub is_to_broker: bool,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Transfer {
     Closed,
@@ -77,7 +68,6 @@ pub enum Transfer {
     Sent(Vec<u8>),
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum FileCall {
     Failed(i32),

@@ -5,9 +5,7 @@ use std::net::SocketAddrV4;
 use crate::{Socket, Tree};
 
 /// A system call that a thread has entered, and that has had no effect yet. Paths are those that the program has given.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Effect {
     Remove(Vec<u8>),
     /// The path is the new one.
@@ -23,7 +21,6 @@ pub enum Effect {
 }
 
 /// When a tree is paused at an effect.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PauseAt {
     Before,
@@ -31,5 +28,4 @@ pub enum PauseAt {
 }
 
 /// Sees the effects of a tree, and says whether it is paused there.
-#[doc(hidden)]
 pub type EffectWatcher = Box<dyn FnMut(Tree, Effect) -> Option<PauseAt>>;

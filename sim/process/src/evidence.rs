@@ -3,9 +3,7 @@
 use tribunal_contract::Time;
 
 /// Something that has gone wrong for a command.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Incident {
     pub at: Time,
     /// The name with which the command was started.
@@ -15,7 +13,6 @@ pub struct Incident {
     pub kind: IncidentKind,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IncidentKind {
     /// The name of a call on a file, and that of its error.
@@ -28,7 +25,6 @@ pub enum IncidentKind {
 }
 
 /// A runtime that can print the stacks of its threads.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Runtime {
     Go,
@@ -38,9 +34,7 @@ pub enum Runtime {
 }
 
 /// Where the threads of one process stand.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ProcessStacks {
     pub program: String,
     pub runtime: Option<Runtime>,

@@ -54,7 +54,6 @@ pub use self::linux::Processes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 use self::linux::{Checkpoint, ParkedStarts};
 pub use self::log::CallLog;
-#[doc(hidden)]
 pub use self::resumable::{EarlierRuns, Resumable};
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
 pub use self::unsupported::Processes;
@@ -69,7 +68,6 @@ pub const WORKING: &str = "/tribunal-work";
 
 /// The address in [`Event::Connecting`] for a Kafka broker that the program has started itself. The caller leads the connection to
 /// one of its own brokers.
-#[doc(hidden)]
 pub const EMBEDDED_KAFKA: Ipv4Addr = Ipv4Addr::new(198, 18, 255, 1);
 
 /// By how much the monotonic clock of a run for a snapshot is behind that of other runs. It must not last longer.
@@ -79,7 +77,6 @@ pub const BEFORE_RUNS: Span = Span::from_secs(100);
 const JVM_COUNTERS: &str = "hsperfdata_";
 
 /// The variable that turns the images of starts and the checkpoints of runs off, with any value.
-#[doc(hidden)]
 pub const NO_IMAGES: &str = "TRIBUNAL_NO_IMAGES";
 
 /// Variables that differ between two shells of one user. They would move every address in a program.
@@ -108,7 +105,6 @@ pub fn inherited_variables() -> impl Iterator<Item = (std::ffi::OsString, std::f
 
 /// The surroundings of a run's programs.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Settings {
     /// The source of thread order and of the programs' random numbers.
     pub seed: Seed,
@@ -134,18 +130,13 @@ pub struct Settings {
     /// Whether programs see the working folder as [`WORKING`], and their user as `nobody`.
     pub is_portable: bool,
     /// The folder in which runs on this machine share the images of their starts.
-    #[doc(hidden)]
     pub images: Option<PathBuf>,
     /// The images that this run must not use.
-    #[doc(hidden)]
     pub unfit_images: Vec<u64>,
     /// The addresses whose first connection ends an image.
-    #[doc(hidden)]
     pub brokers: Vec<SocketAddrV4>,
     /// Whether apps that start slowly restart like a process that began earlier and was suspended.
-    #[doc(hidden)]
     pub has_early_starts: bool,
-    #[doc(hidden)]
     pub following: Following,
 }
 
@@ -176,9 +167,7 @@ impl Settings {
 }
 
 /// The file system of a container.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Hash)]
-#[non_exhaustive]
 pub struct PrivateRoot {
     /// The folder that its processes see as `/`, by the path that other programs have for it.
     pub folder: PathBuf,
@@ -203,9 +192,7 @@ pub struct Host(usize);
 pub struct Socket(u64);
 
 /// What TCP must know of a socket besides its bytes.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct SocketState {
     pub timeouts: tribunal_sim::streams::TcpTimeouts,
     /// Whether nothing follows the bytes in its send buffer.
@@ -215,9 +202,7 @@ pub struct SocketState {
 }
 
 /// The threads that are slowed if they keep waking.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Slowed {
     #[default]
     Nothing,

@@ -7,7 +7,6 @@ use crate::Fault;
 use crate::judge::{Digest, Judge, Wire};
 use crate::streams::Streams;
 
-#[doc(hidden)]
 impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Moves byte streams over the links, as far as they get by this time.
     pub fn carry(&mut self, streams: &mut Streams, now: Time) {

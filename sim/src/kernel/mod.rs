@@ -162,7 +162,6 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     }
 
     /// Adds to the trace a hash of what has happened outside the machines. The trace has it as a fault of no node.
-    #[doc(hidden)]
     pub fn mix_into_trace(&mut self, digest: u64) {
         let label = self.world.tracer.label(|| "processes end");
         self.world.tracer.emit(self.world.now, crate::trace::TraceEvent::NO_NODE, TraceKind::Fault { label, digest });

@@ -116,7 +116,6 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     }
 
     /// Turns a host off as [`Fault::PowerLoss`] does, except that its disk keeps what was not synced.
-    #[doc(hidden)]
     pub fn power_off_keeping_data(&mut self, node: NodeId) -> bool {
         self.note(Fault::PowerLoss { node }) && self.lose_power(node, true)
     }

@@ -98,15 +98,15 @@ enum End {
 /// The conditions that keep a token of a direction from the fast path. Zero on a healthy connection.
 mod flag {
     /// The receiving end is not open.
-    pub const NOT_OPEN: u8 = 1;
+    pub(crate) const NOT_OPEN: u8 = 1;
     /// The link is cut.
     pub const CUT: u8 = 2;
     /// The opposite link is cut, so arrivals are not acknowledged.
-    pub const ACKS_CUT: u8 = 4;
+    pub(crate) const ACKS_CUT: u8 = 4;
     /// Bytes are held back to arrive late after a reset.
-    pub const HELD: u8 = 8;
+    pub(crate) const HELD: u8 = 8;
     /// The receiving end was lost without notice to the sender.
-    pub const VANISHED: u8 = 16;
+    pub(crate) const VANISHED: u8 = 16;
 }
 
 /// One direction of a connection. Connection `n` has `2n` (from the initiator) and `2n + 1` (from the acceptor).

@@ -4,7 +4,6 @@ use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
 /// A time in which the messages from one node to another waited for bandwidth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Saturation {
     /// The sender and the receiver.
     pub link: [NodeId; 2],
@@ -20,7 +19,7 @@ pub struct Saturation {
 
 impl Saturation {
     /// The shortest wait that counts.
-    pub const LEAST_WAIT: Span = Span::from_millis(250);
+    pub(crate) const LEAST_WAIT: Span = Span::from_millis(250);
 }
 
 /// Waits that are at most this far apart belong to one saturation.

@@ -24,7 +24,6 @@ impl StreamEnd {
 
 /// What the owner of an end knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StreamState {
     /// The initiator waits for an answer. The acceptor must give one, with [`Streams::accept`] or [`Streams::reset`].
     Opening,
@@ -40,7 +39,6 @@ pub enum StreamState {
 
 /// The socket options that decide how much TCP holds, when it sends again, and when it gives a connection up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TcpTimeouts {
     /// With `SO_KEEPALIVE`: the idle time before the first probe, the time between probes, and their number.
     pub keep_alive: Option<(Span, Span, u32)>,
@@ -134,7 +132,6 @@ impl Streams {
     }
 
     /// Whether an attempt to connect has arrived at this end since the last call. It arrives again if its answer is lost.
-    #[doc(hidden)]
     pub fn take_attempt(&mut self, end: StreamEnd) -> bool {
         std::mem::take(&mut self.end_mut(end).has_attempt)
     }

@@ -24,7 +24,7 @@ use crate::features::bootstrap_records;
 use crate::refusal::refuse;
 
 /// The highest broker id that may register. Session timers are indexed by it, densely.
-pub const MAX_BROKER_ID: i32 = 9_999;
+pub(crate) const MAX_BROKER_ID: i32 = 9_999;
 
 /// The maximum number of records of one request (Kafka's own limit). They are one batch of the metadata log.
 const MAX_RECORDS: usize = 10_000;

@@ -110,7 +110,6 @@ impl Running {
     }
 
     /// Registers a schema as the body of an HTTP request would, but meets no outage. Returns the body of the response.
-    #[doc(hidden)]
     pub async fn register(&self, subject: &str, body: &str) -> Option<String> {
         let request =
             tribunal_registry::Request::new("POST", &format!("/subjects/{subject}/versions"), "", body.as_bytes())

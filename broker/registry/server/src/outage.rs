@@ -25,7 +25,6 @@ impl Outages {
     }
 
     /// Keeps the number of requests in a file, and goes on from what an earlier process has left there.
-    #[doc(hidden)]
     pub fn count_in(&self, file: PathBuf) {
         let state = &mut *lock(&self.0);
         state.requests += std::fs::read_to_string(&file).ok().and_then(|text| text.parse().ok()).unwrap_or(0);

@@ -30,7 +30,6 @@ pub struct RequestLog {
 
 /// A logged Produce, Fetch or EndTxn in full, or the response that its client has got.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Payload {
     /// When it was logged.
     pub at: Instant,
@@ -77,7 +76,6 @@ pub struct Logged {
 
 /// The parts of a request that decide which errors Kafka can return to it.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Details {
     /// The API version.
     pub version: i16,
@@ -95,7 +93,6 @@ pub struct Entry(Arc<RequestLog>, usize);
 
 impl RequestLog {
     /// A log that takes the times of payloads and responses from a simulated clock.
-    #[doc(hidden)]
     pub fn with_clock(clock: fn() -> Instant) -> RequestLog {
         RequestLog { clock: Some(clock), ..RequestLog::default() }
     }

@@ -7,7 +7,6 @@ named! {
     /// A fault, or an administrator's operation. A fault lasts until a recovery, unless its sentence says otherwise.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "kebab-case")]
-    #[non_exhaustive]
     pub enum Event
     /// The key of its budget.
     by key {

@@ -18,7 +18,6 @@ const MOST_KEPT: usize = 1_000;
 
 /// The result of a search.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Found {
     /// The first violation, and the moves after `start` that lead to it.
     pub violation: Option<(Violation, Vec<Move>)>,

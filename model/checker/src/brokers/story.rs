@@ -19,7 +19,6 @@ use crate::world::display::{of_replica, of_voter};
 
 /// What a node is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeRole {
     /// A broker or a controller.
     Server {
@@ -34,7 +33,6 @@ pub enum NodeRole {
 
 /// A step of a story.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StoryStep {
     /// The step in words.
     pub text: String,
@@ -46,7 +44,6 @@ pub struct StoryStep {
 
 /// A path that was followed with notes.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Story {
     /// The property that breaks, if one does.
     pub violation: Option<Violation>,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// What a client, an administrator or the controller does to the partition. It uses no budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Operation {
     /// The reassignment is cancelled, unless it is complete.
     CancelReassignment,

@@ -4,7 +4,7 @@ use super::{Abstract, EPOCHS, LeaderAndIsr, RECORDS, REPLICAS, Record};
 
 /// The kind of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum StepKind {
+pub(crate) enum StepKind {
     /// A replica becomes a follower, and truncates its log to the point where it diverges from the leader's.
     BecomeFollower,
     /// A replica becomes the leader.

@@ -23,7 +23,6 @@ pub use tribunal_client::Acks;
 
 /// The settings of a topic and its producer that decide what they tolerate. The default is the usual safe choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Settings {
     /// The replication factor, from 1 to [`Settings::MOST_REPLICAS`].
     pub replicas: u8,
@@ -68,7 +67,6 @@ impl Default for Settings {
 
 /// What a user wants never to happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Harm {
     /// The leader lacks a record that the producer has reported as written.
     Lost,

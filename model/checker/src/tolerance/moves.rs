@@ -2,7 +2,6 @@
 
 /// A fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Fault {
     /// This broker's process is killed. Its page cache survives.
     Crash(u8),
@@ -22,7 +21,6 @@ pub enum Fault {
 
 /// A step of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Move {
     /// A fault of a broker or of its links begins.
     Fault(Fault),

@@ -13,7 +13,6 @@ use crate::hash::Fingerprint;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Limits {
     /// The most faults on a path.
     pub faults: u8,
@@ -32,7 +31,6 @@ impl Limits {
 
 /// What some settings tolerate.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Tolerance {
     /// The answer for each harm that was asked about.
     pub answers: Vec<Answer>,
@@ -42,7 +40,6 @@ pub struct Tolerance {
 
 /// The answer for one harm.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Answer {
     /// The harm.
     pub harm: Harm,
@@ -56,7 +53,6 @@ pub struct Answer {
 
 /// A way to a harm.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Counterexample {
     /// The number of its faults.
     pub faults: u8,
@@ -70,7 +66,6 @@ pub struct Counterexample {
 
 /// A move with its effects.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Step {
     /// The move.
     pub action: Move,
@@ -84,7 +79,6 @@ pub struct Step {
 
 /// A message. Nodes are positions in [`Step::states`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Sent {
     /// The sender.
     pub from: usize,

@@ -173,7 +173,6 @@ pub fn name(msg: &Message) -> String {
 
 impl World {
     /// The actions of a path in words. Unlike an action alone, it knows each message and each file.
-    #[doc(hidden)]
     pub fn in_words(&self, path: &[Action]) -> Vec<String> {
         let mut state = Some(self.init());
         let tell = |action: &Action| {

@@ -51,7 +51,7 @@ named! {
 }
 
 /// A budget that is never spent.
-pub const UNLIMITED: u8 = u8::MAX;
+pub(crate) const UNLIMITED: u8 = u8::MAX;
 
 /// A connection. An end that is closed neither receives nor sends. When both are closed, the connection is removed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -8,7 +8,6 @@ const HEARTBEATS: u8 = 4;
 
 /// What the application of a member with automatic commits does or learns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum AutoCommitCall {
     /// The commit with this id has begun.
     Begun(u32),

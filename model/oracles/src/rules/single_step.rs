@@ -35,7 +35,6 @@ const NO_QUORUM: QuorumView = QuorumView {
 
 /// A part of a broker.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub enum PartState<'s> {
     /// The active controller, with its committed metadata.
     Controller(&'s MetadataImage),

@@ -45,7 +45,6 @@ impl ProgramHunt {
 
 impl Finding {
     /// The report of the finding with this saved scenario, in the folder of the hunt's record.
-    #[doc(hidden)]
     pub fn report_in(folder: &Path, scenario: &Path) -> PathBuf {
         folder.join(scenario.with_extension("html").file_name().unwrap_or_default())
     }

@@ -17,7 +17,7 @@ macro_rules! exits {
         }
 
         /// The exit codes, as `--help` lists them.
-        pub const EXIT_CODES: &str = concat!("Exit codes:", $("\n  ", $code, "\t", $about),*);
+        pub(crate) const EXIT_CODES: &str = concat!("Exit codes:", $("\n  ", $code, "\t", $about),*);
     };
 }
 

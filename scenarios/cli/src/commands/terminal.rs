@@ -17,7 +17,7 @@ use super::output::{line_of, one_line, print_raw};
 
 /// Prints a line for the passing runs of each scenario. Failures are printed in full.
 #[derive(Debug)]
-pub struct TerminalReporter {
+pub(crate) struct TerminalReporter {
     colour: bool,
     bar: ProgressBar,
     /// Whether there is more than one run.

@@ -8,7 +8,6 @@ use tribunal_hosts::process::{Watchdog, scratch};
 use tribunal_process::NO_IMAGES;
 
 /// Images hold the memory of programs, with their secrets. So only this user can read them, and they end with the command.
-#[doc(hidden)]
 pub struct ImageFolder((TempDir, Watchdog));
 
 impl ImageFolder {

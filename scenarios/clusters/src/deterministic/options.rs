@@ -14,7 +14,6 @@ pub type AddSingleFaults = fn(&mut HuntScope, &dyn World, Option<Duration>) -> R
 
 /// The default makes plain runs that print nothing.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The library for which a hunt draws its scenarios.
     pub client: Option<Client>,
@@ -40,7 +39,6 @@ pub struct Options {
 
 /// What a run with a folder shows. The runs that check or explain it have no folder.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Shown {
     /// Whether the output of programs goes to the streams of this process.
     pub has_output: bool,

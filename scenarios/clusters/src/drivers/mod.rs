@@ -65,7 +65,6 @@ static HAS_REFUSED: AtomicBool = AtomicBool::new(false);
 
 /// Whether a library has refused the settings of a workload in this process. It does so only when its client opens, so the run ends
 /// with an error although the mistake is in the scenario.
-#[doc(hidden)]
 pub fn library_has_refused() -> bool {
     HAS_REFUSED.load(Ordering::Relaxed)
 }

@@ -95,7 +95,6 @@ impl Brokers {
     ///
     /// # Errors
     /// If their file is damaged.
-    #[doc(hidden)]
     pub fn stored_homes(folder: &Path) -> Result<Vec<PathBuf>, String> {
         let Ok(text) = std::fs::read(folder.join(HOMES)) else { return Ok(Vec::new()) };
         serde_json::from_slice(&text)

@@ -51,13 +51,11 @@ impl RealWorld {
     }
 
     /// The same, where a hunt without files tests this library.
-    #[doc(hidden)]
     pub fn hunting(self, client: Option<Client>) -> RealWorld {
         RealWorld { client, ..self }
     }
 
     /// Installs the drivers of a plan. Returns what one of them does not support.
-    #[doc(hidden)]
     pub fn driver_refusal(plan: &Plan) -> Result<Option<String>, String> {
         drivers::refusal(plan, Capabilities::CHILD_PROCESSES)
     }

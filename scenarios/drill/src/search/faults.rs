@@ -42,7 +42,6 @@ pub enum Target {
 
 /// A fault of a trial.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Fault {
     /// What it does.
     pub action: Action,
@@ -52,7 +51,7 @@ pub struct Fault {
 
 impl Action {
     /// Whether its target no longer runs.
-    pub fn stops_target(self) -> bool {
+    pub(crate) fn stops_target(self) -> bool {
         matches!(self, Action::Crash | Action::PowerLoss)
     }
 }

@@ -18,7 +18,6 @@ const COST_OF_CLIENTS: u64 = 6;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Limits {
     /// Every sequence of up to this many faults runs, as far as `runs` and `deadline` allow.
     pub required: u8,
@@ -57,7 +56,6 @@ impl Limits {
 
 /// The answer for one harm and one unit of faults.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Answer {
     /// It does not happen with fewer faults than these.
     pub needs_faults: u8,
@@ -71,7 +69,6 @@ pub struct Answer {
 
 /// A trial that shows a harm.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Witness {
     /// The trial, with the user's own nodes.
     pub trial: Trial,

@@ -16,7 +16,6 @@ const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
 
 /// What a search asks about.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Subject {
     /// The nodes, and the settings that all topics share.
     pub layout: Layout,
@@ -34,7 +33,6 @@ pub struct Subject {
 
 /// The nodes of a cluster. Their ids count from 1, the brokers first.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Layout {
     /// The number of brokers.
     pub brokers: u32,
@@ -64,7 +62,6 @@ pub(super) type Timeouts = [(&'static str, Span); 5];
 
 /// The settings of a topic that decide when it acknowledges a record, and who may lead it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Durability {
     /// `min.insync.replicas`. A partition with fewer replicas needs all of them.
     pub min_insync: u32,
@@ -76,7 +73,6 @@ pub struct Durability {
 
 /// The replicas and settings of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stored {
     /// The number of replicas; with `lists`, that of the longest.
     pub replication: u32,
@@ -88,7 +84,6 @@ pub struct Stored {
 
 /// A topic of the user, with its clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Topic {
     /// The name.
     pub name: String,
@@ -110,7 +105,6 @@ pub struct Topic {
 
 /// The settings of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Writer {
     /// `acks`.
     pub acks: Acks,
@@ -126,7 +120,6 @@ pub struct Writer {
 
 /// The settings of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Reader {
     /// When it commits.
     pub commit: Commit,
@@ -274,7 +267,7 @@ impl Layout {
     }
 
     /// The zone of a node.
-    pub fn zone_of(&self, id: u32) -> Option<&str> {
+    pub(crate) fn zone_of(&self, id: u32) -> Option<&str> {
         self.zones[id as usize - 1].as_deref()
     }
 

@@ -43,7 +43,6 @@ pub enum Probe {
 
 /// One sequence of faults against one partition.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Trial {
     /// Whose partition it is.
     pub probe: Probe,

@@ -11,7 +11,6 @@ use tribunal_contract::SortedSet;
 const FORM: &str = "each [[accept]] needs the `cause` that a finding prints, and a `reason`";
 
 /// The accepted causes.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Accepted {

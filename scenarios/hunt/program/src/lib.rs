@@ -23,7 +23,6 @@
 //! | the request faults of client libraries | `library.rs` |
 //!
 //! The API is for Tribunal's own crates.
-#![doc(hidden)]
 
 mod accepted;
 mod baseline;

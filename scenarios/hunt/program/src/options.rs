@@ -124,7 +124,6 @@ impl Options {
     }
 
     /// Whether the program is a command that nothing else checks, so that its records are compared with those of healthy runs.
-    #[doc(hidden)]
     pub fn counts_records(&self) -> bool {
         let live = self.template.scenario.live();
         self.has_command() && live.deliveries.is_empty() && live.apps.iter().all(|app| app.server.is_some())
@@ -199,7 +198,6 @@ impl Options {
     ///
     /// # Errors
     /// What differs.
-    #[doc(hidden)]
     pub fn can_continue(&self, earlier: &ProgramHunt) -> Result<(), String> {
         let (subject, (part, parts)) = (self.subject(), self.part);
         match () {

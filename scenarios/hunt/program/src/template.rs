@@ -49,9 +49,7 @@ pub struct Template {
 }
 
 /// What the scenario of simulated trials has beyond the cluster flags.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Simulated {
     /// The command after `--`.
     pub command: Vec<String>,
@@ -77,7 +75,6 @@ pub(crate) struct HealthyCounts {
 
 impl Template {
     /// The path of a scenario that has no file.
-    #[doc(hidden)]
     pub const FLAGS: &str = tribunal_service::unconnected::FLAGS;
 
     /// # Errors
@@ -90,13 +87,11 @@ impl Template {
     ///
     /// # Errors
     /// Those of [`Template::new`].
-    #[doc(hidden)]
     pub fn simulated(scenario: Source, flags: &ClusterFlags, more: Simulated) -> Result<Template, Diagnostics> {
         Template::of(scenario, flags, Some(more))
     }
 
     /// The same with the choice of `--containers`, or with the default for a command. A saved finding stays as it was found.
-    #[doc(hidden)]
     pub fn with_containers(mut self, chosen: Option<Containers>, has_command: bool) -> Template {
         let serve = &mut self.scenario.plan.live.serve;
         let is_open =
@@ -130,7 +125,6 @@ impl Template {
     }
 
     /// The scenario with the flags in it.
-    #[doc(hidden)]
     pub fn text(&self) -> String {
         self.document.to_string()
     }

@@ -16,7 +16,7 @@ pub enum Start {
 ///
 /// # Panics
 /// If `size` is 0.
-pub fn remove_chunks<T: Clone, E>(
+pub(crate) fn remove_chunks<T: Clone, E>(
     items: &[T],
     size: usize,
     start: Start,

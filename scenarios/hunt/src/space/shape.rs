@@ -23,7 +23,7 @@ pub struct Shape {
 
 /// The properties of a topic that faults depend on.
 #[derive(Clone, Debug)]
-pub struct TopicShape {
+pub(crate) struct TopicShape {
     pub(crate) name: String,
     pub(crate) partitions: u32,
     pub(crate) replication: u32,

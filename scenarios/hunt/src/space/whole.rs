@@ -113,7 +113,7 @@ pub fn scenario() -> impl Strategy<Value = Scenario> {
 }
 
 /// Scenarios in which a partition's leaders change while its replicas differ in their logs and in what they know.
-pub fn unrest() -> impl Strategy<Value = Scenario> {
+pub(crate) fn unrest() -> impl Strategy<Value = Scenario> {
     (shape(), unrest::manner()).prop_flat_map(|(shape, manner)| {
         let shape = manner.shape(shape);
         let genes = unrest::genes(&shape);

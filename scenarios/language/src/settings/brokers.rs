@@ -5,7 +5,6 @@ use crate::keys::Clients;
 use crate::{Cluster, Live, Protocol, Workload};
 
 /// The broker settings of a command line, as `NAME=VALUE`.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {
     /// Those of `--config-file`.

@@ -277,7 +277,6 @@ impl Scope {
     }
 
     /// Each setting that has an effect, with its key if it has one.
-    #[doc(hidden)]
     pub fn keys(self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
         let passed = self.passed().filter(move |name| self.rows().all(|row| row.0 != *name));
         self.rows().map(|row| (row.0, Some(row.1))).chain(passed.map(|name| (name, None)))

@@ -98,7 +98,7 @@ fn per_time(text: &str) -> Option<Result<(&str, Span), String>> {
 }
 
 /// Parses a rate such as `200/s`, `0.5/s`, `10k/min` or `5 records/10s`.
-pub fn parse_rate(text: &str) -> Result<Rate, String> {
+pub(crate) fn parse_rate(text: &str) -> Result<Rate, String> {
     let (amount, per) = per_time(text).ok_or("a rate is a number and a unit of time, such as \"200/s\"")??;
     if amount.starts_with('-') {
         return Err("a rate cannot be negative".into());

@@ -286,17 +286,17 @@ impl AdminApp {
     }
 
     /// Topic ids by name; empty until the admin is ready.
-    pub fn topic_ids(&self) -> &BTreeMap<Str, Uuid> {
+    pub(crate) fn topic_ids(&self) -> &BTreeMap<Str, Uuid> {
         &self.ids
     }
 
     /// The names, by topic id, of topics that were deleted and created again with another id.
-    pub fn former_topics(&self) -> &BTreeMap<Uuid, Str> {
+    pub(crate) fn former_topics(&self) -> &BTreeMap<Uuid, Str> {
         &self.former
     }
 
     /// Whether partitions are still to be created: those that a topic gets, or those of a topic that is recreated.
-    pub fn creates_partitions(&self) -> bool {
+    pub(crate) fn creates_partitions(&self) -> bool {
         use RequestBody::{CreatePartitions, CreateTopics, DeleteTopics, Metadata};
         let mut requests = self.commands.iter();
         requests.any(|(_, body)| matches!(body, CreatePartitions(_) | CreateTopics(_) | DeleteTopics(_) | Metadata(_)))

@@ -85,7 +85,7 @@ impl ConsumerApp {
     }
 
     /// The number of records polled from all partitions.
-    pub fn total_polled(&self) -> u64 {
+    pub(crate) fn total_polled(&self) -> u64 {
         self.polled.iter().sum()
     }
 
@@ -95,7 +95,7 @@ impl ConsumerApp {
     }
 
     /// Whether [`ConsumerInput::ReadToEnd`] is done.
-    pub fn has_reached_end(&self) -> bool {
+    pub(crate) fn has_reached_end(&self) -> bool {
         let Some(targets) = &self.targets else { return false };
         self.consumer.assigned() > 0
             && (0..self.consumer.assigned()).all(|source| {

@@ -30,4 +30,5 @@ pub use producer::{ProducerApp, ProducerAppConfig, ProducerCounters, ProducerInp
 pub use registry::{RegistryApp, RegistryAppConfig, RegistryInput};
 pub use source::{DueRecord, Generated, Source};
 pub use transactions::{Output, TransactionPlan};
-pub use values::{ValueFormat, Values, generated_key};
+pub use values::{ValueFormat, Values};
+pub(crate) use values::{generated_key};

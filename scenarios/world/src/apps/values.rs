@@ -58,7 +58,7 @@ impl Values {
 }
 
 /// The key `key-<n>`.
-pub fn generated_key(n: u64) -> Bytes {
+pub(crate) fn generated_key(n: u64) -> Bytes {
     let mut out = BytesMut::with_capacity(24);
     out.put_slice(b"key-");
     put_decimal(&mut out, n);

@@ -70,7 +70,6 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
 }
 
 /// With `defaults = "kafka"`: a note on those of a broker's settings that have neither Kafka's value nor one that the user wrote.
-#[doc(hidden)]
 pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n str, String)>) -> Option<String> {
     let given = plan.cluster.broker_settings();
     let has_key = |name: &str| Scope::Broker.keys().any(|(own, key)| own == name && key.is_some());
@@ -84,7 +83,6 @@ pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n 
 }
 
 /// The same for Tribunal's brokers with these settings.
-#[doc(hidden)]
 pub fn note_on_own_brokers(plan: &Plan, own: &BrokerConfig) -> Option<String> {
     (plan.cluster.defaults == Some(Defaults::Kafka)).then_some(())?;
     let kafka = BrokerConfig::new(0, Vec::new());

@@ -69,7 +69,6 @@ impl SeenError {
 }
 
 /// The first messages of the errors without a code of Kafka, by operation.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct LibraryMessages(SortedMap<&'static str, Vec<String>>);
 

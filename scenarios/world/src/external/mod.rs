@@ -184,7 +184,6 @@ pub struct Facts {
     pub calls: Vec<ClientCall>,
     /// The errors that its library has reported in that step.
     pub errors: Vec<SeenError>,
-    #[doc(hidden)]
     pub library_messages: LibraryMessages,
     /// What its application has reported in that step.
     pub events: Vec<AppEvent>,
@@ -244,7 +243,6 @@ pub trait Attachment {
         None
     }
     /// The Produce and EndTxn requests that its request log does not have, each with its response. They are kept from the first call on.
-    #[doc(hidden)]
     fn take_writes(&self) -> Vec<(tribunal_protocol::RequestBody, tribunal_protocol::ResponseBody)> {
         Vec::new()
     }
@@ -349,7 +347,6 @@ impl Simulator for Rc<dyn RealCluster> {
 }
 
 /// What a run has outside its kernel, by the kind of its brokers.
-#[non_exhaustive]
 pub enum Attached {
     /// Brokers in threads or processes.
     Real(Rc<dyn RealCluster>),
@@ -401,7 +398,6 @@ pub fn placement(plan: &Plan) -> BTreeMap<(Str, i32), Vec<i32>> {
 }
 
 /// The requests that create the plan's topics, with the replicas of `[cluster.assignment]` as far as one request can give them.
-#[doc(hidden)]
 pub fn creatable_topics(plan: &Plan) -> Vec<CreatableTopic> {
     let mut topics = crate::build::admin_config(plan).topics;
     crate::apps::Placement::of(plan, &mut topics);

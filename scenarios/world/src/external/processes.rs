@@ -27,7 +27,6 @@ pub trait Processes: Attachment {
     /// Takes note of what brokers have got in the event at this time.
     fn see(&self, now: Time);
     /// Comes before each [`Processes::run`]. With links, the run lends them and waits once, which needs a loop that gives the turns.
-    #[doc(hidden)]
     fn ask_for_turn(&self, _nodes: &mut Nodes<'_>) -> Option<&SharedLinks> {
         None
     }
@@ -66,20 +65,16 @@ pub trait ProcessControl {
     /// Ends the processes. `zero` is the start of the workload. Returns a hash of what they have sent and printed.
     fn finish(&self, zero: Time) -> u64;
     /// Does to the host of a node what no fault of the kernel says. False if no program has run on that node.
-    #[doc(hidden)]
     fn change_host(&self, _node: NodeId, _change: HostChange) -> bool {
         false
     }
     /// The run has reached the early end that was asked for.
-    #[doc(hidden)]
     fn see_early_end(&self) {}
     /// Gets the links of the run.
-    #[doc(hidden)]
     fn use_links(&self, _links: SharedLinks) {}
 }
 
 /// A change of the host of simulated processes.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum HostChange {
     /// It loses power, and is on again when its next program starts.
@@ -90,7 +85,6 @@ pub enum HostChange {
 }
 
 /// The kernel's links, which others may use while the run waits.
-#[doc(hidden)]
 pub struct SharedLinks(pub(crate) Weak<KernelSlot>);
 
 impl SharedLinks {
@@ -147,7 +141,6 @@ impl Nodes<'_> {
     }
 }
 
-#[doc(hidden)]
 impl Nodes<'_> {
     pub fn has_power(&self, node: NodeId) -> bool {
         self.0.mode(node) != Mode::Off

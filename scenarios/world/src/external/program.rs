@@ -41,9 +41,7 @@ impl Serving {
 }
 
 /// What has happened to an instance of an app.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AppChange {
     /// It has ended with an error, without a signal.
     Failed,
@@ -81,7 +79,6 @@ pub trait Program {
     /// Begins the `event` of a held request, and releases the request in time. False if the request is not the program's.
     fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool;
     /// The trigger of the service's fault with this index has come true. It reports the effect with [`Control::note_effect`].
-    #[doc(hidden)]
     fn begin_fault(&self, _fault: usize) {}
 
     /// Whether a client with this `client.id` may have sent a request.

@@ -15,9 +15,7 @@ use crate::checks::service::producers;
 const IDS_PER_CLIENT: u64 = 1_000_000;
 
 /// The schema of a topic.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct LoadedSchema {
     pub topic: String,
     pub kind: Kind,

@@ -109,7 +109,7 @@ impl Faults {
 }
 
 /// The directed links that a cut of this shape severs.
-pub fn shaped(shape: Shape, brokers: Vec<NodeId>) -> Vec<(NodeId, NodeId)> {
+pub(crate) fn shaped(shape: Shape, brokers: Vec<NodeId>) -> Vec<(NodeId, NodeId)> {
     let count = brokers.len();
     let half = count / 2;
     let apart = |a: usize, b: usize| match shape {

@@ -34,7 +34,7 @@ pub struct Scene<'a> {
 
 /// The conditions that have not come true yet.
 #[derive(Clone, Debug, Default)]
-pub struct Triggers {
+pub(crate) struct Triggers {
     armed: Vec<Armed>,
     fired: Vec<Fired>,
     /// The nodes that a condition's `of` means, by fault. The runner resolves them, because elections may change them.
@@ -43,7 +43,6 @@ pub struct Triggers {
 
 impl Triggers {
     /// The conditions of a plan's faults.
-    #[doc(hidden)]
     pub fn of(plan: &Plan) -> Triggers {
         let armed = plan.faults.iter().enumerate().filter_map(|(fault, planned)| match &planned.trigger {
             Trigger::At(_) | Trigger::Episode(_) | Trigger::Start(_) => None,
@@ -69,12 +68,12 @@ impl Triggers {
     }
 
     /// Whether conditions have come true since [`Triggers::take_fired`].
-    pub fn has_fired(&self) -> bool {
+    pub(crate) fn has_fired(&self) -> bool {
         !self.fired.is_empty()
     }
 
     /// Takes the faults whose conditions have come true.
-    pub fn take_fired(&mut self) -> Vec<Fired> {
+    pub(crate) fn take_fired(&mut self) -> Vec<Fired> {
         std::mem::take(&mut self.fired)
     }
 

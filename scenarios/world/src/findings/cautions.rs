@@ -37,7 +37,7 @@ pub fn waits_note(plan: &Plan, figures: &KeyFigures) -> Option<String> {
 }
 
 /// The note on the timeouts that decide how long a fault is felt, if the plan has left any at its shortened default.
-pub fn short_timeouts(plan: &Plan) -> Option<String> {
+pub(crate) fn short_timeouts(plan: &Plan) -> Option<String> {
     let (cluster, short) = (&plan.cluster, Cluster::default());
     if cluster.defaults == Some(Defaults::Kafka) || plan.faults.is_empty() {
         return None;

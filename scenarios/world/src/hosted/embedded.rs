@@ -23,7 +23,6 @@ use crate::{App, Extras, Node, broker_nodes};
 
 /// A run in which every checked property held.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Checked {
     /// Equal for two runs with the same events.
     pub trace_hash: u64,
@@ -149,7 +148,6 @@ impl Kafka {
 }
 
 /// For the crates that adapt a simulator.
-#[doc(hidden)]
 impl Kafka {
     pub fn new(simulator: &'static dyn Simulator, seed: u64, builder: Builder) -> Result<Kafka, Failure> {
         let (plan, bugs) = builder.plan(seed)?;

@@ -81,7 +81,6 @@ impl Hosts {
     ///
     /// # Errors
     /// If the plan is refused, or the folder cannot be written.
-    #[doc(hidden)]
     pub fn running(
         simulator: &'static dyn Simulator,
         plan: &Plan,
@@ -136,7 +135,6 @@ impl Hosts {
 }
 
 /// The first thing in a plan that needs our own simulator's network, with its line.
-#[doc(hidden)]
 pub fn refusal(world: &str, plan: &Plan) -> Option<ReportError> {
     crate::capabilities::Capabilities::HOSTED.error(world, plan)
 }

@@ -14,7 +14,6 @@ use super::records::seconds;
 
 /// A broker whose log is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LoggedBroker {
     /// Its node id.
     pub id: u32,
@@ -31,7 +30,6 @@ impl LoggedBroker {
 
 /// What has written a run's folder, which decides what its trace can say about a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LogSource {
     /// A counterexample of the checker. The commands in its trace are the checker's own.
     Counterexample,
@@ -46,7 +44,6 @@ pub enum LogSource {
 /// A line of a broker's log.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "type", rename = "log")]
-#[non_exhaustive]
 pub struct LogLine {
     /// Seconds since the workload's start; negative in the warm-up.
     pub time_s: f64,

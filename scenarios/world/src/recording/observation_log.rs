@@ -95,7 +95,6 @@ impl ObservationLog {
 }
 
 /// A violation in the terms of a verdict.
-#[doc(hidden)]
 pub fn tell(violation: &Violation, names: &Names, zero: Time) -> run::Violation {
     let at = violation.at.0 as i64 - zero.0 as i64;
     let mut told = run::Violation::new(violation.property, violation.detail.clone(), at);

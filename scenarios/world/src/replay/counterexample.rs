@@ -58,7 +58,6 @@ impl Script {
     }
 
     /// The script of a path of whole brokers.
-    #[doc(hidden)]
     pub fn of_brokers(config: &Configuration, path: &[Move], violation: &Violation) -> Script {
         Script { events: path.to_vec(), ..Script::empty(config.name(), config.bugs(), config.text(), violation) }
     }
@@ -80,7 +79,6 @@ impl Script {
     }
 
     /// The number of its steps, or of its events for whole brokers.
-    #[doc(hidden)]
     pub fn length(&self) -> usize {
         self.steps.len() + self.events.len()
     }

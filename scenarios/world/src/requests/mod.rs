@@ -17,10 +17,10 @@ pub(crate) use self::gate::{Gate, deliver_alone};
 pub use self::schedule::{TAKES_EFFECT, leave_requests};
 
 /// The delay of `hold`. It outlasts every run.
-pub const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
+pub(crate) const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 
 /// The rule of a fault. For an API that our broker lacks, only its count and its effect apply.
-pub fn rule_of(request: &RequestFault) -> Rule {
+pub(crate) fn rule_of(request: &RequestFault) -> Rule {
     let RequestFault { api, topic, group, client_id, applied, .. } = request.clone();
     let time = |span: Span| Duration::from_nanos(span.as_nanos());
     let effect = match (request.error, request.throttle, request.delay.or(request.late)) {

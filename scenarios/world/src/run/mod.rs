@@ -30,7 +30,6 @@ pub use hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use jobs::in_parallel;
 pub use marks::{Mark, MarkClass, Marks};
 pub(crate) use monitor::Monitor;
-#[doc(hidden)]
 pub use monitor::{guard_memory, memory_of_machine, show_progress};
 pub use outcome::{
     AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
@@ -126,25 +125,20 @@ pub trait Reporter {
     /// Called after each run, in the order of the requests.
     fn run(&mut self, run: &RunOutcome);
     /// Whether it shows key figures, findings and remedies, which cost time.
-    #[doc(hidden)]
     fn wants_answers(&self) -> bool {
         false
     }
     /// Whether it takes a run before the run's page is written, which is slow and may fail.
-    #[doc(hidden)]
     fn is_ahead_of_pages(&self) -> bool {
         false
     }
     /// Whether the worst run of each scenario must have a report, which may take one more run.
-    #[doc(hidden)]
     fn wants_worst(&self) -> bool {
         false
     }
     /// Called after a scenario of several runs, with the seed and the report that [`Reporter::wants_worst`] has asked for.
-    #[doc(hidden)]
     fn worst(&mut self, _scenario: &ScenarioOutcome, _seed: u64, _report: &Path) {}
     /// Called in place of [`Reporter::scenario`] if an interruption has left only some of the scenario's runs.
-    #[doc(hidden)]
     fn unfinished(&mut self, _scenario: &ScenarioOutcome) {}
     /// Called after the last run of a scenario.
     fn scenario(&mut self, scenario: &ScenarioOutcome);
@@ -156,7 +150,6 @@ pub trait Reporter {
 const FULL_FINDINGS: usize = 3;
 
 /// The findings of a run as lines for a terminal. `path` is the scenario's file. A world that gives no answer has only violations.
-#[doc(hidden)]
 pub fn findings_text(answer: &Answer, violations: &[Violation], path: &str) -> String {
     let plain = |one: &Violation| {
         let mut lines = Finding::of_violation(one.name(), &one.detail, &one.chain).lines(path);

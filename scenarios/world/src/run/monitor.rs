@@ -20,7 +20,6 @@ const IDLE: Span = Span::from_secs(1_800);
 static PROGRESS: OnceLock<fn(&str)> = OnceLock::new();
 
 /// The bytes that this process and its children can have, where the system says.
-#[doc(hidden)]
 pub fn memory_of_machine() -> Option<u64> {
     *PHYSICAL
 }
@@ -68,7 +67,6 @@ pub fn show_progress(show: fn(&str)) {
 
 /// Calls `end` from another thread when the process is far beyond its memory limit, or about to be killed by the system. A run
 /// checks the limit only as simulated time passes: not while it is planned, starts or is judged.
-#[doc(hidden)]
 pub fn guard_memory(end: fn() -> !) {
     let watch = move || {
         let most = LIMIT.saturating_mul(2).saturating_add(512 << 20).min(PHYSICAL.unwrap_or(u64::MAX) / 10 * 9);

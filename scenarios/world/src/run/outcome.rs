@@ -200,7 +200,6 @@ pub struct RunOutcome {
 
 impl RunOutcome {
     /// The outcome of a trial by itself, without a folder or another run to compare with.
-    #[doc(hidden)]
     pub fn of(plan: &Plan, trial: Trial, bugs: &[Bug]) -> RunOutcome {
         let [violations, expected, allowed] = super::tally::judge(&plan.expect, trial.violations);
         RunOutcome {

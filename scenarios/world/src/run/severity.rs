@@ -8,7 +8,6 @@ use super::outcome::{RunOutcome, Verdict};
 
 /// How bad a run is. Each field counts more than all later ones, and a figure that the run lacks counts least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Severity {
     /// The verdict.
     pub verdict: Verdict,

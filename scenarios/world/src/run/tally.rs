@@ -67,7 +67,6 @@ pub struct Tally {
 
 impl Tally {
     /// A tally without runs. `required` says whether the runs will be at least as many as the scenario's own seeds.
-    #[doc(hidden)]
     pub fn of(scenario: &str, path: &str, expect: &Expect, required: bool) -> Tally {
         Tally {
             scenario: scenario.to_owned(),

@@ -103,7 +103,6 @@ impl Processes {
     ///
     /// # Errors
     /// If it cannot be started.
-    #[doc(hidden)]
     pub fn spawn_app(&mut self, name: &str, command: &std::process::Command) -> std::io::Result<Tree> {
         let key = stable_hash(&(command.get_program(), Vec::from_iter(command.get_args())));
         let Some(&first) = self.early_starts.slow.get(&key).filter(|_| self.settings.has_early_starts) else {
@@ -136,7 +135,6 @@ impl Processes {
     }
 
     /// Whether a process has started early, and so has seen its wall clock jump.
-    #[doc(hidden)]
     pub fn has_started_early(&self) -> bool {
         self.early_starts.has_any
     }

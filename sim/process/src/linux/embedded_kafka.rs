@@ -37,7 +37,6 @@ pub(super) struct EmbeddedKafka {
 
 impl Processes {
     /// The number of the last embedded cluster, from 1, and the port that one of its brokers or controllers has opened last.
-    #[doc(hidden)]
     pub fn embedded_kafka(&self) -> Option<(u16, u16)> {
         self.routes.embedded.last
     }

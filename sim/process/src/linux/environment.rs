@@ -118,7 +118,6 @@ impl Processes {
     }
 
     /// The names of the programs that were started from a folder of PATH.
-    #[doc(hidden)]
     pub fn programs_from_path(&self) -> Vec<String> {
         self.executed.iter().cloned().collect()
     }

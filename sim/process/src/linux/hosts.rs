@@ -137,7 +137,6 @@ impl Processes {
     }
 
     /// Adds an open host. Faults of its disk and power losses change its files only if it `has_disk`.
-    #[doc(hidden)]
     pub fn add_open_host(&mut self, has_disk: bool) -> Host {
         let (folder, removed) = self.files.folders(&format!("removed-{}", self.hosts.len()));
         let mut device = tribunal_sim::Config::new(0).disk;
@@ -150,13 +149,11 @@ impl Processes {
     }
 
     /// Puts a command from [`Processes::spawn`] on an open host, before its first instruction.
-    #[doc(hidden)]
     pub fn place(&mut self, tree: Tree, host: Host) {
         self.trees[tree.0].host = Some(host);
     }
 
     /// The present or next stall of a host's disk also holds writes and changes of names.
-    #[doc(hidden)]
     pub fn stall_writes(&mut self, host: Host) {
         self.hosts[host.0].stalls_writes = true;
     }

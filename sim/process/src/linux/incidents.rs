@@ -28,7 +28,6 @@ pub(super) struct Incidents {
 
 impl Processes {
     /// Takes the incidents so far, in the order of their times.
-    #[doc(hidden)]
     pub fn take_incidents(&mut self) -> Vec<Incident> {
         std::mem::take(&mut self.incidents.all)
     }

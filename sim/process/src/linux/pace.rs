@@ -134,7 +134,6 @@ impl Processes {
     }
 
     /// Whether a thread has gone on without input until the clock moved faster for it.
-    #[doc(hidden)]
     pub fn has_looped(&self) -> bool {
         self.has_looped || self.long_computation.is_some()
     }

@@ -29,7 +29,6 @@ impl PrivateRoot {
 
 impl Processes {
     /// Gives a command a file system of its own, before its first instruction.
-    #[doc(hidden)]
     pub fn set_private_root(&mut self, tree: Tree, root: PrivateRoot) {
         self.trees[tree.0].private_root = Some(root);
     }

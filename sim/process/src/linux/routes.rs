@@ -23,7 +23,6 @@ pub(super) struct Routes {
     pub(super) embedded: super::embedded_kafka::EmbeddedKafka,
 }
 
-#[doc(hidden)]
 impl Processes {
     /// Lets a name resolve to these addresses. The caller carries all connections to them, also once the name has others.
     pub fn set_name(&mut self, name: &str, addresses: &[Ipv4Addr]) {

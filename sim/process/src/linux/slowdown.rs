@@ -19,7 +19,6 @@ pub(super) struct Surplus {
 
 impl Processes {
     /// Says which threads are slowed from now on. Every thread begins anew.
-    #[doc(hidden)]
     pub fn slow_down(&mut self, slowed: Slowed) {
         self.slowed = slowed;
         self.threads.values_mut().for_each(|thread| thread.surplus = Surplus::default());

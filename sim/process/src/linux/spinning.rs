@@ -126,7 +126,6 @@ impl Processes {
     }
 
     /// When a thread first reached [`crate::Settings::spin_limit`], and a sentence that names it.
-    #[doc(hidden)]
     pub fn long_computation(&self) -> Option<(tribunal_contract::Time, String)> {
         self.long_computation.clone()
     }

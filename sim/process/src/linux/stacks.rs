@@ -82,7 +82,6 @@ fn runtime_in(path: &Path, start: u64) -> Option<(Runtime, Functions)> {
 
 impl Processes {
     /// Where the processes of a tree stand. No program may run afterwards.
-    #[doc(hidden)]
     pub fn take_stacks(&mut self, tree: Tree) -> Vec<ProcessStacks> {
         self.watchers.of_trees.clear();
         self.hosts.iter_mut().for_each(|host| host.busy_until = 0);

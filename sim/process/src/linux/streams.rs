@@ -90,7 +90,6 @@ impl Processes {
 }
 
 /// For a caller that carries connections as TCP does.
-#[doc(hidden)]
 impl Processes {
     /// Gives the attempt of a socket to the program that listens for it on a host. Returns the accepted socket.
     pub fn accept_on(&mut self, host: Host, Socket(caller): Socket) -> Option<Socket> {

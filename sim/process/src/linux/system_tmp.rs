@@ -139,7 +139,6 @@ impl SystemTmp {
 
 impl Processes {
     /// Puts the files that programs have left in `/tmp` there. Returns notes for the verdict.
-    #[doc(hidden)]
     pub fn keep_files_in_tmp(&self) -> Vec<String> {
         let (tmp, mut notes) = (&self.files.tmp, Vec::new());
         for own in tmp.own_entries().iter().filter(|own| !own.is_symlink() && (own.is_file() || own.is_dir())) {

@@ -37,7 +37,6 @@ impl Processes {
     }
 
     /// Gives the user's cache what a run has compiled, if that is much. Returns a note if it does.
-    #[doc(hidden)]
     pub fn keep_compiled_files(&self) -> Option<String> {
         let root = self.own_caches();
         let with_real = |own: PathBuf| Some((Path::new("/").join(own.strip_prefix(&root).ok()?), own));

@@ -59,7 +59,6 @@ impl EarlierRuns {
     }
 
     /// The number of restarts in all these runs that parked copies have replaced.
-    #[doc(hidden)]
     pub fn restarts_skipped(&self) -> u32 {
         self.parked.as_ref().map_or(0, |parked| parked.used)
     }

@@ -28,7 +28,6 @@ type Undisturbed<'a> = &'a dyn Fn(&[NodeId]) -> Option<Time>;
 
 /// The state of a broker's process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ProcessState {
     /// There is none, or it has not served yet.
     #[default]

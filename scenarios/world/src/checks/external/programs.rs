@@ -21,7 +21,6 @@ pub(super) struct ProgramRequests {
 
 impl ExternalChecks {
     /// The cluster will pass all requests of programs to [`ExternalChecks::see_program_request`].
-    #[doc(hidden)]
     pub fn expect_program_requests(&mut self) {
         self.programs = Some(ProgramRequests::default());
     }
@@ -31,7 +30,6 @@ impl ExternalChecks {
     }
 
     /// A program's request reaches a broker. `body` is `None` if our codec lacks its version. `clock` counts from the Unix epoch.
-    #[doc(hidden)]
     pub fn see_program_request(&mut self, api: ApiKey, body: Option<&RequestBody>, clock: Time) {
         use ApiKey::*;
         let (Some(programs), names, now) = (&mut self.programs, &self.names, self.now) else { return };

@@ -43,7 +43,6 @@ impl Traffic {
 
 impl ExternalChecks {
     /// A request of a workload's client has reached a broker `at` this time of the cluster's clock, or has got this response.
-    #[doc(hidden)]
     pub fn see_produce(
         &mut self,
         at: Duration,

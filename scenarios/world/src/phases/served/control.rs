@@ -66,7 +66,6 @@ impl Control<'_, '_> {
     }
 
     /// Makes the run inconclusive for this reason, unless it has a violation.
-    #[doc(hidden)]
     pub fn reach_limit(&mut self, why: &str) {
         self.0.limit.get_or_insert_with(|| why.to_owned());
     }
@@ -83,12 +82,11 @@ impl Control<'_, '_> {
 
     /// Has each producer send the further records with these numbers, a few milliseconds apart. A producer of given
     /// records sends what `copy` makes of those.
-    pub fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
+    pub(crate) fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
         self.feed_changed(numbers, Span::from_millis(4), copy, &mut |_, _| {});
     }
 
     /// The same with this interval. `change` gets each record, after its position among those of its producer.
-    #[doc(hidden)]
     pub fn feed_changed(
         &mut self,
         numbers: Range<u64>,
@@ -106,7 +104,6 @@ impl Control<'_, '_> {
     }
 
     /// Lets the trigger of a fault come true.
-    #[doc(hidden)]
     pub fn trigger(&mut self, fault: usize) {
         if let Trigger::Episode(number) = self.plan().faults[fault].trigger {
             self.0.served.episode = self.0.served.episode.max(number);
@@ -116,7 +113,6 @@ impl Control<'_, '_> {
     }
 
     /// Notes that a fault which the program performs has its effect now, on the processes with these names.
-    #[doc(hidden)]
     pub fn note_effect(&mut self, fault: usize, names: String, lasts: Span) {
         let (now, targets) = (self.now(), self.plan().faults[fault].action.targets());
         // Further input comes from the clients.
@@ -132,7 +128,6 @@ impl Control<'_, '_> {
     }
 
     /// Notes the new state of an instance, such as `billing/0`, and what a finding's steps may say about its cause.
-    #[doc(hidden)]
     pub fn note_app(&mut self, at: Time, instance: String, state: ProcessState, change: Option<AppChange>) {
         let records = &mut self.0.kernel.observer_mut().records;
         records.series.iter_mut().for_each(|series| series.observe_process(at, &instance, state));
@@ -142,7 +137,6 @@ impl Control<'_, '_> {
     }
 
     /// The host of an instance, such as `billing/0`, loses power.
-    #[doc(hidden)]
     pub fn cut_power(&mut self, instance: &str) {
         self.0.faults.cut_power(&self.0.kernel, instance);
     }
@@ -220,13 +214,11 @@ impl Control<'_, '_> {
     }
 
     /// When a fault has first had an effect, counted like [`Control::elapsed`].
-    #[doc(hidden)]
     pub fn injected_at(&self, fault: usize) -> Option<Span> {
         self.0.effective().find(|one| one.fault == fault).map(|one| one.began.max(self.0.zero).since(self.0.zero))
     }
 
     /// The faults that have begun, and whose end is still due.
-    #[doc(hidden)]
     pub fn lasting(&self) -> Vec<usize> {
         self.0.faults.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault).collect()
     }

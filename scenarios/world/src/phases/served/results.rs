@@ -6,7 +6,6 @@ use tribunal_reports::{Finding, KeyFigures, Outcome, PropertyRecord, thousands};
 
 /// The results of a program. They reach the verdict in the same way in every world.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct ProgramResults {
     /// The checks of its deliveries, its verifiers and its exit.
     pub checks: Vec<ProgramCheck>,

@@ -40,7 +40,6 @@ pub(in crate::linux) struct WatchedThreads {
 
 impl Processes {
     /// Shows the effects of a tree to a watcher. If that pauses the tree, [`Processes::set_paused`] lets it go on.
-    #[doc(hidden)]
     pub fn watch_effects(&mut self, tree: Tree, watcher: EffectWatcher) {
         self.watchers.of_trees.insert(tree, watcher);
     }
@@ -76,7 +75,6 @@ impl Processes {
     }
 
     /// A file that a program has opened for writing, and that other runs would write too.
-    #[doc(hidden)]
     pub fn shared_file(&self) -> Option<std::path::PathBuf> {
         self.files.first_shared.clone()
     }

@@ -28,7 +28,6 @@ pub(in crate::linux) struct Follower {
 }
 
 impl Processes {
-    #[doc(hidden)]
     pub fn take_followed(&mut self) -> Followed {
         // What follows the last turn is the end of the run, which kills its processes.
         self.follower.noted.activities.truncate(self.follower.dated);

@@ -11,7 +11,6 @@ impl Processes {
     /// Shows a tree the user `nobody` in place of root, for itself and for files. Its rights do not change.
     ///
     /// Some servers refuse to run as root. Tracing another user's process needs `CAP_SYS_PTRACE`, which containers lack.
-    #[doc(hidden)]
     pub fn hide_root(&mut self, tree: Tree) {
         self.trees[tree.0].hides_root = true;
     }

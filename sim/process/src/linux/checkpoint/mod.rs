@@ -193,7 +193,6 @@ impl Processes {
     }
 
     /// A second run in another temporary folder that is a copy of this one. Neither may go on for long, because they share some memory.
-    #[doc(hidden)]
     pub fn copy_in(&mut self, temporary: PathBuf) -> Option<Processes> {
         // The two would write to the same files.
         let outside_files = self.outside_files.take();

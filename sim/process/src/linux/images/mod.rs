@@ -85,20 +85,17 @@ impl Processes {
     }
 
     /// Lets the processes of a tree, which has not run yet, use [`crate::Settings::images`].
-    #[doc(hidden)]
     pub fn allow_images(&mut self, tree: Tree) {
         self.trees[tree.0].has_images = self.settings.images.is_some();
         self.begin_program(self.trees[tree.0].root);
     }
 
     /// The image that has ended this run because it did not fit. The run must be made again, with that in `unfit_images`.
-    #[doc(hidden)]
     pub fn unfit_image(&self) -> Option<u64> {
         self.images.unfit
     }
 
     /// The number of processes that have started from an image.
-    #[doc(hidden)]
     pub fn images_used(&self) -> u32 {
         self.images.used
     }
