@@ -37,10 +37,10 @@ mod topic_name;
 
 pub use broker::{BrokerRegistration, Endpoint, SupportedFeature};
 pub use config_sources::Source;
+pub(crate) use controller::MAX_BROKER_ID;
 pub use controller::{Controller, MetadataWriter};
-pub(crate) use controller::{MAX_BROKER_ID};
+pub(crate) use features::ELIGIBLE_LEADER_REPLICAS_VERSION;
 pub use features::{METADATA_VERSION, SUPPORTED_FEATURES, TRANSACTION_VERSION};
-pub(crate) use features::{ELIGIBLE_LEADER_REPLICAS_VERSION};
 pub use group_config::GroupConfig;
 pub use image::{ConfigResource, MetadataImage, TopicImage};
 pub use partition::{LeaderRecoveryState, NO_LEADER, PartitionRegistration, partition_state};

@@ -35,7 +35,6 @@ pub use attributes::{Attributes, Compression, TimestampType};
 pub use batches::{Batch, BatchHeaders, Batches};
 pub use builder::{BatchBuilder, BatchOptions, size_of_record};
 pub use control::{ControlType, control_key};
-pub(crate) use control::{CONTROL_KEY_LEN};
 pub use header::{
     BatchError, BatchHeader, HEADER_LEN, MAGIC, ProduceError, framed, is_intact, is_transactional, validate,
 };

@@ -18,7 +18,7 @@ pub use panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
 pub(crate) use panels::{axis, lines, log_axis, mark_key_figures, offsets, scene_of};
 pub use panels::{distributions, panels, scene};
 pub(crate) use pictures::write_overlaid;
-pub(crate) use pictures::{write_pictures};
+pub(crate) use pictures::write_pictures;
 pub(crate) use thumbnail::thumbnail;
 
 /// The colours, by the index that panels use. The page has a lighter set for its dark theme.

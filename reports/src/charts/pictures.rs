@@ -10,7 +10,12 @@ use crate::ReportError;
 ///
 /// # Errors
 /// If a file cannot be written.
-pub(crate) fn write_pictures(panels: &[Panel], scene: &Scene, folder: &Path, also_png: bool) -> Result<(), ReportError> {
+pub(crate) fn write_pictures(
+    panels: &[Panel],
+    scene: &Scene,
+    folder: &Path,
+    also_png: bool,
+) -> Result<(), ReportError> {
     write_overlaid(panels, (scene, &Overlay::default()), folder, also_png)
 }
 

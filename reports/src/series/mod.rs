@@ -18,7 +18,6 @@ pub use lag::{Lag, LagSeries};
 pub(crate) use latency::QUANTILE_NAMES;
 pub(crate) use latency::send_histogram;
 pub use latency::{BinQuantiles, Distribution, Latency, RawPoint};
-pub(crate) use latency::{QUANTILES};
 pub use rate::{Rate, RateSeries};
 pub use recovery::{Effect, Recovery, RecoveryRow};
 

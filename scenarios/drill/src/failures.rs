@@ -26,16 +26,15 @@ pub enum Kind {
     TransactionCoordinatorCrash,
     BrokerRollingRestart,
     ConsumerRollingRestart,
-    // The numbers are in the names of stored rows, so they do not follow this order.
-    ConsumerCrash = 17,
-    DiskFull = 10,
+    ConsumerCrash,
+    DiskFull,
     DiskStall,
     SlowLink,
     ControllerMaintenance,
     BrokerMaintenance,
     LaggingFollower,
     LossSearch,
-    ZoneSearch = 18,
+    ZoneSearch,
 }
 
 /// One row of a drill.

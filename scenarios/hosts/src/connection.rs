@@ -51,8 +51,7 @@ impl Connection {
     }
 
     pub fn accept(&self) {
-        let mut options = TcpTimeouts::default();
-        options.follows_network = true;
+        let mut options = TcpTimeouts { follows_network: true, ..TcpTimeouts::default() };
         _ = with(|hosts| {
             hosts.streams.accept(self.end);
             hosts.streams.set_timeouts(self.end, options);

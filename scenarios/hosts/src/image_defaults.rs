@@ -117,8 +117,7 @@ mod tests {
     #[test]
     fn a_database_sorts_as_its_image_and_variables_say() {
         let arguments = |image: &str, variables: &[(&str, &str)]| {
-            let mut app = App::default();
-            app.image = Some(image.to_owned());
+            let mut app = App { image: Some(image.to_owned()), ..App::default() };
             app.env.extend(variables.iter().map(|(name, value)| (name.to_string(), value.to_string())));
             for_initdb(&app, true).join(" ")
         };

@@ -354,8 +354,7 @@ mod tests {
             lines: lines.map(|(at, process, text)| OutputLine::new(at, process, false, text)).into(),
             ..HostEvents::default()
         };
-        let mut finding = Finding::default();
-        finding.partition = Some("orders/1".to_owned());
+        let mut finding = Finding { partition: Some("orders/1".to_owned()), ..Finding::default() };
         events.add_steps(&mut finding, &(1.0..=3.0), &events.complaints(&(0.0..=1.0)), &mut SortedSet::new());
         let expected = [
             r#"app billing/0 logs: {"level":"warn","msg":"pool is empty"}"#,

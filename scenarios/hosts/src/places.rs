@@ -50,12 +50,8 @@ pub enum Visit {
 
 impl SimulatedProcess {
     /// Shows `see` each place before its call has an effect. A process that it pauses goes on at SIGCONT.
-    pub(crate) fn watch_places(&self, see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
-        self.watch_places_and_waits(see, |_, _| {});
-    }
-
-    /// Also shows `see_wait` the timeout of each long wait, with the socket on which its thread has just sent.
-    pub fn watch_places_and_waits(
+    /// Shows `see_wait` the timeout of each long wait, with the socket on which its thread has just sent.
+    pub fn watch_places(
         &self,
         mut see: impl FnMut(Visit) -> Option<PauseAt> + 'static,
         mut see_wait: impl FnMut(Span, Option<Socket>) + 'static,
@@ -80,7 +76,6 @@ impl SimulatedProcess {
                     see_wait(timeout, socket);
                     return None;
                 }
-                _ => return None,
             })
         };
         programs().processes.borrow_mut().watch_effects(self.tree, Box::new(watcher));

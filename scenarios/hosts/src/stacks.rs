@@ -177,14 +177,16 @@ pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
             let inner = first.map_or(SortedSet::from_iter(0..frames.len().min(2 * OWN_FRAMES)), |first| {
                 [0, first.saturating_sub(1)].into_iter().filter(|at| *at < first).collect()
             });
-            let mut stack = Stack::default();
-            stack.title = format!("{role} {when}, {name}");
-            stack.frames = inner
-                .into_iter()
-                .map(|at| &frames[at])
-                .chain(own.clone().take(OWN_FRAMES))
-                .map(|frame| short(frame))
-                .collect();
+            let mut stack = Stack {
+                title: format!("{role} {when}, {name}"),
+                frames: inner
+                    .into_iter()
+                    .map(|at| &frames[at])
+                    .chain(own.clone().take(OWN_FRAMES))
+                    .map(|frame| short(frame))
+                    .collect(),
+                ..Stack::default()
+            };
             found.extend(seen.insert(stack.frames.clone()).then(|| ((own.count(), frames.len()), stack)));
         }
     }

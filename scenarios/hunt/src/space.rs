@@ -54,10 +54,9 @@ use clients::workloads;
 use expect::expect;
 pub(super) use faults::{Gene, gene};
 pub use roles::roles;
-pub use shape::{Shape};
-pub(crate) use shape::{TopicShape};
+pub use shape::Shape;
+pub(crate) use shape::TopicShape;
 pub use whole::{draw, scenario, written};
-pub(crate) use whole::{unrest};
 
 /// The names of topics in the space. Most scenarios have only the first.
 const TOPICS: [&str; 2] = ["orders", "payments"];

@@ -92,7 +92,6 @@ pub use disk_action::{
 };
 pub use expect::{AllowOn, AtMost, CountedError, CountedRecords, Eventually, Expect, Milestone};
 pub use fault::{Fault, ScenarioFault};
-pub(crate) use fault::{ACTIONS};
 pub use features::Features;
 pub use filter::Filter;
 pub use group::{Assignor, Commit, Group, Protocol};
@@ -125,7 +124,6 @@ pub use share_group::Sharing;
 pub use source::{Position, Source};
 pub use sweep::{Sweep, SweepPoint};
 pub use target::{ClientKind, Partition, Target, parse_partition};
-pub(crate) use target::{parse_target};
 pub use template::template;
 pub use timing::Timing;
 pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
@@ -134,7 +132,6 @@ pub use tribunal_model::Property;
 pub use tribunal_records::Compression;
 pub use trigger::{Condition, Trigger};
 pub use units::{After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_seed, parse_seeds, parse_size, parse_span};
-pub(crate) use units::{parse_rate, parse_span_range};
 pub use workload::{
     Acks, Client, Consumer, From, Isolation, Library, Outbox, Partitioner, Partitions, Producer, RecordKeys,
     Serializer, Store, Workload,

@@ -11,9 +11,9 @@ use tribunal_common::{CleanupPolicy, FlushPolicy, ObsKind, RarePath, TruncationM
 use tribunal_contract::Span;
 use tribunal_model::Property;
 
+pub(crate) use self::quantities::parse_rate;
 use self::quantities::{parse_bandwidth, show_rate};
 pub use self::quantities::{parse_size, parse_span};
-pub(crate) use self::quantities::{parse_rate};
 use super::keys::{Context, Value, wrong_type};
 use super::nearest::suggestion;
 

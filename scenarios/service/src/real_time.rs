@@ -17,9 +17,7 @@ use tribunal_language::Plan;
 use tribunal_reports::RunFolder;
 use tribunal_world::run::{How, Trial};
 
-use crate::checks::Service;
 use crate::cluster::ServedCluster;
-use crate::commands::Environment;
 use crate::conclusion::Conclusion;
 use crate::console::Console;
 use crate::ending::Ending;
@@ -124,11 +122,6 @@ impl LiveRun {
         why.unwrap_or_else(|| "the run has ended early".to_owned())
     }
 
-    /// Waits until the time of the scenario's workloads is over.
-    pub(crate) async fn workloads_ended(&self) {
-        self.handle.workloads_ended().await;
-    }
-
     /// Notes at the end of a run how many requests the schema registry has had, and so which outages happened.
     pub fn count_registry_requests(&self, requests: u32) {
         self.handle.blocking(move |context, run| {
@@ -154,18 +147,6 @@ impl LiveRun {
     /// Makes the run inconclusive, because a signal has ended its program.
     pub fn note_interruption(&self) {
         self.handle.send(|_, run| run.reach_limit("the command was interrupted during this run"));
-    }
-
-    /// Starts the scenario's apps. `None` if it declares no app and no delivery. With `one_stream` their standard error
-    /// goes to standard output.
-    ///
-    /// # Errors
-    /// If a command cannot be run.
-    pub(crate) fn start_service(&self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
-        let environment = environment.clone();
-        self.handle
-            .blocking(move |context, run| context.start_service(run, environment, one_stream))
-            .unwrap_or(Ok(None))
     }
 
     /// What the program that started at `started` has done.

@@ -25,7 +25,7 @@
 //! | the coverage that guides hunts | `checks/coverage.rs`, `checks/activities.rs` |
 //! | the files and the answers of brokers at the end | `checks/examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |
-//! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
+//! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/jobs.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
@@ -60,14 +60,13 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
-pub use build::{apply_settings, broker_config, broker_settings, conditions, consumer_sessions, note_on_changed_defaults, note_on_own_brokers, producers};
-pub(crate) use build::{creatable_topic};
+pub use build::{
+    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, note_on_changed_defaults,
+    note_on_own_brokers, producers,
+};
 pub use checks::activities::{Activities, Activity, Occurrence};
-pub(crate) use faults::cuts::{shaped};
 pub use faults::triggers::{Fired, Scene};
-pub(crate) use faults::triggers::{Triggers};
 pub use findings::cautions::{longer_stalls_of_java, waits_note};
-pub(crate) use findings::cautions::{short_timeouts};
 pub use findings::remedy;
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};

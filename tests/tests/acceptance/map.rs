@@ -112,13 +112,12 @@ fn broker_and_simulator_do_not_know_each_other() {
 
 #[test]
 fn only_searches_and_commands_use_a_hunt() {
-    let above = ["bench", "cli", "drill", "hunt/program", "live"].map(|name| format!("scenarios/{name}"));
+    let above = ["bench", "cli", "drill", "hunt/program"].map(|name| format!("scenarios/{name}"));
     let tree = tree();
     for folder in
         tree.iter().filter_map(|path| path.strip_suffix("/Cargo.toml")).filter(|path| !path.starts_with("tests"))
     {
         for name in dependencies(folder) {
-            assert_ne!(name, "-live", "{folder} uses the released forms");
             assert!(!name.ends_with("-hunt") || above.iter().any(|own| own == folder), "{folder} uses tribunal{name}");
         }
     }

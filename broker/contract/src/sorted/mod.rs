@@ -3,6 +3,8 @@
 //! Entries are in one sorted vector, which is split into chunks as it grows. Order, hashes and `Debug` equal those of the standard types.
 //! Public signatures keep the standard types.
 
+#![expect(missing_docs, reason = "each method does what its namesake in the standard library does")]
+
 mod iter;
 mod map;
 mod set;

@@ -38,8 +38,8 @@ use crate::remembered::Steps;
 
 pub use action::{Action, lane, timer};
 pub(crate) use display::name as message_name;
+pub(crate) use state::UNLIMITED;
 pub use state::{Budget, Budgets, State, Way, Wire};
-pub(crate) use state::{UNLIMITED};
 
 /// A configuration, ready to be explored.
 #[derive(Debug)]

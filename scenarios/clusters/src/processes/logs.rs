@@ -232,7 +232,7 @@ impl Cluster {
                     lost.entry(*epoch).or_default().extend(batch.base_offset..batch.next_offset());
                 }
             }
-            lost.into_iter().for_each(|(epoch, offsets)| checks.see_lost_of_epoch(id, epoch, offsets));
+            lost.into_iter().for_each(|(epoch, offsets)| checks.see_lost(id, epoch, offsets));
             self.find_aborted_deliveries(id, &logs[&leader.id]);
         }
         checks.compare_client_reports();

@@ -40,9 +40,10 @@ fn held_by(hit: &Request) -> Held {
 
 /// Whether records were only late after a fault, which the excuse `recovery` allows.
 pub(crate) fn has_recovered(run: &Observed) -> bool {
-    let mut recovery = Recovery::default();
-    recovery.longest_fault =
-        (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0);
+    let mut recovery = Recovery {
+        longest_fault: (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0),
+        ..Recovery::default()
+    };
     run.diagnosis.of_deliveries == Some(Absence::Late)
         && run.diagnosis.late_by as f64 <= recovery.seconds()
         && run.violations.iter().all(|(name, _)| Property::of_program(name).is_some_and(Property::awaits_output))

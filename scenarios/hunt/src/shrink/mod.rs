@@ -45,7 +45,6 @@ use tribunal_world::run::{
 };
 
 pub use self::chunks::{Start, reduce, reduce_fully};
-pub(crate) use self::chunks::{remove_chunks};
 pub use self::shrunk::{Shrunk, headline_failure, shrink, shrink_failure, shrink_while};
 use crate::explained;
 use crate::space::groups::drop_orphans;

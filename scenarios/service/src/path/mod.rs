@@ -199,9 +199,11 @@ impl RecordsToFollow {
             Harm::Repeated => ("arrived more than once", "arrived once"),
             Harm::Unknown => ("may be what the verifier rejects", "took the usual path"),
         };
-        let mut path = RecordPath::default();
-        path.harmed = format!("{}, which {own_words}", name(record));
-        path.compared = other.map(|other| format!("{}, which {other_words}", name(other)));
+        let mut path = RecordPath {
+            harmed: format!("{}, which {own_words}", name(record)),
+            compared: other.map(|other| format!("{}, which {other_words}", name(other))),
+            ..RecordPath::default()
+        };
         let first = |differs: &dyn Fn(&Step<'_>, &Step<'_>) -> bool| {
             rows.iter()
                 .filter(|_| other.is_some())
@@ -212,12 +214,11 @@ impl RecordsToFollow {
             own.gist() != other.gist() || self.harm == Harm::Overtaken && other.call.at < own.call.at
         })
         .or_else(|| first(&|own, other| !own.is_same(other)).filter(|_| self.harm != Harm::Unknown));
-        path.rows.extend(rows.iter().map(|[own, other]| {
-            let mut row = PathRow::default();
-            row.harmed = own.map(Step::shown);
-            row.compared = other.map(|other| own.map_or_else(|| other.shown(), |own| other.shown_beside(own)));
-            row.differs = own.zip(*other).is_some_and(|(own, other)| !own.is_same(other));
-            row
+        path.rows.extend(rows.iter().map(|[own, other]| PathRow {
+            harmed: own.map(Step::shown),
+            compared: other.map(|other| own.map_or_else(|| other.shown(), |own| other.shown_beside(own))),
+            differs: own.zip(*other).is_some_and(|(own, other)| !own.is_same(other)),
+            ..PathRow::default()
         }));
         path
     }

@@ -113,7 +113,7 @@ impl Context {
             }
             _ => {}
         };
-        run.feed_changed(start..start + u64::from(count), Span::ZERO, &mut copy, &mut change);
+        run.feed_more(start..start + u64::from(count), Span::ZERO, &mut copy, &mut change);
         *records += u64::from(count);
         // Inputs that overlap have no order, which a delivery or a verifier may expect.
         let is_ordered = plan.live.deliveries.iter().any(|one| one.order_per_key)

@@ -91,7 +91,7 @@ impl Places {
     pub(crate) fn watch(places: &Rc<RefCell<Places>>, process: &SimulatedProcess, instance: &str) {
         let (of_visits, of_waits, instance) = (places.clone(), places.clone(), instance.to_owned());
         let app = instance.split('/').next().unwrap_or_default().to_owned();
-        process.watch_places_and_waits(
+        process.watch_places(
             move |visit| {
                 let is_place = instance != PlaceFault::COMMAND || matches!(visit, Visit::At(_, Some(_)));
                 is_place.then(|| of_visits.borrow_mut().see(&instance, visit))?

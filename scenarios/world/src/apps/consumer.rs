@@ -85,7 +85,8 @@ impl ConsumerApp {
     }
 
     /// The number of records polled from all partitions.
-    pub(crate) fn total_polled(&self) -> u64 {
+    #[cfg(test)]
+    pub(super) fn total_polled(&self) -> u64 {
         self.polled.iter().sum()
     }
 

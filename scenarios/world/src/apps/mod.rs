@@ -31,4 +31,3 @@ pub use registry::{RegistryApp, RegistryAppConfig, RegistryInput};
 pub use source::{DueRecord, Generated, Source};
 pub use transactions::{Output, TransactionPlan};
 pub use values::{ValueFormat, Values};
-pub(crate) use values::{generated_key};

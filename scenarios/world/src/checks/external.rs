@@ -184,12 +184,8 @@ impl ExternalChecks {
     }
 
     /// These offsets were acknowledged to a user's program, and the leader's final log lacks their records.
-    pub(crate) fn see_lost(&mut self, id: TopicIdPartition, offsets: Vec<i64>) {
-        self.see_lost_of_epoch(id, -1, offsets);
-    }
-
-    /// The same for records that were written in this leader epoch, or in an unknown one if it is negative.
-    pub fn see_lost_of_epoch(&mut self, id: TopicIdPartition, epoch: i32, offsets: Vec<i64>) {
+    /// They were written in this leader epoch, or in an unknown one if it is negative.
+    pub fn see_lost(&mut self, id: TopicIdPartition, epoch: i32, offsets: Vec<i64>) {
         let Some(first) = offsets.first() else { return };
         let detail = format!(
             "{} offset {first} was acknowledged, and is not in the log at the end",

@@ -4,8 +4,7 @@ use tribunal_model::{ExcuseUse, Identity, Names, Violation};
 use tribunal_reports::{ExcuseRecord, SubjectRecord};
 
 pub(crate) fn subject_record(violation: &Violation, identities: Vec<Identity>, names: &Names) -> SubjectRecord {
-    let mut record = SubjectRecord::default();
-    record.property = violation.property.name().to_owned();
+    let mut record = SubjectRecord { property: violation.property.name().to_owned(), ..SubjectRecord::default() };
     let mut follows_single = false;
     for (_, first, last) in violation.subjects.iter().filter_map(|subject| subject.records) {
         match record.all_offsets.last_mut() {
@@ -35,7 +34,6 @@ pub(crate) fn subject_record(violation: &Violation, identities: Vec<Identity>, n
             Identity::Process { node, restarts } => {
                 (record.process, record.restarts) = (Some(names.of_node(node)), Some(restarts))
             }
-            _ => {}
         }
     }
     record

@@ -26,7 +26,6 @@ impl Facts<'_> {
                 WaitKind::Write => &mut figures.write_outage,
                 WaitKind::Read => &mut figures.consumer_stall,
                 WaitKind::BetweenWrites => &mut figures.transaction_gap,
-                _ => continue,
             };
             if longest.as_ref().is_none_or(|longest| longest.length_s < wait.length_s) {
                 *longest = Some(wait);

@@ -54,16 +54,20 @@ impl<'p> Run<'p> {
         for (id, lost) in vanished.records {
             sends.lost += lost.count.saturating_sub(sends.losses.insert(id, lost).map_or(0, |known| known.count));
         }
-        let mut figures = KeyFigures::default();
-        figures.vanished_topics = vanished.topics.into_values().collect();
-        (figures.unsent, figures.replaced_clients) = (waits.unsent, waits.failed_clients);
-        figures.blocked_call = waits.blocked.map(|blocked| {
-            let mut call = BlockedCall::default();
-            (call.client, call.call) = (self.names.of_node(blocked.node), blocked.call.name().to_owned());
-            (call.start_s, call.length_s) = (seconds(blocked.since, self.zero), blocked.length.as_secs_f64());
-            call
-        });
-        (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
+        let mut figures = KeyFigures {
+            vanished_topics: vanished.topics.into_values().collect(),
+            unsent: waits.unsent,
+            replaced_clients: waits.failed_clients,
+            blocked_call: waits.blocked.map(|blocked| BlockedCall {
+                client: self.names.of_node(blocked.node),
+                call: blocked.call.name().to_owned(),
+                start_s: seconds(blocked.since, self.zero),
+                length_s: blocked.length.as_secs_f64(),
+            }),
+            acknowledged: sends.acknowledged,
+            failed: sends.failed,
+            ..KeyFigures::default()
+        };
         (figures.lost, figures.duplicated) = self.ending.audited.then_some((sends.lost, sends.duplicated)).unzip();
         // The final logs lack the copies in a deleted topic.
         let copies = measures.cases.iter().filter(|((property, _), _)| *property == Property::Duplicate);
@@ -122,8 +126,7 @@ impl<'p> Run<'p> {
             has_truth: observer.checks.has_truth,
             measures,
         };
-        let mut answer = Answer::default();
-        answer.topics = facts.topic_figures(|wait| self.outage(wait));
+        let mut answer = Answer { topics: facts.topic_figures(|wait| self.outage(wait)), ..Answer::default() };
         let truth = observer.checks.invariants.truth();
         for id in truth.partitions().filter(|id| truth.lost_offsets(*id) > 0) {
             let Some(topic) = self.names.of_topic(id) else { continue };
@@ -167,10 +170,15 @@ impl<'p> Run<'p> {
     ) -> Result<(), ReportError> {
         let Some(log) = log else { return Ok(()) };
         let longest = measures.waits.as_ref().and_then(|waits| waits.outage).filter(|_| log.outages.is_empty());
-        let mut record = WaitsRecord::default();
-        record.outages = log.outages.iter().copied().chain(longest).map(|wait| self.outage(wait)).collect();
-        record.group_starts_s =
-            log.group_starts.iter().map(|(group, at)| (group.to_string(), seconds(*at, self.zero))).collect();
+        let mut record = WaitsRecord {
+            outages: log.outages.iter().copied().chain(longest).map(|wait| self.outage(wait)).collect(),
+            group_starts_s: log
+                .group_starts
+                .iter()
+                .map(|(group, at)| (group.to_string(), seconds(*at, self.zero)))
+                .collect(),
+            ..WaitsRecord::default()
+        };
         folder.write_waits(&record)
     }
 
@@ -199,12 +207,14 @@ impl<'p> Run<'p> {
 
     fn outage(&self, wait: Wait) -> Outage {
         let state = self.kernel.observer().known.partitions.get(&wait.partition);
-        let mut outage = Outage::default();
-        outage.topic = self.names.of_topic(wait.partition).unwrap_or_default().to_owned();
-        outage.partition = wait.partition.partition;
-        outage.replicas = state.iter().flat_map(|state| state.replicas.iter().map(|id| *id as u32)).collect();
-        (outage.start_s, outage.length_s) = (seconds(wait.since, self.zero), wait.length.as_secs_f64());
-        outage
+        Outage {
+            topic: self.names.of_topic(wait.partition).unwrap_or_default().to_owned(),
+            partition: wait.partition.partition,
+            replicas: state.iter().flat_map(|state| state.replicas.iter().map(|id| *id as u32)).collect(),
+            start_s: seconds(wait.since, self.zero),
+            length_s: wait.length.as_secs_f64(),
+            ..Outage::default()
+        }
     }
 }
 

@@ -68,15 +68,17 @@ impl Run<'_> {
         let altered = altered.max().unwrap_or(0);
         let of_transactions = build::broker_settings(self.plan).transactions.topic_min_isr as u32;
         let end = |id| Some((id, observer.cluster.final_end(kernel, id, true, since)?));
-        let mut outage = Outage::default();
-        outage.since = since;
-        outage.lasts = now.since(since);
-        outage.is_silent = stopped.iter().any(|node| kernel.mode(*node) != Mode::Down);
-        outage.stopped = stopped.iter().map(|node| cluster.target_of(node.0).to_string()).collect();
-        outage.ends = partitions().filter(|state| is_led(state)).filter_map(|state| end(state.partition)).collect();
-        outage.serves_groups = is_writable("__consumer_offsets", cluster.offsets_min_insync);
-        outage.serves_transactions = is_writable("__transaction_state", of_transactions)
-            && self.plan.topics.iter().all(|topic| is_writable(&topic.name, topic.min_insync.max(altered)));
+        let mut outage = Outage {
+            since,
+            lasts: now.since(since),
+            is_silent: stopped.iter().any(|node| kernel.mode(*node) != Mode::Down),
+            stopped: stopped.iter().map(|node| cluster.target_of(node.0).to_string()).collect(),
+            ends: partitions().filter(|state| is_led(state)).filter_map(|state| end(state.partition)).collect(),
+            serves_groups: is_writable("__consumer_offsets", cluster.offsets_min_insync),
+            serves_transactions: is_writable("__transaction_state", of_transactions)
+                && self.plan.topics.iter().all(|topic| is_writable(&topic.name, topic.min_insync.max(altered))),
+            ..Outage::default()
+        };
         Some(outage)
     }
 }

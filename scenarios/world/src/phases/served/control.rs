@@ -80,14 +80,9 @@ impl Control<'_, '_> {
         self.0.faults.start_producers(&mut self.0.kernel);
     }
 
-    /// Has each producer send the further records with these numbers, a few milliseconds apart. A producer of given
-    /// records sends what `copy` makes of those.
-    pub(crate) fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
-        self.feed_changed(numbers, Span::from_millis(4), copy, &mut |_, _| {});
-    }
-
-    /// The same with this interval. `change` gets each record, after its position among those of its producer.
-    pub fn feed_changed(
+    /// Has each producer send the further records with these numbers, at this interval. A producer of given records sends what
+    /// `copy` makes of those. `change` gets each record, after its position among those of its producer.
+    pub fn feed_more(
         &mut self,
         numbers: Range<u64>,
         interval: Span,

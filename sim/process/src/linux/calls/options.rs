@@ -193,15 +193,18 @@ impl Endpoint {
         let given = |name| self.number(SOL_TCP, name);
         let or_usual = |name| given(name).unwrap_or_else(|| usual((SOL_TCP, name)).unsigned_abs());
         let seconds = |name| Span::from_secs(or_usual(name).into());
-        let mut options = TcpTimeouts::default();
-        options.keep_alive = self
-            .number(SOL_SOCKET, SO_KEEPALIVE)
-            .map(|_| (seconds(TCP_KEEPIDLE), seconds(TCP_KEEPINTVL), or_usual(TCP_KEEPCNT)));
-        options.user = given(TCP_USER_TIMEOUT).map(|millis| Span::from_millis(millis.into()));
-        (options.syn_retries, options.lingers) = (given(TCP_SYNCNT), self.lingers);
-        (options.send_buffer, options.receive_buffer) = (self.half_of(SO_SNDBUF), self.half_of(SO_RCVBUF));
-        options.most_unsent = self.most_unsent();
-        options
+        TcpTimeouts {
+            keep_alive: self
+                .number(SOL_SOCKET, SO_KEEPALIVE)
+                .map(|_| (seconds(TCP_KEEPIDLE), seconds(TCP_KEEPINTVL), or_usual(TCP_KEEPCNT))),
+            user: given(TCP_USER_TIMEOUT).map(|millis| Span::from_millis(millis.into())),
+            syn_retries: given(TCP_SYNCNT),
+            lingers: self.lingers,
+            send_buffer: self.half_of(SO_SNDBUF),
+            receive_buffer: self.half_of(SO_RCVBUF),
+            most_unsent: self.most_unsent(),
+            ..TcpTimeouts::default()
+        }
     }
 
     /// A `struct tcp_info` with the state and the sizes of segments.
