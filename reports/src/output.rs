@@ -21,9 +21,13 @@ pub struct OutputLine {
 /// How grave a logger calls a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
+    /// Detail for developers.
     Debug,
+    /// A report of normal operation.
     Info,
+    /// A problem that the program can work around.
     Warning,
+    /// A failure.
     Error,
 }
 

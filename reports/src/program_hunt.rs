@@ -17,6 +17,7 @@ pub const SAME_AS: &str = "same as: ";
 
 /// The causes of the failures that harm no record in silence. All failures with one of them are one line of the summary.
 pub const PASSED_ON: &str = "error-passed-on";
+/// The signature of the summary line for failures in which no record was harmed.
 pub const FRAGILE_TEST: &str = "fragile-test";
 
 const KIND: &str = "program";
@@ -146,6 +147,7 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Whether the violated property is `silent-loss`.
     pub fn is_silent_loss(&self) -> bool {
         self.property.as_deref() == Some("silent-loss")
     }

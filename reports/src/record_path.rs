@@ -13,6 +13,7 @@ pub struct RecordPath {
     pub harmed: String,
     /// The record that it is compared with.
     pub compared: Option<String>,
+    /// The steps of the two records, side by side.
     pub rows: Vec<PathRow>,
     /// The index of the first row in which the two differ.
     pub first_difference: Option<usize>,
@@ -22,7 +23,9 @@ pub struct RecordPath {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PathRow {
+    /// The harmed record's step. `None` if only the compared record has this step.
     pub harmed: Option<PathStep>,
+    /// The compared record's step. `None` if only the harmed record has this step.
     pub compared: Option<PathStep>,
     /// Whether both have the step, with different results.
     pub differs: bool,
@@ -34,6 +37,7 @@ pub struct PathRow {
 pub struct PathStep {
     /// Seconds since the workload's zero.
     pub time_s: f64,
+    /// The name of the process that takes the step.
     pub process: String,
     /// The server or file that it calls.
     pub peer: Option<String>,

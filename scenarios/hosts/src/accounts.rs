@@ -22,6 +22,7 @@ impl Accounts<'_> {
         [user, self.first(["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"]).unwrap_or_default(), database]
     }
 
+    /// The SQL that sets up PostgreSQL's user, as a superuser with its password, and its database.
     pub fn postgres_statements(&self) -> String {
         let [user, password, database] = self.of_postgres();
         let verb = if user == "postgres" { "ALTER" } else { "CREATE" };

@@ -10,9 +10,12 @@ use crate::{Hosts, address_of};
 /// What a program meets at the brokers while their container runs, is paused or is stopped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BrokerAccess {
+    /// The container runs, and connections work.
     #[default]
     Open,
+    /// The container is paused: connections stay open, but carry nothing.
     Held,
+    /// The container is stopped: connections are reset.
     Refused,
 }
 
@@ -48,6 +51,7 @@ impl Hosts {
         if is_affected { self.broker_access } else { BrokerAccess::Open }
     }
 
+    /// Sets what programs meet at the brokers, and applies it to the open connections.
     pub fn set_broker_access(&mut self, access: BrokerAccess, processes: &mut Resumable) {
         self.broker_access = access;
         Vec::<Socket>::from_iter(self.sockets.keys().copied())

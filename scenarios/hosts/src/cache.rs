@@ -28,6 +28,7 @@ const ABANDONED: Duration = Duration::from_secs(3600);
 /// For the path of each file: whether it is executable, and the hash of its contents.
 type Manifest = BTreeMap<PathBuf, (bool, u64)>;
 
+/// The folder for downloads: `$TRIBUNAL_CACHE`, else `$XDG_CACHE_HOME/tribunal`, else `$HOME/.cache/tribunal`.
 pub fn folder() -> Result<PathBuf, String> {
     let places = [("TRIBUNAL_CACHE", ""), ("XDG_CACHE_HOME", "tribunal"), ("HOME", ".cache/tribunal")];
     let found =

@@ -21,10 +21,12 @@ const OWN_PORTS: u16 = 31_000;
 pub struct Caller(Box<dyn Io>, Frames);
 
 impl Caller {
+    /// Connects to a broker. `None` if that fails.
     pub async fn connect(address: SocketAddr) -> Option<Caller> {
         Some(Caller(open(address).await?, Frames::new(MAX_FRAME)))
     }
 
+    /// Sends a request as the internal client and awaits its response. `None` if the connection or the codec fails.
     pub async fn call(&mut self, version: i16, body: RequestBody) -> Option<ResponseBody> {
         self.0.write_all(&encode_request(0, Some(&INTERNAL_CLIENT.into()), version, &body).ok()?).await.ok()?;
         Some(decode_response(read(&mut self.0, &mut self.1).await?, body.api_key(), version).ok()?.1)
@@ -85,6 +87,7 @@ pub async fn read(from: &mut (impl AsyncRead + Unpin), frames: &mut Frames) -> O
     }
 }
 
+/// Writes a frame after its four-byte length, and flushes. `None` if the connection fails.
 pub async fn write(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Option<()> {
     to.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat()).await.ok()?;
     to.flush().await.ok()

@@ -25,14 +25,17 @@ fn simulated() -> Option<Rc<Tasks>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
+/// Whether this thread has the simulated clock.
 pub fn is_simulated() -> bool {
     simulated().is_some()
 }
 
+/// The current instant, by the simulated clock if this thread has one.
 pub fn now() -> Instant {
     simulated().map_or_else(Instant::now, |tasks| tasks.origin + Duration::from_nanos(tasks.now.get().0))
 }
 
+/// The time from `earlier` until [`now`]; zero if `earlier` is in the future.
 pub fn since(earlier: Instant) -> Duration {
     now().saturating_duration_since(earlier)
 }
@@ -47,6 +50,7 @@ pub fn set_time(now: Time) {
     simulated().iter().for_each(|tasks| tasks.now.set(now));
 }
 
+/// Waits for this long, in simulated time if this thread has the simulated clock.
 pub async fn sleep(duration: Duration) {
     let Some(now) = simulated().map(|tasks| tasks.now.get()) else { return tokio::time::sleep(duration).await };
     let until = now + Span::from_nanos(duration.as_nanos().min(u128::from(u64::MAX / 4)) as u64);
@@ -76,6 +80,7 @@ pub fn interval(usual: Duration, changed: Instant) -> Duration {
     if is_simulated() { (since(changed) / 4).clamp(usual, LONGEST_INTERVAL) } else { usual }
 }
 
+/// Starts a task on this thread, in the simulated run or else on tokio. Its result is dropped.
 pub fn spawn(task: impl Future + 'static) {
     let task = async { _ = task.await };
     let Some(tasks) = simulated() else { return drop(tokio::task::spawn_local(task)) };
@@ -108,6 +113,7 @@ impl Wake for TaskWaker {
 pub struct SimulatedClock(Rc<Tasks>);
 
 impl SimulatedClock {
+    /// Gives this thread a simulated clock that stands at time zero.
     pub fn install() -> SimulatedClock {
         let (now, spawned, current, waiting, ready, timers) = Default::default();
         let tasks = Rc::new(Tasks { origin: Instant::now(), now, spawned, current, waiting, ready, timers });
@@ -115,6 +121,7 @@ impl SimulatedClock {
         SimulatedClock(tasks)
     }
 
+    /// The tasks that run by this clock.
     pub fn tasks(&self) -> Rc<Tasks> {
         self.0.clone()
     }
@@ -128,6 +135,7 @@ impl Drop for SimulatedClock {
 }
 
 impl Tasks {
+    /// Whether a task has been started or woken, and waits to be polled.
     pub fn are_ready(&self) -> bool {
         !lock(&self.ready).is_empty()
     }
@@ -137,6 +145,7 @@ impl Tasks {
         self.timers.borrow().first().map(|(at, _)| *at)
     }
 
+    /// The current simulated time.
     pub fn now(&self) -> Time {
         self.now.get()
     }

@@ -50,6 +50,7 @@ impl Connection {
         Connection { end, unread: Cursor::default() }
     }
 
+    /// Accepts the connection attempt that has arrived at this end.
     pub fn accept(&self) {
         let mut options = TcpTimeouts::default();
         options.follows_network = true;

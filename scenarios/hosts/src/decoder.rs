@@ -19,12 +19,15 @@ use crate::host_machine::{Mail, Order};
 
 /// Whoever keeps track of the programs' connections to our brokers.
 pub trait Callers {
+    /// A program has opened a connection from this local port.
     fn connected(&self, conn: ConnId, port: &Arc<u16>);
+    /// Reports the `client.id` that a connection uses. `None` stands for a null id.
     fn name(&self, conn: ConnId, client_id: Option<&Str>);
     /// The program gets a response.
     fn received(&self, conn: ConnId, response: &ResponseBody);
     /// A broker or a fault has ended the connection. [`Callers::closed`] follows.
     fn disconnected(&self, _: ConnId) {}
+    /// The connection is gone, whichever side has ended it.
     fn closed(&self, conn: ConnId);
 }
 

@@ -21,6 +21,7 @@ const NAMED: usize = 5;
 
 /// What is kept of a run to explain why another one differs.
 pub struct Record {
+    /// The log of the programs' system calls.
     pub calls: CallLog,
     inputs: Option<Inputs>,
 }
@@ -50,6 +51,7 @@ pub fn is_original(folder: &Path) -> bool {
     origin(folder).is_some_and(|own| std::fs::read_to_string(folder.join(ORIGIN)).is_ok_and(|stored| stored == own))
 }
 
+/// Stores the folder's identity in it, by which [`is_original`] tells it from a copy.
 pub fn mark_as_original(folder: &RunFolder) -> Result<(), ReportError> {
     folder.write_text(ORIGIN, &origin(folder.path()).unwrap_or_default())
 }
@@ -66,6 +68,7 @@ impl Record {
         Record { calls, inputs }
     }
 
+    /// Writes the calls, with secrets masked, and the inputs to a run's folder, and marks the folder as original.
     pub fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
         let path = folder.path().join(CALLS);
         let written = Sink::create(&path).and_then(|mut file| {

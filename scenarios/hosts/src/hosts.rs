@@ -19,6 +19,7 @@ const PROBES: u32 = 9;
 
 /// The hosts of a run, each on a node of the kernel, and their connections.
 pub struct Hosts {
+    /// The simulated TCP connections between the nodes.
     pub streams: Streams,
     /// The nodes whose links the Kafka clients with these ids use, each with the nodes from which such a client moves there.
     pub client_nodes: SortedMap<String, (NodeId, Vec<NodeId>)>,
@@ -118,6 +119,7 @@ impl Hosts {
         self.nodes.entry(broker).and_modify(|node| node.host = Some(host));
     }
 
+    /// The host on a node. `None` for an unknown node, and for a broker that is no process.
     pub fn host(&self, node: NodeId) -> Option<Host> {
         self.nodes.get(&node)?.host
     }
@@ -149,6 +151,7 @@ impl Hosts {
         }
     }
 
+    /// Gives a node an unused IP address, to which its names then resolve.
     pub fn change_address(&mut self, id: NodeId, processes: &mut Resumable) {
         let (address, Some(node)) = (self.free_address(), self.nodes.get_mut(&id)) else { return };
         node.address = address;
@@ -198,14 +201,17 @@ impl Hosts {
         Some(id)
     }
 
+    /// The active process faults that apply to a node.
     pub fn faults_of(&self, node: NodeId) -> impl Iterator<Item = &ProcessFault> {
         self.faults.values().filter(move |(nodes, _)| nodes.contains(&node)).map(|(_, fault)| fault)
     }
 
+    /// The nodes of all active process faults. A node appears once for each of its faults.
     pub fn faulty_nodes(&self) -> Vec<NodeId> {
         self.faults.values().flat_map(|(nodes, _)| nodes.clone()).collect()
     }
 
+    /// Applies the process fault with this index to some nodes, until [`Hosts::end_fault`] ends it.
     pub fn begin_fault(&mut self, index: usize, nodes: Vec<NodeId>, fault: ProcessFault, processes: &mut Resumable) {
         self.faults.insert(index, (nodes.clone(), fault));
         self.review(nodes, processes);

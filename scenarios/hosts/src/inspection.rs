@@ -12,13 +12,16 @@ use tribunal_process::{ProcessStacks, Processes};
 use crate::process::scratch;
 use crate::{Programs, Role, at, clock};
 
+/// The point at which a replay ends to be inspected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
     /// The one with this index in [`Inspector::marks`].
     Marked(usize),
+    /// The end of a run that is cut short.
     EarlyEnd,
 }
 
+/// The kind of a moment that may explain a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// A fault is about to hit an app at one of its calls or requests.
@@ -27,8 +30,10 @@ pub enum Mark {
     Stall,
 }
 
+/// The stacks of several processes, each with the role of its program.
 pub type Stacks = Vec<(Role, ProcessStacks)>;
 
+/// Counts a run's marked moments, and takes stacks and files at the chosen one.
 #[derive(Default)]
 pub struct Inspector {
     /// `None` for a run that is not inspected.
@@ -39,7 +44,9 @@ pub struct Inspector {
     pub files: Option<PathBuf>,
     /// The files and folders of brokers, each after its path in that folder.
     pub of_brokers: RefCell<Vec<(String, PathBuf)>>,
+    /// The moments marked so far, in order, each with its simulated time.
     pub marks: RefCell<Vec<(Time, Mark)>>,
+    /// The stacks taken at the chosen moment, or why the files could not be copied. Unset until that moment.
     pub result: OnceCell<Result<Stacks, String>>,
 }
 

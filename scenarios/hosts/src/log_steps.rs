@@ -86,8 +86,11 @@ fn is_complaint(line: &OutputLine) -> bool {
 
 /// An error that an app has printed.
 pub struct AppError {
+    /// Seconds since the workload's zero.
     pub time_s: f64,
+    /// The name of the process that printed it.
     pub process: String,
+    /// The error's message.
     pub text: String,
     /// The app's own frames in its stack trace.
     pub code: Option<String>,
@@ -123,13 +126,16 @@ fn without_data_folder(text: &str) -> String {
 /// What the hosts of a run have printed and suffered.
 #[derive(Default)]
 pub struct HostEvents {
+    /// The lines that the programs have printed.
     pub lines: Vec<OutputLine>,
+    /// The failed calls of the programs, and what power losses have taken from their files.
     pub incidents: Vec<Incident>,
     /// The start of the workload.
     pub zero: Time,
 }
 
 impl HostEvents {
+    /// Converts a time to seconds since the workload's zero. Earlier times are negative.
     pub fn seconds(&self, at: Time) -> f64 {
         (at.0 as f64 - self.zero.0 as f64) / 1e9
     }

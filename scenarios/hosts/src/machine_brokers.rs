@@ -15,6 +15,7 @@ use crate::Supervisor;
 use crate::decoder::{Callers, Decoder, Ends};
 use crate::host_machine::{Host, Mail, ORDERED};
 
+/// Joins the hosts of simulated processes to brokers that are machines of the kernel.
 pub struct MachineBrokers {
     supervisor: Rc<Supervisor>,
     decoder: RefCell<Decoder>,
@@ -51,18 +52,22 @@ impl MachineBrokers {
         !self.mail.borrow().events.is_empty()
     }
 
+    /// Drops what the brokers have sent and the decoder has not handled yet.
     pub fn discard_sent(&self) {
         self.mail.borrow_mut().events.clear();
     }
 
+    /// The decoder's notes for the run's report.
     pub fn notes(&self) -> Vec<String> {
         self.decoder.borrow().notes.iter().map(|note| (*note).to_owned()).collect()
     }
 
+    /// The nodes of the plan's brokers, which are numbered from 1.
     pub fn broker_nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.supervisor.plan.cluster.brokers).map(NodeId)
     }
 
+    /// Updates which brokers have their port open. A restarted broker opens it once it has finished starting.
     pub fn note_listening(&self, nodes: &Nodes<'_>) {
         let (opened, listening) = (&mut *self.opened.borrow_mut(), &mut *self.listening.borrow_mut());
         for node in self.broker_nodes() {

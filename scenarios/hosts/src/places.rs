@@ -11,8 +11,10 @@ use crate::request_names::RequestNames;
 /// Files in these folders do not outlast a process, or belong to its runtime.
 const NO_DATA: [&str; 4] = ["/dev/", "/proc/", "/sys/", "/tmp/hsperfdata_"];
 
+/// A program's request to another host or change of a file, under a name that another run meets again.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
+    /// The kind of call.
     #[serde(with = "Call")]
     pub call: PlaceCall,
     /// The app that gets a send, the address of a server outside the run, or the name of a file.
@@ -45,6 +47,7 @@ impl std::fmt::Display for Place {
 pub enum Visit {
     /// A send to a host of the run has its socket.
     At(Place, Option<Socket>),
+    /// A send to a broker.
     Kafka,
 }
 

@@ -75,10 +75,12 @@ impl Process {
         Ok(process)
     }
 
+    /// Wraps a process that runs in simulated time.
     pub fn of_simulated(process: SimulatedProcess) -> Process {
         Process { kind: Kind::Simulated(process), deadline: None, relay: None }
     }
 
+    /// The simulated process. `None` for one that runs in real time.
     pub fn simulated(&self) -> Option<&SimulatedProcess> {
         if let Kind::Simulated(process) = &self.kind { Some(process) } else { None }
     }
@@ -156,6 +158,7 @@ impl Process {
         self.deadline.get_or_insert(clock::now() + within);
     }
 
+    /// Whether it has been given a deadline to end.
     pub fn is_stopping(&self) -> bool {
         self.deadline.is_some()
     }

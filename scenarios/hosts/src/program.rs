@@ -45,7 +45,9 @@ impl fmt::Display for Role {
 /// All that is needed to start a program, in real time or on a host.
 #[derive(Debug)]
 pub struct Launch {
+    /// The program's job in the run, which also gives it its name.
     pub role: Role,
+    /// The executable, with its arguments and environment.
     pub command: Command,
     /// The folder of a saved JVM. A copy of it runs the command's class in place of a new JVM.
     pub snapshot: Option<PathBuf>,
@@ -62,6 +64,7 @@ pub struct Launch {
 }
 
 impl Launch {
+    /// A launch with default options: no saved JVM, no container and no host of its own.
     pub fn new(role: Role, command: Command) -> Launch {
         let (snapshot, host, container_host, refuses_root, private_root, keeps_input) = Default::default();
         Launch { role, command, snapshot, host, container_host, refuses_root, private_root, keeps_input }

@@ -35,6 +35,7 @@ thread_local! {
 /// Where the output of programs goes while they run, besides the run's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Echo {
+    /// Only to the run's folder.
     Nowhere,
     /// To the same streams of this process.
     Streams,
@@ -42,8 +43,11 @@ pub enum Echo {
     OneStream,
 }
 
+/// The simulated processes of a run, with their hosts and their output.
 pub struct Programs {
+    /// The simulator that runs the processes.
     pub processes: RefCell<Resumable>,
+    /// The hosts on which they run, and the connections between those.
     pub hosts: Rc<RefCell<Hosts>>,
     pub(crate) started: RefCell<SortedMap<Tree, Started>>,
     /// The folder that programs see as their temporary one.
@@ -57,6 +61,7 @@ pub struct Programs {
     pub(crate) streams: RefCell<Streams>,
     /// Whether a process has been started as a broker.
     pub has_brokers: Cell<bool>,
+    /// Takes stacks and files if the run is an inspected replay.
     pub inspector: Rc<Inspector>,
     /// Whether a run that is not inspected takes the stacks at a stall, from a copy of its processes.
     pub wants_stall: Cell<bool>,
@@ -114,6 +119,7 @@ impl Drop for Installed {
 }
 
 impl Programs {
+    /// Makes these the programs of this thread's run, until the result is dropped.
     pub fn install(
         processes: Resumable,
         hosts: Hosts,
@@ -319,6 +325,7 @@ impl SimulatedProcess {
         look(programs().started.borrow_mut().get_mut(&self.tree).expect("it stays until it is dropped"))
     }
 
+    /// Pauses, resumes, interrupts or terminates the command. Any other signal kills it.
     pub fn signal(&self, signal: Signal) {
         let programs = programs();
         let processes = &mut *programs.processes.borrow_mut();
@@ -331,6 +338,7 @@ impl SimulatedProcess {
         programs.have_news.set(true);
     }
 
+    /// The exit status. `None` while the command runs, or while an app that exited with 0 still has processes.
     pub fn status(&self) -> Option<ExitStatus> {
         let (status, is_app) = self.with(|started| (started.status, matches!(started.role, Role::App(_))));
         // An app may put itself in the background, as `setsid` does.
@@ -355,6 +363,7 @@ impl SimulatedProcess {
         std::future::poll_fn(poll).await;
     }
 
+    /// Whether a fault may have made its disk return an error or wrong bytes.
     pub fn has_faulty_disk(&self) -> bool {
         self.with(|started| started.has_faulty_disk)
     }
@@ -364,6 +373,7 @@ impl SimulatedProcess {
         self.with(|started| started.ports.iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect())
     }
 
+    /// Writes to the command's standard input.
     pub fn write_input(&self, bytes: &[u8]) {
         programs().processes.borrow_mut().write_input(self.tree, bytes);
         programs().have_news.set(true);

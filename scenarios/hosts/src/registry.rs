@@ -26,6 +26,7 @@ impl RegistryOrders {
     /// The file with the number of requests so far.
     pub const COUNT: &str = "requests";
 
+    /// Writes the plan's schemas and registry outages to the folder from which the schema registry reads them.
     pub fn write(plan: &Plan, folder: &Path) -> Result<(), String> {
         let schemas = LoadedSchema::of_plan(plan)?.into_iter().filter_map(|one| {
             Some((

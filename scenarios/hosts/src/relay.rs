@@ -24,6 +24,7 @@ pub fn keep_output() {
     lock(&KEPT).get_or_insert_default();
 }
 
+/// What programs have printed since [`keep_output`]; empty if that was not called.
 pub fn kept_output() -> String {
     String::from_utf8_lossy(lock(&KEPT).as_deref().unwrap_or_default()).into_owned()
 }

@@ -29,6 +29,7 @@ pub struct Retries {
 }
 
 impl Retries {
+    /// A tracker for a consumer, which gets more repeats without a delay, as it may have a short `fetch.max.wait.ms`.
     pub fn of_consumer() -> Retries {
         Retries { free: FREE_FOR_CONSUMER, ..Retries::default() }
     }

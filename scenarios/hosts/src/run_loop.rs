@@ -22,11 +22,15 @@ use crate::{Attempt, Connection, LEAVE_OUT, Programs};
 
 /// What processes have done that their cluster must act on.
 pub enum Notice {
+    /// A process tries to connect. The connection is the target's end, which must be accepted or reset.
     Connecting(Connection, Attempt),
+    /// The host on this node has lost power, and with it bytes of these files.
     PowerLost(NodeId, LostFiles),
 }
 
+/// The loop of a run with simulated processes. It takes the place of tokio's runtime and of the real clock.
 pub struct RunLoop {
+    /// Looks after the run's simulated processes.
     pub supervisor: Rc<Supervisor>,
     tasks: Rc<Tasks>,
     /// When the processes or the network must run next, unless they get something before.
@@ -41,6 +45,7 @@ pub struct RunLoop {
 }
 
 impl RunLoop {
+    /// A loop that runs these tasks and the supervisor's processes.
     pub fn new(supervisor: Rc<Supervisor>, tasks: Rc<Tasks>) -> Rc<RunLoop> {
         let (sender, notices) = mpsc::unbounded_channel();
         Rc::new(RunLoop {

@@ -130,6 +130,7 @@ impl InstalledServer {
         Ok(Some(InstalledServer { recipe, program, app: app.clone() }))
     }
 
+    /// The path of the server's executable.
     pub fn program(&self) -> &Path {
         &self.program
     }
@@ -170,6 +171,7 @@ impl InstalledServer {
         self.version().and_then(|version| version.split('.').next()?.parse().ok()).unwrap_or(0)
     }
 
+    /// The TCP port at which the server listens on its host.
     pub fn port(&self) -> u16 {
         self.recipe.port
     }

@@ -19,11 +19,15 @@ const CLIENT_ID: usize = 12;
 pub struct Attempt {
     /// The end at the target, which must be accepted or reset.
     pub end: StreamEnd,
+    /// The node that connects.
     pub from: NodeId,
+    /// The node that is asked to accept.
     pub to: NodeId,
     /// The port by which the request log knows the connection. It counts as open while a copy of this exists.
     pub from_port: Arc<u16>,
+    /// The TCP port at the target.
     pub to_port: u16,
+    /// Whether the program has used a loopback address.
     pub is_to_localhost: bool,
 }
 
@@ -81,6 +85,7 @@ impl Hosts {
         self.serve(socket, processes);
     }
 
+    /// Whether the socket is an end of a connection on the simulated network.
     pub fn carries(&self, socket: Socket) -> bool {
         self.sockets.contains_key(&socket)
     }
@@ -97,6 +102,7 @@ impl Hosts {
         Some(end)
     }
 
+    /// Lets through what [`Hosts::hold`] has held back at this end.
     pub fn release(&mut self, end: StreamEnd, processes: &mut Resumable) {
         self.held.remove(&end);
         if let Some(&socket) = self.socket_of.get(&end) {

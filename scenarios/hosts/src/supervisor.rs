@@ -24,13 +24,18 @@ pub(crate) const UNDISTURBED: NodeId = NodeId(0);
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
 
+/// What every run does for its simulated processes, whether its brokers are machines of the kernel or processes.
 pub struct Supervisor {
+    /// The plan that the run follows.
     pub plan: Plan,
     /// The topics to create besides those of the plan.
     topics: Vec<CreatableTopic>,
+    /// The run's simulated processes and their hosts.
     pub programs: Rc<Programs>,
     pub(crate) links: OnceCell<SharedLinks>,
+    /// The cluster that the programs use. Unset until the run has made it.
     pub cluster: OnceCell<Weak<dyn DrivenCluster>>,
+    /// What has become of the programs so far.
     pub ending: RefCell<Outcome>,
     /// The start of the workload, once the run has ended.
     pub zero: Cell<Time>,
@@ -60,6 +65,7 @@ pub struct Outcome {
 pub type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
+    /// A supervisor whose cluster is not set yet. `topics` are those to create besides the plan's.
     pub fn new(plan: Plan, topics: Vec<CreatableTopic>, programs: Rc<Programs>) -> Rc<Supervisor> {
         let (links, cluster, ending, zero, connections, undelayed, has_had_request) = Default::default();
         let of_start = plan.live.is_only_command().then(SortedSet::new).into();
@@ -78,6 +84,10 @@ impl Supervisor {
         })
     }
 
+    /// The cluster that the programs use.
+    ///
+    /// # Panics
+    /// If it is not set yet, or has been dropped.
     pub fn cluster(&self) -> Rc<dyn DrivenCluster> {
         self.cluster.get().and_then(Weak::upgrade).expect("the cluster outlasts its run")
     }

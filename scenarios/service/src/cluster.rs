@@ -10,6 +10,7 @@ use tribunal_server::recording::Recording;
 use tribunal_server::{Answered, View};
 use tribunal_world::external::Attachment;
 
+/// A future that yields the brokers' views of the cluster.
 pub type Views = Pin<Box<dyn Future<Output = Vec<View>> + Send>>;
 
 /// What a program, its service and the console need of the brokers.
@@ -22,6 +23,7 @@ pub trait ServedCluster: Attachment {
     fn views(&self, within: Duration) -> Views;
     /// The requests of clients, from the first call on at the latest.
     fn log(&self) -> Arc<RequestLog>;
+    /// The statistics of the responses, for each API. Empty if the cluster keeps none.
     fn requests_answered(&self) -> Vec<Answered>;
     /// The program's request that waits under this ticket.
     fn held(&self, ticket: u64) -> Option<Logged>;
@@ -35,6 +37,7 @@ pub trait ServedCluster: Attachment {
     fn share_attempts(&self, _topic: &str, _place: (i32, i64)) -> Option<usize> {
         None
     }
+    /// Calls the closure with the recording of the brokers, if there is one.
     fn with_recording(&self, _read: &mut dyn FnMut(&Recording)) {}
     /// Has the brokers close their logs at the end.
     fn keep_data(&self) {}

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 /// What has happened to the records of a violation, and what would prevent it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Diagnosis {
+    /// Sentences on what has happened to the records.
     pub facts: Vec<String>,
+    /// Sentences on what would prevent the violation.
     pub remedies: Vec<String>,
     /// What the checks could not see.
     pub warnings: Vec<String>,
@@ -28,6 +30,7 @@ pub struct Diagnosis {
     pub failed_records: Option<usize>,
     /// The worst that has happened to an input of a delivery, and to a result that a verifier has rejected.
     pub of_deliveries: Option<Absence>,
+    /// The worst that has happened to a result that a verifier has rejected. `None` if no such absence is known.
     pub of_verifiers: Option<Absence>,
     /// The index of the first violated delivery.
     pub delivery: Option<usize>,
@@ -41,7 +44,9 @@ pub struct Diagnosis {
     pub verifier: Option<String>,
     /// In a hunt's trial: the path of a harmed record, the call at which it goes wrong, and the remedy that it shows.
     pub path: Option<tribunal_reports::RecordPath>,
+    /// The call at which the harmed record's path goes wrong. `None` if no such call was found.
     pub wrong_call: Option<crate::path::WrongCall>,
+    /// The remedy that the harmed record's path shows. `None` if it shows none.
     pub remedy_of_path: Option<String>,
     /// Only the run itself has the calls to follow them through.
     #[serde(skip)]
@@ -67,12 +72,15 @@ pub enum Absence {
 pub struct CommandRecords {
     /// The values for `healthy_records`, `healthy_writes` and `healthy_errors`.
     pub topics: BTreeMap<String, u32>,
+    /// The number of rows or keys written to each table: the value for `healthy_writes`.
     pub writes: BTreeMap<String, u32>,
+    /// The hashes of the printed lines that look like errors: the value for `healthy_errors`.
     pub errors: Vec<String>,
     /// The numbers of fetched offsets, and of further fetches of them.
     pub fetched: (usize, usize),
     /// The numbers of further copies of a record, and of records that are stored behind a later one.
     pub repeated: usize,
+    /// The number of records that are stored behind a later one.
     pub overtaken: usize,
     /// What is stored less often than without faults, in words.
     pub missing: Option<String>,

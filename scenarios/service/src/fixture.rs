@@ -39,6 +39,7 @@ impl Fixture {
         self.folder.iter().map(|(folder, _)| ("TMPDIR", folder.path().display().to_string())).collect()
     }
 
+    /// The folder that programs get as `TMPDIR`. `None` if the run has no such folder.
     pub fn folder(&self) -> Option<&std::path::Path> {
         self.folder.as_ref().map(|(folder, _)| folder.path())
     }

@@ -31,6 +31,7 @@ pub struct Invocation<'i> {
     pub command: &'i [OsString],
     /// `None` for a cluster without faults and checks.
     pub run: Option<(&'i Handle, &'i Live)>,
+    /// The environment variables that the run gives the program.
     pub environment: &'i Environment,
     /// Whether standard error goes to standard output.
     pub one_stream: bool,
@@ -45,6 +46,7 @@ pub struct Invocation<'i> {
 }
 
 impl<'i> Invocation<'i> {
+    /// An invocation with the scenario's `timeout`, and defaults for the other options.
     pub fn new(
         command: &'i [OsString],
         run: Option<(&'i Handle, &'i Live)>,

@@ -33,6 +33,7 @@ const POLL: Duration = Duration::from_millis(2);
 
 /// A running cluster with its faults and checks. Dropping it ends the run without a verdict.
 pub struct LiveRun {
+    /// Lets other threads send jobs to the run.
     pub handle: Handle,
     failure: watch::Receiver<Option<String>>,
     result: oneshot::Receiver<Conclusion>,
@@ -41,6 +42,7 @@ pub struct LiveRun {
 }
 
 impl LiveRun {
+    /// Starts a run on a thread of its own, with the brokers that `cluster` starts.
     pub fn start(
         scenario: LiveScenario,
         bugs: Vec<Bug>,
@@ -187,9 +189,11 @@ impl Drop for LiveRun {
     }
 }
 
+/// A future that yields the result of a run, or why it has none.
 pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Trial, String>> + 'r>>;
 
 /// Real brokers that wait for their run.
 pub trait StartedCluster: ServedCluster {
+    /// Runs the plan on these brokers, with the user's program as their client.
     fn run<'r>(self: Rc<Self>, program: Rc<Context>, plan: &'r Plan, how: &'r How<'r>) -> Running<'r>;
 }

@@ -106,6 +106,10 @@ impl LiveScenario {
         LiveScenario::read_for(source, can.unwrap_or(Capabilities::IN_PROCESS))
     }
 
+    /// Reads a scenario for brokers with these capabilities.
+    ///
+    /// # Errors
+    /// If it has mistakes or asks for what the brokers cannot do.
     pub fn read_for(source: Source, can: Capabilities) -> Result<LiveScenario, Diagnostics> {
         let (scenario, places) = Scenario::parse_live(source)?;
         LiveScenario::admit(&scenario, places, can)
@@ -265,6 +269,7 @@ impl LiveScenario {
             || faults.iter().any(|fault| matches!(fault.trigger, Trigger::When(_)))
     }
 
+    /// Whether the scenario file sets this key itself. False without a file.
     pub fn sets(&self, key: &str) -> bool {
         self.places.as_ref().is_some_and(|places| places.has(key))
     }

@@ -34,6 +34,7 @@ const LONGEST_RUN: Duration = Duration::from_secs(3_600);
 
 /// A user's program as the client of a simulated run.
 pub struct Conductor {
+    /// The state of the run that serves the program.
     pub context: Rc<Context>,
     tasks: Rc<Tasks>,
     jobs: RefCell<mpsc::UnboundedReceiver<Job>>,

@@ -137,6 +137,7 @@ pub struct Settings {
     pub brokers: Vec<SocketAddrV4>,
     /// Whether apps that start slowly restart like a process that began earlier and was suspended.
     pub has_early_starts: bool,
+    /// The commands whose sends, receives and file calls are recorded.
     pub following: Following,
 }
 
@@ -194,6 +195,7 @@ pub struct Socket(u64);
 /// What TCP must know of a socket besides its bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct SocketState {
+    /// The TCP timeouts that the socket's options set.
     pub timeouts: tribunal_sim::streams::TcpTimeouts,
     /// Whether nothing follows the bytes in its send buffer.
     pub is_shut: bool,
@@ -204,10 +206,12 @@ pub struct SocketState {
 /// The threads that are slowed if they keep waking.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Slowed {
+    /// No thread is slowed.
     #[default]
     Nothing,
     /// Those of Kafka's client libraries, whose timeouts follow the clock. A user's loop may count its rounds instead.
     ClientThreads,
+    /// Any thread, including those of the user's code.
     Everything,
 }
 

@@ -24,6 +24,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.net.links.add_loss(node, percent, until.0);
     }
 
+    /// Ends the packet loss of all nodes.
     pub fn end_packet_loss(&mut self) {
         self.world.net.links.losses.clear();
     }

@@ -17,6 +17,7 @@ pub type AddSingleFaults = fn(&mut HuntScope, &dyn World, Option<Duration>) -> R
 pub struct Options {
     /// The library for which a hunt draws its scenarios.
     pub client: Option<Client>,
+    /// Adds the library's single faults to the scope of a hunt. `None` adds no such faults.
     pub add_single_faults: Option<AddSingleFaults>,
     /// The time after which that runs the library in no further role.
     pub survey_within: Option<Duration>,
@@ -34,6 +35,7 @@ pub struct Options {
     pub runs_beside_others: bool,
     /// Whether the runs are those of [`World::probe`].
     pub is_probe: bool,
+    /// What a run with a folder shows to the user.
     pub shown: Shown,
 }
 

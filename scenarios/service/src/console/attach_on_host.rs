@@ -20,6 +20,7 @@ use tribunal_world::external::Control;
 use super::attach::{WITHIN, deletion};
 use crate::run::handle::Handle;
 
+/// The address at which simulated programs reach the console's `POST /attach`.
 pub const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 19_089);
 const POLL: Duration = Duration::from_millis(50);
 /// A request with a longer body is refused.

@@ -86,12 +86,15 @@ pub struct Explanation {
     origins: SortedMap<usize, (u64, i32)>,
     /// The seconds since the workload's zero at which the last of them is made.
     pub last_call_at: f64,
+    /// The change that would prevent the harm. `None` if the path shows none.
     pub remedy: Option<Remedy>,
     /// The remedies of other evidence that it rules out.
     contradicted: Vec<Remedy>,
     /// The paths of the first harmed records, if they were asked for.
     pub all_paths: Vec<RecordPath>,
+    /// A sentence on a lost send that the client library dropped instead of retrying. `None` in any other case.
     pub note: Option<String>,
+    /// The call at which the path goes wrong. `None` if no such call was found.
     pub wrong_call: Option<WrongCall>,
 }
 
@@ -308,6 +311,7 @@ impl Explanation {
         self.origins.values().map(|(call, _)| *call).collect()
     }
 
+    /// Completes the path with the lines of the user's code, from the stacks taken at [`Explanation::calls`].
     pub fn with_code(mut self, taken: &SortedMap<u64, ProcessStacks>) -> RecordPath {
         for (row, (call, thread)) in self.origins {
             let row = &mut self.path.rows[row];

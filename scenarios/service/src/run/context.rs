@@ -33,10 +33,13 @@ const EVENTS: usize = 100;
 /// The longest time for which a program's requests wait to enter the history.
 const HISTORY_POLL: Duration = Duration::from_millis(10);
 
+/// The state of a run that serves a user's program, shared by the run's tasks.
 pub struct Context {
     pub(crate) cluster: Rc<dyn ServedCluster>,
+    /// The scenario that the run follows.
     pub scenario: LiveScenario,
     pub(crate) output: Output,
+    /// Lets other threads and tasks send jobs to this run.
     pub handle: Handle,
     pub(crate) jobs: RefCell<VecDeque<Job>>,
     /// Tells the other threads that the run cannot go on.

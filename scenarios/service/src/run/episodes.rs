@@ -42,7 +42,9 @@ pub(crate) struct Episodes {
 /// An episode that has begun. Times are seconds since the run's zero.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Begun {
+    /// The number by which the plan's faults name the episode.
     pub number: u32,
+    /// When it began, in seconds since the run's zero.
     pub began: f64,
     /// `None` unless the service has caught up afterwards.
     pub ended: Option<f64>,
@@ -54,6 +56,7 @@ pub struct Begun {
     pub is_abandoned: bool,
 }
 
+/// Whether an episode triggers any of the plan's faults.
 pub fn has_episodes(plan: &Plan) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Episode(_)))
 }

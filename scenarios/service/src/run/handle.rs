@@ -85,6 +85,7 @@ impl Handle {
         self.send(move |context, run| context.say(run, &what));
     }
 
+    /// Completes after `timeout`, or later if a client is then waiting out a session or transaction timeout.
     pub fn hang(&self, timeout: Duration) -> impl Future<Output = ()> + use<> {
         self.hang_of(self.blocking(|context, _| context.cluster.log()).unwrap_or_default(), timeout)
     }

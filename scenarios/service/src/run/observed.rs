@@ -23,15 +23,19 @@ pub const REGISTRY: &str = "schema registry request";
 /// One run of the program.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Observed {
+    /// How the program has ended.
     pub ending: Ending,
     /// The violated properties, each with a sentence.
     pub violations: Vec<(String, String)>,
+    /// The run's duration in seconds, without the time spent counting a command's records.
     pub seconds: f64,
     /// For each fault of the file, the seconds since the run's zero at which it had its effect.
     pub fault_times: Vec<Option<f64>>,
     /// The topics with one replica.
     pub unreplicated: Vec<String>,
+    /// The requests to the brokers in order of arrival, without those of verifiers.
     pub requests: Vec<Request>,
+    /// The number of HTTP requests to the schema registry.
     pub registry_requests: u32,
     /// Client ids, topics and groups, each in order of first appearance.
     pub names: [Vec<String>; 3],
@@ -41,6 +45,7 @@ pub struct Observed {
     pub has_app_failed: bool,
     /// A sentence for each process that has exited with 0.
     pub exits: Vec<String>,
+    /// What has happened to the records of a violation, and what would prevent it.
     pub diagnosis: Diagnosis,
     /// The notes of a simulated run.
     pub notes: Vec<String>,
@@ -58,44 +63,64 @@ pub struct Observed {
     pub files: Vec<PathBuf>,
     /// A file outside their temporary folder that they have written.
     pub shared_file: Option<String>,
+    /// The places, timeouts and exits that the run has seen in the apps.
     pub survey: Survey,
+    /// The episodes that have begun.
     pub episodes: Vec<Begun>,
 }
 
 /// The line with which a hunt has a `tribunal serve` that has finished a trial run another one, from the same file.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct NextTrial {
+    /// Whether apps that start slowly restart like a process that began earlier and was suspended.
     pub has_early_starts: bool,
 }
 
 /// A [`Logged`] request, with times in seconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Request {
+    /// When the broker took it up, in seconds since the program's start.
     pub at: f64,
     /// The time until its response, or until the end of the run.
     pub took: f64,
+    /// The `client.id`; empty if it is null.
     pub client: String,
+    /// The API's name, such as `JoinGroup`.
     pub api: String,
+    /// The API version.
     pub version: i16,
+    /// Whether it is a Fetch that names the leader epoch of its partitions.
     pub has_leader_epoch: bool,
+    /// Whether it is a ListOffsets for the latest offsets.
     pub asks_for_latest: bool,
+    /// The topics that it names.
     pub topics: Vec<String>,
     /// The partitions whose records it has sent or returned.
     pub partitions: Vec<Partition>,
+    /// The groups, and then the transactional ids, that it names.
     pub groups: Vec<String>,
+    /// Whether it has a member id for the first of its groups.
     pub is_member: bool,
+    /// The timeout in ms of a Produce, a JoinGroup's session or an InitProducerId's transactions; otherwise `None`.
     pub timeout_ms: Option<i32>,
+    /// The `acks` of a Produce. `None` for other APIs.
     pub acks: Option<i16>,
+    /// Whether it is a Produce with a producer id.
     pub idempotent: bool,
+    /// Whether it is a Fetch with `read_uncommitted`.
     pub uncommitted: bool,
+    /// Whether it is an OffsetFetch that waits for open transactions (KIP-447).
     pub requires_stable: bool,
+    /// Whether it is an EndTxn that aborts.
     pub aborts: bool,
+    /// Whether a fault was applied to it.
     pub injected: bool,
     /// The response's error name, or `ok`. `None` without a response.
     pub response: Option<String>,
 }
 
 impl Context {
+    /// Collects what the run has seen of a program that began at `started`.
     pub fn observed(&self, run: &mut Control<'_, '_>, started: Instant, ending: Ending) -> Observed {
         let mut faults = Vec::from_iter(self.scenario.plan.faults.iter().enumerate());
         faults.stable_sort_by_key(|(_, fault)| fault.line);
@@ -135,6 +160,7 @@ impl Observed {
         Observed { ending: Ending::NotStarted(why), ..Observed::default() }
     }
 
+    /// The observations that a request log alone provides. Request times count from `started`.
     pub fn of(log: &RequestLog, started: Instant, ending: Ending, injected: Vec<bool>) -> Observed {
         let now = clock::now();
         let request = |(logged, details): (&Logged, Details)| Request {
@@ -186,6 +212,7 @@ impl Observed {
         waited.collect()
     }
 
+    /// The most seconds for which a coordinator has kept a JoinGroup waiting; 0 without any.
     pub fn longest_join(&self) -> f64 {
         self.joins().iter().map(|(_, took)| *took).fold(0.0, f64::max)
     }

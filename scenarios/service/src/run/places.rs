@@ -41,10 +41,14 @@ pub struct Survey {
     pub exits: Vec<(f64, String)>,
 }
 
+/// A place that a program has reached in a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SeenPlace {
+    /// The request or file change.
     pub place: Place,
+    /// The number of times that it was reached.
     pub count: u32,
+    /// When it was first reached, in seconds since the run's zero.
     pub first_at: f64,
     /// The longest timeout with which a thread has waited right after this send.
     pub timeout_ms: Option<u64>,

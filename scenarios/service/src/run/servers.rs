@@ -19,6 +19,7 @@ use crate::commands::{Environment, Prints, command, run};
 
 const POLL: Duration = Duration::from_millis(250);
 
+/// The installed servers, such as PostgreSQL, that the scenario's apps ask for.
 pub fn installed(live: &Live) -> Result<Vec<InstalledServer>, String> {
     live.servers().iter().filter_map(|app| InstalledServer::of(app).transpose()).collect()
 }

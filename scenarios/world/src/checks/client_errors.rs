@@ -75,6 +75,7 @@ pub struct LibraryMessages(SortedMap<&'static str, Vec<String>>);
 impl LibraryMessages {
     const MOST: usize = 3;
 
+    /// Keeps the start of a message, unless the operation has enough, or has one that differs only in digits.
     pub fn note(&mut self, operation: &'static str, message: &str) {
         let (known, message) =
             (self.0.entry(operation).or_default(), format!("\"{:.160}\"", message.lines().next().unwrap_or_default()));

@@ -184,6 +184,7 @@ pub struct Facts {
     pub calls: Vec<ClientCall>,
     /// The errors that its library has reported in that step.
     pub errors: Vec<SeenError>,
+    /// The first messages of the library's errors that have no Kafka error code.
     pub library_messages: LibraryMessages,
     /// What its application has reported in that step.
     pub events: Vec<AppEvent>,

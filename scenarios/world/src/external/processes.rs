@@ -79,6 +79,7 @@ pub trait ProcessControl {
 pub enum HostChange {
     /// It loses power, and is on again when its next program starts.
     PowerLoss,
+    /// It gets another IP address.
     NewAddress,
     /// The stall of its disk also holds writes.
     StalledWrites,
@@ -142,14 +143,17 @@ impl Nodes<'_> {
 }
 
 impl Nodes<'_> {
+    /// Whether a node is switched on.
     pub fn has_power(&self, node: NodeId) -> bool {
         self.0.mode(node) != Mode::Off
     }
 
+    /// Marks a node as passing on decoded messages. Its later connections take no time and meet no link fault.
     pub fn set_decoded(&mut self, node: NodeId) {
         self.0.set_decoded(node);
     }
 
+    /// The faults that the kernel has applied since the last call. They are kept only from the first call on.
     pub fn take_faults(&mut self) -> Vec<Fault> {
         self.0.take_faults_of_hosts()
     }

@@ -17,11 +17,15 @@ const IDS_PER_CLIENT: u64 = 1_000_000;
 /// The schema of a topic.
 #[derive(Clone, Debug)]
 pub struct LoadedSchema {
+    /// The name of the topic whose values follow the schema.
     pub topic: String,
+    /// The schema language.
     pub kind: Kind,
+    /// The schema's source text.
     pub text: String,
     /// The id that the run's registry gives it. `None` without a registry.
     pub id: Option<i32>,
+    /// Encodes and decodes values by the schema.
     pub codec: Codec,
 }
 

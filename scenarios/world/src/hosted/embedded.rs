@@ -149,6 +149,10 @@ impl Kafka {
 
 /// For the crates that adapt a simulator.
 impl Kafka {
+    /// Builds a cluster for a simulator from a seed.
+    ///
+    /// # Errors
+    /// If the builder's plan is invalid, or the simulator cannot run it.
     pub fn new(simulator: &'static dyn Simulator, seed: u64, builder: Builder) -> Result<Kafka, Failure> {
         let (plan, bugs) = builder.plan(seed)?;
         if let Some(error) = refusal(simulator.name(), &plan) {
@@ -165,10 +169,12 @@ impl Kafka {
         Ok(Kafka(SendWrapper::new(Rc::new(State { hosts: Hosts::new(hub, Box::pin(phases)), plan, result }))))
     }
 
+    /// The cluster's hosts, which the simulator must run.
     pub fn hosts(&self) -> &Hosts {
         &self.0.hosts
     }
 
+    /// Whether the cluster has started and is ready for clients.
     pub fn is_ready(&self) -> bool {
         !self.hub().guests.borrow().is_empty()
     }
@@ -199,6 +205,10 @@ impl Kafka {
         (client, SendWrapper::new(Box::pin(task)))
     }
 
+    /// Cuts the power of the broker with this host name.
+    ///
+    /// # Panics
+    /// If no broker has that name.
     pub fn cut_power(&self, host: &str) {
         let brokers = self.brokers();
         let place = brokers.iter().position(|broker| broker == host);

@@ -28,6 +28,7 @@ pub(in crate::linux) struct Follower {
 }
 
 impl Processes {
+    /// Takes what was recorded of the followed commands, without the kills that end the run.
     pub fn take_followed(&mut self) -> Followed {
         // What follows the last turn is the end of the run, which kills its processes.
         self.follower.noted.activities.truncate(self.follower.dated);
