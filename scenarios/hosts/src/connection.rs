@@ -52,7 +52,7 @@ impl Connection {
 
     /// Accepts the connection attempt that has arrived at this end.
     pub fn accept(&self) {
-        let mut options = TcpTimeouts { follows_network: true, ..TcpTimeouts::default() };
+        let options = TcpTimeouts { follows_network: true, ..TcpTimeouts::default() };
         _ = with(|hosts| {
             hosts.streams.accept(self.end);
             hosts.streams.set_timeouts(self.end, options);

@@ -177,7 +177,7 @@ pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
             let inner = first.map_or(SortedSet::from_iter(0..frames.len().min(2 * OWN_FRAMES)), |first| {
                 [0, first.saturating_sub(1)].into_iter().filter(|at| *at < first).collect()
             });
-            let mut stack = Stack {
+            let stack = Stack {
                 title: format!("{role} {when}, {name}"),
                 frames: inner
                     .into_iter()
@@ -185,7 +185,6 @@ pub fn summary(stacks: &Stacks, when: &str) -> Vec<Stack> {
                     .chain(own.clone().take(OWN_FRAMES))
                     .map(|frame| short(frame))
                     .collect(),
-                ..Stack::default()
             };
             found.extend(seen.insert(stack.frames.clone()).then(|| ((own.count(), frames.len()), stack)));
         }

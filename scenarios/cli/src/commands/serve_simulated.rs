@@ -90,7 +90,7 @@ pub(super) fn can_listen(at: std::net::SocketAddr) -> bool {
 /// What a scenario gets from the flags of a program.
 pub(super) fn of_flags(command: &[OsString], bootstrap_env: &[String]) -> Result<Simulated, Wrong> {
     let words = command.iter().map(|word| word.to_str().map(str::to_owned)).collect::<Option<_>>();
-    let mut simulated = Simulated {
+    let simulated = Simulated {
         command: words
             .ok_or_else(|| Wrong::Usage("a plan is UTF-8, and the command is not: put it in a script".to_owned()))?,
         bootstrap_env: bootstrap_env.to_vec(),

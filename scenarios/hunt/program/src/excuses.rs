@@ -40,7 +40,7 @@ fn held_by(hit: &Request) -> Held {
 
 /// Whether records were only late after a fault, which the excuse `recovery` allows.
 pub(crate) fn has_recovered(run: &Observed) -> bool {
-    let mut recovery = Recovery {
+    let recovery = Recovery {
         longest_fault: (run.injected.contains(&true) || run.requests.iter().any(|one| one.injected)).then_some(0.0),
         ..Recovery::default()
     };

@@ -221,7 +221,6 @@ impl RecordsToFollow {
             harmed: own.map(Step::shown),
             compared: other.map(|other| own.map_or_else(|| other.shown(), |own| other.shown_beside(own))),
             differs: own.zip(*other).is_some_and(|(own, other)| !own.is_same(other)),
-            ..PathRow::default()
         }));
         path
     }

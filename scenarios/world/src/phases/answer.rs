@@ -170,14 +170,13 @@ impl<'p> Run<'p> {
     ) -> Result<(), ReportError> {
         let Some(log) = log else { return Ok(()) };
         let longest = measures.waits.as_ref().and_then(|waits| waits.outage).filter(|_| log.outages.is_empty());
-        let mut record = WaitsRecord {
+        let record = WaitsRecord {
             outages: log.outages.iter().copied().chain(longest).map(|wait| self.outage(wait)).collect(),
             group_starts_s: log
                 .group_starts
                 .iter()
                 .map(|(group, at)| (group.to_string(), seconds(*at, self.zero)))
                 .collect(),
-            ..WaitsRecord::default()
         };
         folder.write_waits(&record)
     }
@@ -213,7 +212,6 @@ impl<'p> Run<'p> {
             replicas: state.iter().flat_map(|state| state.replicas.iter().map(|id| *id as u32)).collect(),
             start_s: seconds(wait.since, self.zero),
             length_s: wait.length.as_secs_f64(),
-            ..Outage::default()
         }
     }
 }

@@ -68,7 +68,7 @@ impl Run<'_> {
         let altered = altered.max().unwrap_or(0);
         let of_transactions = build::broker_settings(self.plan).transactions.topic_min_isr as u32;
         let end = |id| Some((id, observer.cluster.final_end(kernel, id, true, since)?));
-        let mut outage = Outage {
+        let outage = Outage {
             since,
             lasts: now.since(since),
             is_silent: stopped.iter().any(|node| kernel.mode(*node) != Mode::Down),
@@ -77,7 +77,6 @@ impl Run<'_> {
             serves_groups: is_writable("__consumer_offsets", cluster.offsets_min_insync),
             serves_transactions: is_writable("__transaction_state", of_transactions)
                 && self.plan.topics.iter().all(|topic| is_writable(&topic.name, topic.min_insync.max(altered))),
-            ..Outage::default()
         };
         Some(outage)
     }
