@@ -39,8 +39,10 @@ pub(super) fn finding_of(violation: &ViolationRecord) -> Finding {
 
 pub(super) fn figures(figures: &KeyFigures) -> Html {
     let is_harm = |name: &str| match name {
-        "lost" => figures.lost > Some(0),
-        _ => ["replaced clients", "skipped", "unsent", "vanished topics"].contains(&name),
+        "lost" => figures.lost.is_some_and(|lost| lost > 0),
+        // These figures are listed only if they are above zero.
+        "replaced clients" | "skipped" | "unsent" | "vanished topics" => true,
+        _ => false,
     };
     html! {
         dl id="key-figures" {

@@ -33,22 +33,12 @@ struct Log<'l> {
 
 /// The body of the section.
 pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> Html {
-    let mut levels = SortedMap::new();
-    let mut rows = Vec::from_iter(output.iter().map(|line| {
-        // A stack trace has the level of the line that it follows.
-        let last = levels.entry(&line.process).or_insert(LogLevel::Info);
-        let continues = line.text.starts_with([' ', '\t']) || line.text.starts_with("Caused by: ");
-        let of_plain = if line.text.starts_with("Traceback ") { LogLevel::Error } else { LogLevel::Info };
-        *last = line.level().unwrap_or(if continues { *last } else { of_plain });
-        (line.time_s, Kind::Line, &*line.process, *last as u8, line.plain_text())
-    }));
+    let mut rows = lines(output);
     rows.extend(events(data));
-    rows.stable_sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
-    // A violation is often noticed only at the end of the run.
-    let steps = answer.findings.first().or(answer.outage.as_ref()).map_or(&[][..], |finding| &finding.steps);
-    let step = steps.iter().rfind(|step| step.line.is_some()).or(steps.first());
-    let focus =
-        step.map(|step| step.time_s).or(data.verdict.violations.first().map(|first| first.time_s)).unwrap_or(0.0);
+    rows.stable_sort_by(|(time, kind, ..), (other_time, other_kind, ..)| {
+        time.total_cmp(other_time).then(kind.cmp(other_kind))
+    });
+    let focus = opening_time(data, answer);
     html! {
         p class="hint" {
             (count(output.len() as u64, "line")) ", in time order with faults and violations. "
@@ -75,6 +65,42 @@ pub(super) fn section(data: &Data, answer: &Answer, output: &[OutputLine]) -> Ht
         }
         script type="application/json" id="log-data" { (Json(Log { focus, rows })) }
     }
+}
+
+/// A row for each line of the programs' output.
+fn lines(output: &[OutputLine]) -> Vec<Row<'_>> {
+    let mut last_levels = SortedMap::new();
+    let mut rows = Vec::new();
+    for line in output {
+        let last_level = last_levels.entry(&line.process).or_insert(LogLevel::Info);
+        let level = line.level().unwrap_or_else(|| implied_level(&line.text, *last_level));
+        *last_level = level;
+        rows.push((line.time_s, Kind::Line, &*line.process, level as u8, line.plain_text()));
+    }
+    rows
+}
+
+/// The level of a line that states none. A stack trace has the level of the line that it follows.
+fn implied_level(text: &str, last_level: LogLevel) -> LogLevel {
+    if text.starts_with([' ', '\t']) || text.starts_with("Caused by: ") {
+        last_level
+    } else if text.starts_with("Traceback ") {
+        LogLevel::Error
+    } else {
+        LogLevel::Info
+    }
+}
+
+/// The time at which the log opens: that of the last fault of the file that led to the harm, or else of the harm's first step.
+/// The violation's own time is the last choice, because a violation is often noticed only at the end of the run.
+fn opening_time(data: &Data, answer: &Answer) -> f64 {
+    if let Some(harm) = answer.findings.first().or(answer.outage.as_ref()) {
+        let last_fault = harm.steps.iter().rfind(|step| step.line.is_some());
+        if let Some(step) = last_fault.or(harm.steps.first()) {
+            return step.time_s;
+        }
+    }
+    data.verdict.violations.first().map_or(0.0, |first| first.time_s)
 }
 
 fn events(data: &Data) -> Vec<Row<'static>> {

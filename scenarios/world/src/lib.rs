@@ -77,6 +77,7 @@ pub use stand_in::{Duty, Part, StandIn};
 use tribunal_language::Plan;
 use tribunal_reports::ReportError;
 
+use crate::capabilities::Capabilities;
 use crate::run::{How, Trial, World};
 
 /// Runs plans on the kernel.
@@ -99,16 +100,16 @@ pub struct KernelWithExtras<'e>(pub &'e Extras);
 
 impl World for KernelWithExtras<'_> {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        if plan.workloads.iter().any(|workload| workload.driver().is_some())
-            || !capabilities::Capabilities::left_to_kafka(plan).is_empty()
-        {
-            capabilities::Capabilities::SIMULATOR.error("sim", plan).map_or(Ok(()), Err)?;
-        }
+        refuse_what_needs_processes(plan)?;
         let run = phases::Run::new(plan, how, self.0, None);
-        let is_explainable = run.output.is_explainable.clone();
+        // `finish` consumes the run, and sets this cell if the trace was too long to stay in memory.
+        let needs_second_run = run.output.needs_second_run.clone();
         let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
-        // A long run has written its trace to the disk, so only a second run has it in memory for the causal chains.
-        if let Some(folder) = how.folder.filter(|_| is_explainable.get() && !trial.violations.is_empty()) {
+        if let Some(folder) = how.folder
+            && needs_second_run.get()
+            && !trial.violations.is_empty()
+        {
+            // Without a folder, a run keeps its whole trace in memory, and so finds the causal chains.
             let again = self.run(plan, &How { folder: None, explain: true, answer: true, ..*how })?;
             if again.trace_hash == trial.trace_hash {
                 (trial.violations, trial.answer) = (again.violations, again.answer);
@@ -117,6 +118,19 @@ impl World for KernelWithExtras<'_> {
         }
         Ok(trial)
     }
+}
+
+/// Refuses a plan with a client library, or with a feature that only Apache Kafka has.
+/// The kernel would otherwise run the plan without them, and its verdict would mislead.
+fn refuse_what_needs_processes(plan: &Plan) -> Result<(), ReportError> {
+    let has_library = plan.workloads.iter().any(|workload| workload.driver().is_some());
+    let needs_kafka = !Capabilities::left_to_kafka(plan).is_empty();
+    if (has_library || needs_kafka)
+        && let Some(refusal) = Capabilities::SIMULATOR.error("sim", plan)
+    {
+        return Err(refusal);
+    }
+    Ok(())
 }
 
 /// Runs phases on the kernel alone, where they never wait.

@@ -56,7 +56,7 @@ pub(crate) struct Output {
     /// Whether a part of the record has left memory.
     pub(super) has_spilled: bool,
     /// Whether a second run that keeps its trace could explain the violations.
-    pub(crate) is_explainable: Rc<Cell<bool>>,
+    pub(crate) needs_second_run: Rc<Cell<bool>>,
     /// Whether the run works out its key figures and findings.
     pub(super) wants_answer: bool,
 }

@@ -248,7 +248,7 @@ impl Run<'_> {
                 &mut told[..of_cluster],
             );
         } else if self.size() <= MAX_EXPLAINED {
-            self.output.is_explainable.set(self.limit.is_none());
+            self.output.needs_second_run.set(self.limit.is_none());
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
