@@ -7,6 +7,8 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
+
 /// Reads a file of at most 1 GiB.
 ///
 /// # Errors
@@ -39,21 +41,22 @@ pub fn read_at_most(path: &Path, max_mib: u64) -> io::Result<String> {
 /// # Errors
 /// [`ErrorKind::InvalidData`], with the first line that is not text.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
     if is_malformed {
         let sound = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
-        return Err(not_text(1 + sound.matches('\n').count()));
+        return Err(not_text(encoding, 1 + sound.matches('\n').count()));
     }
     // UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter. A later NUL may be part of a record.
     let first_line = text.lines().find(|line| !line.is_empty()).unwrap_or_default();
     if first_line.contains('\0') {
-        return Err(not_text(1));
+        return Err(not_text(UTF_8, 1));
     }
     Ok(text.into_owned())
 }
 
-fn not_text(line: usize) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, format!("not UTF-8 text in line {line}; save the file as UTF-8"))
+fn not_text(encoding: &'static Encoding, line: usize) -> io::Error {
+    let name = encoding.name();
+    io::Error::new(ErrorKind::InvalidData, format!("not {name} text in line {line}; save the file as UTF-8"))
 }
 
 #[cfg(test)]
@@ -80,10 +83,12 @@ mod tests {
         let unmarked = utf_16("\na=1\n", u16::to_le_bytes);
         let cut_short = b"\xff\xfea\0\n\0b".to_vec();
         let utf_32 = b"\xff\xfe\0\0a\0\0\0".to_vec();
-        for (bytes, line) in [(latin_1, 2), (unmarked, 1), (cut_short, 2), (utf_32, 1)] {
+        for (bytes, name, line) in
+            [(latin_1, "UTF-8", 2), (unmarked, "UTF-8", 1), (cut_short, "UTF-16LE", 2), (utf_32, "UTF-8", 1)]
+        {
             let error = decode(&bytes).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::InvalidData);
-            assert_eq!(error.to_string(), format!("not UTF-8 text in line {line}; save the file as UTF-8"));
+            assert_eq!(error.to_string(), format!("not {name} text in line {line}; save the file as UTF-8"));
         }
     }
 

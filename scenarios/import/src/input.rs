@@ -40,16 +40,22 @@ pub(crate) fn is_undecodable(path: &Path) -> bool {
     read_optional(path).is_err()
 }
 
-/// Whether a file has one of these ASCII words, in any case. It tells whether a file matters even if it is not text.
-pub(crate) fn mentions(path: &Path, words: &[&str]) -> bool {
+/// The ASCII characters of a file in any encoding. They tell whether a file matters, and no value is taken from them.
+pub(crate) fn ascii_of(path: &Path) -> String {
     const MAX_SEARCHED: u64 = 16 << 20;
     let mut bytes = Vec::new();
     if File::open(path).and_then(|file| file.take(MAX_SEARCHED).read_to_end(&mut bytes)).is_err() {
-        return false;
+        return String::new();
     }
     // UTF-16 has a NUL beside each ASCII letter.
-    bytes.retain(|byte| *byte != 0);
-    words.iter().any(|word| bytes.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word.as_bytes())))
+    let ascii = String::from_iter(bytes.into_iter().filter(|byte| byte.is_ascii() && *byte != 0).map(char::from));
+    plain(&ascii)
+}
+
+/// Whether a file has one of these ASCII words, in any case.
+pub(crate) fn mentions(path: &Path, words: &[&str]) -> bool {
+    let text = ascii_of(path).to_ascii_lowercase();
+    words.iter().any(|word| text.contains(&word.to_ascii_lowercase()))
 }
 
 /// One name for all paths of a file.

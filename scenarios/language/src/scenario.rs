@@ -271,7 +271,8 @@ pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
     for error in &errors {
         let end = source.text().len();
         let range = error.span().unwrap_or(end..end);
-        cx.error(range, format!("not TOML: {}", error.message()), "");
+        let label = source.text().get(range.start..).map_or("", pasted_character);
+        cx.error(range, format!("not TOML: {}", error.message()), label);
     }
     if !errors.is_empty() {
         return None;
@@ -280,6 +281,19 @@ pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
     let keys = read_keys(cx, &mut table);
     table.finish(cx);
     Some(keys)
+}
+
+/// Names a character from a web page or word processor that looks like one of TOML's. Empty unless the text begins with one.
+fn pasted_character(text: &str) -> &'static str {
+    if text.starts_with(['\u{a0}', '\u{202f}']) {
+        "this is a no-break space; type a plain one"
+    } else if text.starts_with(['\u{200b}', '\u{feff}']) {
+        "this is an invisible character; delete it"
+    } else if text.starts_with(['“', '”', '„', '‘', '’']) {
+        "these are curly quotes; type straight ones"
+    } else {
+        ""
+    }
 }
 
 impl ScenarioKeys {

@@ -7,7 +7,7 @@ use walkdir::{DirEntry, WalkDir};
 
 use super::Reader;
 use crate::compose_files;
-use crate::input::{is_in, is_undecodable, mentions, read_text, real_path, refusal};
+use crate::input::{ascii_of, is_in, is_undecodable, mentions, read_text, real_path, refusal};
 use crate::remarks::{Remarks, joined};
 use crate::{Versions, kustomize, yaml};
 
@@ -23,10 +23,8 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
     for path in all.iter().filter(|path| !found.has_read(path)).cloned() {
         let mut reader = Reader { versions, ..Reader::default() };
         match reader.file(&path) {
-            Err(why) if is_damaged(&path) => return Err(format!("{why}; correct it, or give --from the other files")),
-            Err(_) if has_ending(&path, "json properties txt yaml yml") && is_undecodable(&path) => {
-                let name = path.strip_prefix(folder).unwrap_or(&path).to_string_lossy();
-                remarks.list("files that are not UTF-8 text; save them as UTF-8 if they describe the cluster", name);
+            Err(why) if is_damaged(&path, versions) => {
+                return Err(format!("{why}; correct it, or give --from the other files"));
             }
             Err(_) => {}
             Ok(()) if reader.resources.are_foreign() || !reader.kustomizations.is_empty() => {}
@@ -59,14 +57,12 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
     Ok(chosen)
 }
 
-/// Words of which nearly every file about a cluster has one. Kafka's own files of settings need not name Kafka.
-const KAFKA_WORDS: &[&str] = &["kafka", "bootstrap.servers", "insync.replicas", "log.dir", "replication.factor"];
-
 /// Whether a file about Kafka is not text, or is invalid YAML or JSON and no template. Without it, the cluster might look
 /// safer than it is.
-fn is_damaged(path: &Path) -> bool {
-    if has_ending(path, "json properties yaml yml") && is_undecodable(path) {
-        return mentions(path, KAFKA_WORDS);
+fn is_damaged(path: &Path, versions: Versions) -> bool {
+    if is_undecodable(path) {
+        let would_be_read = Reader { versions, ..Reader::default() }.text(path, &ascii_of(path)).is_ok();
+        return would_be_read || has_ending(path, "json yaml yml") && mentions(path, &["kafka"]);
     }
     has_ending(path, "json yaml yml")
         && read_text(path).is_ok_and(|text| {

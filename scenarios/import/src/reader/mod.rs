@@ -54,21 +54,26 @@ impl Reader {
     }
 
     fn file(&mut self, path: &Path) -> Result<(), String> {
-        let (shown, text) = (path.display().to_string(), read_text(path)?);
+        self.text(path, &read_text(path)?)
+    }
+
+    /// Reads the text of a file, in the format that its name and contents suggest.
+    fn text(&mut self, path: &Path, text: &str) -> Result<(), String> {
+        let shown = path.display().to_string();
         if kustomize::is_kustomization(path) {
             self.kustomizations.push(path.to_owned());
             return Ok(());
         }
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let is_yaml = ["json", "yaml", "yml"].contains(&extension.as_str());
-        let format = if !is_yaml && describe::is_output(&text) {
-            describe::read(&shown, &text, &mut self.deployment)?
-        } else if let Some(what) = other_format(&extension, &text) {
+        let format = if !is_yaml && describe::is_output(text) {
+            describe::read(&shown, text, &mut self.deployment)?
+        } else if let Some(what) = other_format(&extension, text) {
             return Err(refusal(&shown, what));
-        } else if is_yaml || extension != "properties" && yaml::is_likely(&text) {
-            return self.documents(path, &shown, &text);
+        } else if is_yaml || extension != "properties" && yaml::is_likely(text) {
+            return self.documents(path, &shown, text);
         } else {
-            properties::read(path, &text, &mut self.deployment)?
+            properties::read(path, text, &mut self.deployment)?
         };
         self.deployment.sources.push(format!("{shown} ({format})"));
         Ok(())

@@ -32,6 +32,8 @@ fn a_file_of_the_cluster_stops_the_import() {
         ("s.properties", ("c.yml", COMPOSE), "s.properties", LATIN_1),
         ("", ("c.yml", COMPOSE), "s.properties", &unmarked),
         ("", ("c.yml", COMPOSE), "c.override.yml", b"# Kafka in Z\xfcrich"),
+        ("", ("c.yml", COMPOSE), "producer.properties", b"# Gr\xf6\xdfe\nacks=1\n"),
+        ("", ("c.yml", COMPOSE), "consumer.conf", b"# Gr\xf6\xdfe\ngroup.id=billing\nenable.auto.commit=true\n"),
         ("", ("c.yml", COMPOSE), ".env", LATIN_1),
         ("c.yml", ("c.yml", COMPOSE), ".env", LATIN_1),
         ("c.yml", ("c.yml", COMPOSE), "k.env", LATIN_1),
@@ -45,5 +47,5 @@ fn a_file_of_the_cluster_stops_the_import() {
 #[test]
 fn another_file_of_the_folder_is_named() {
     let (_, said) = import("", &[("c.yml", COMPOSE), ("messages.properties", LATIN_1)]).unwrap();
-    assert!(said.contains("save them as UTF-8 if they describe the cluster: messages.properties"), "{said}");
+    assert!(said.contains("not taken from the folder: messages.properties"), "{said}");
 }

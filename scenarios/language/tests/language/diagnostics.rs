@@ -404,3 +404,16 @@ fn a_bound_counts_one_thing_for_some_time() {
         assert!(said.starts_with("25:") && said.contains(wrong), "{said}");
     }
 }
+
+#[test]
+fn a_pasted_character_is_named() {
+    for (text, named) in [
+        ("name\u{a0}= \"pay\"", "no-break space"),
+        ("name =\u{a0}\"pay\"", "no-break space"),
+        ("name = \"pay\"\n\u{200b}seeds = \"0..1\"", "invisible character"),
+        ("name = “pay”", "curly quotes"),
+    ] {
+        let said = Scenario::parse(Source::new("s.toml", text)).unwrap_err().to_string();
+        assert!(said.contains(named), "{said}");
+    }
+}
