@@ -1,7 +1,5 @@
 //! The file of `--accept`: known findings that do not fail a hunt, each with a reason.
 
-pub(crate) mod by_fault;
-
 use std::path::Path;
 
 use serde::Deserialize;

@@ -19,12 +19,13 @@
 //! | running a trial, and the time limits | `runner.rs`, `trial/mod.rs` |
 //! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs` |
 //! | from a failed trial to a finding | `failures/mod.rs`, `mistake.rs` |
-//! | `--accept` and `--continue` | `accepted.rs`, `accepted/by_fault.rs`, `earlier.rs` |
+//! | `--accept` and `--continue` | `accepted.rs`, `accepted_by_fault.rs`, `earlier.rs` |
 //! | the request faults of client libraries | `library.rs` |
 //!
 //! The API is for Tribunal's own crates.
 
 mod accepted;
+mod accepted_by_fault;
 mod baseline;
 mod earlier;
 mod excuses;

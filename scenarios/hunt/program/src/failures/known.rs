@@ -4,7 +4,7 @@ use tribunal_contract::SortedSet;
 use tribunal_host::lock;
 use tribunal_reports::program_hunt::SAME_AS;
 
-use crate::accepted::by_fault;
+use crate::accepted_by_fault;
 use crate::fault::{Episode, Fault};
 use crate::mistake::Mistake;
 use crate::options::Problem;
@@ -57,9 +57,14 @@ impl<'k> Known<'k> {
         {
             return Some(self.accept(entry, single.as_ref()?, trial));
         }
-        let entry = by_fault::covering(accepted, &queue.profile, &queue.all, (faults, trial));
+        let entry = accepted_by_fault::covering(accepted, &queue.profile, &queue.all, (faults, trial));
         match entry.or_else(|| {
-            by_fault::at_same_request(accepted, &queue.all, (faults, trial), single.as_ref().unwrap_or(&mistake))
+            accepted_by_fault::at_same_request(
+                accepted,
+                &queue.all,
+                (faults, trial),
+                single.as_ref().unwrap_or(&mistake),
+            )
         }) {
             Some(entry) => Some(self.accept_by_fault(entry, &mistake, trial)),
             None => self.note(&mistake, trial),
@@ -77,8 +82,8 @@ impl<'k> Known<'k> {
         let (runner, Some(symptom)) = (self.runner, trial.symptom().filter(|_| mistake.has_call())) else {
             return Ok(None);
         };
-        for (words, entry) in by_fault::of_symptom(&runner.options.accepted, &symptom) {
-            for fault in by_fault::named(words, &queue.all).into_iter().take(TRIALS_PER_ENTRY) {
+        for (words, entry) in accepted_by_fault::of_symptom(&runner.options.accepted, &symptom) {
+            for fault in accepted_by_fault::named(words, &queue.all).into_iter().take(TRIALS_PER_ENTRY) {
                 let tried = match runner.run_again(&[Episode::of(fault.clone())]) {
                     Err(Problem::Usage(_)) => None,
                     tried => tried?,
