@@ -4,5 +4,5 @@
 
 # The judges of .ci/run.
 foreign_judges() {
-    tests/interop/run.sh clients readme answers files groups transactions registry helpers security
+    tests/interop/run.sh clients readme answers files groups registry helpers security
 }

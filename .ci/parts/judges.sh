@@ -6,7 +6,7 @@ builds[judges]="release tests"
 part_judges() {
     check judge registries --seed "$DAY"
     check judge screens
-    check judge compaction injected durability
+    check judge transactions compaction injected durability
     rows 1 each_of_todays judge tools applications
     rows 2 judge dock
 }

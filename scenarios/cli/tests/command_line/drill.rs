@@ -68,7 +68,7 @@ fn a_sound_cluster_loses_nothing_and_recovers_by_its_timeouts() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn six_brokers_in_three_zones_recover_while_a_zone_is_away() {
     let folder = scratch("drill-six");
     let text = "name = 'six'\ncluster = { brokers = 6, racks = ['a', 'b', 'c', 'a', 'b', 'c'], offsets_partitions = 1 }\n\
@@ -107,7 +107,7 @@ fn without_a_spare_replica_a_restart_stops_writes_and_misses_the_objective() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn lost_records_are_counted_as_the_history_shows_them() {
     for acks in [0, 1] {
         let producer =

@@ -38,7 +38,7 @@ fn known_answers() -> serde_json::Map<String, Value> {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_deciding_failure_of_each_cluster_shows_its_risk_or_none() {
     for (name, known) in known_answers() {
         let folder =
@@ -133,7 +133,7 @@ fn the_summary_says_that_unknown_controllers_were_spared() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_rolling_restart_wipes_ephemeral_storage() {
     let text = "{apiVersion: kafka.strimzi.io/v1beta2, kind: Kafka, metadata: {name: c}, spec: {zookeeper: {replicas: 3}, kafka: \
                 {replicas: 3, storage: {type: ephemeral}, config: {default.replication.factor: 1, offsets.topic.num.partitions: 1}}}}";
@@ -192,7 +192,7 @@ fn a_cause_that_a_stop_hides_is_found_in_a_settings_file() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_remedy_on_msk_fills_both_zones_and_names_no_example_topic() {
     let text = r#"{"NumberOfBrokerNodes": 2, "BrokerNodeGroupInfo": {"ZoneIds": ["z1", "z2"]}, "KafkaVersion": "3.7.x.kraft"}"#;
     let folder = folder_with("msk", "msk.json", text);
@@ -225,7 +225,7 @@ fn a_cluster_with_a_long_election_timeout_starts() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_default_of_one_replica_hides_no_risk_of_replicated_topics() {
     let text = "node.id=1\noffsets.topic.replication.factor=3\noffsets.topic.num.partitions=1\nunclean.leader.election.enable=true";
     let found = answer(

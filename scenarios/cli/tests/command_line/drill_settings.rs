@@ -152,7 +152,7 @@ fn walk(all: &[(Scope, &str)]) -> usize {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_drill_names_each_harmful_setting_of_a_seeded_sample() {
     let mut all = implemented();
     all.shuffle(&mut rand::rngs::StdRng::seed_from_u64(0));

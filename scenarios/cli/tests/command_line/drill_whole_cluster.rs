@@ -60,7 +60,7 @@ fn weak_partitions_of_internal_topics_get_clients() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_reassignment_spreads_replicas_over_zones() {
     let cluster = format!(
         "brokers = 4, racks = ['a', 'b', 'c'], controllers = 3, assignment = {{ o = [[1, 2, 3], [2, 4, 1]] }}, {SMALL}"
@@ -74,7 +74,7 @@ fn a_reassignment_spreads_replicas_over_zones() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn four_replicas_outlast_one_of_two_zones() {
     let [cluster, rest] = two_zones(3);
     let remedy = &drill("four", &cluster, &rest, "--only zone-loss")["risks"][0]["remedy"];
@@ -92,7 +92,7 @@ fn two_zones_lose_records_that_three_keep() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn an_older_release_is_searched_without_eligible_leaders() {
     let cluster = format!("racks = ['a', 'b', 'c'], deployment = {{ release = '3.9.1' }}, {SMALL}");
     let rest = format!("topic = [{{ name = 'o' }}]\n{READ}");
@@ -112,7 +112,7 @@ fn three_sound_zones_get_no_row_from_the_search() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn one_power_loss_loses_offsets_without_zones() {
     let rest = "topic = [{ name = 'o', replication = 3 }]\n\
                 workload = [{ kind = 'producer', topic = 'o' }, { kind = 'group', group = 'g', topics = ['o'], from = 'latest' }]";
@@ -153,7 +153,7 @@ fn a_wait_that_outlasts_its_failure_is_no_stop() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_lowered_factor_is_neither_blamed_nor_advised() {
     let node = |id| {
         format!(
@@ -170,7 +170,7 @@ fn a_lowered_factor_is_neither_blamed_nor_advised() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn each_producer_is_tried_on_each_topic_in_any_order() {
     let producers = [
         "{ kind = 'producer', topic = 'single', rate = '2/s' }",

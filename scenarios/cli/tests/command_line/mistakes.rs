@@ -28,7 +28,7 @@ fn all_faults_that_end_at_one_call_are_one_finding_and_one_accepted_cause() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_service_gets_input_after_an_hour() {
     let folder = scratch("mistake-hour");
     write_service(&folder, "1m", "");

@@ -172,7 +172,7 @@ fn input_comes_from_a_command() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn only_a_silent_drop_is_found_and_hunts_add_up() {
     let folder = scratch("shape-refused");
     write_service(&folder, "1m", "");

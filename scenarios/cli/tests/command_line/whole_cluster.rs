@@ -62,7 +62,7 @@ fn a_topic_is_as_safe_as_its_weakest_partition() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn two_zones_need_four_replicas_and_lose_records_after_two_faults() {
     let cluster = "cluster = { brokers = 4, racks = ['east', 'west'], dedicated_controllers = 3, \
                    controller_racks = ['east', 'west', 'witness'], deployment = { unchangeable = ['racks'] } }";
@@ -72,7 +72,7 @@ fn two_zones_need_four_replicas_and_lose_records_after_two_faults() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_answer_is_that_of_the_users_release_and_library() {
     let text = format!(
         "cluster = {{ deployment = {{ release = '3.9.1' }} }}\n{ORDERS}\
@@ -85,7 +85,7 @@ fn the_answer_is_that_of_the_users_release_and_library() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_producer_that_starts_and_a_pipeline_depend_on_more_than_their_partitions() {
     let text = "cluster = { dedicated_controllers = 1, assignment = { __transaction_state = [[1, 2, 3], [3]] } }
         topic = [{ name = 'in', replication = 3, min_insync = 2 }, { name = 'out', replication = 3, min_insync = 2 }]
@@ -97,7 +97,7 @@ fn a_producer_that_starts_and_a_pipeline_depend_on_more_than_their_partitions() 
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_transactional_producer_that_starts_needs_the_quorum() {
     let text = "cluster = { dedicated_controllers = 2, offsets_min_insync = 2 }\ntopic = [{ name = 't', replication = 3, min_insync = 2 }]
         workload = [{ kind = 'producer', topic = 't', transactional_id = 'x' }]";
@@ -109,7 +109,7 @@ fn a_transactional_producer_that_starts_needs_the_quorum() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn an_old_release_takes_no_writes_below_its_minimum() {
     let text = "cluster = { deployment = { release = '3.4.1' }, settings = { 'min.insync.replicas' = 2 } }\ntopic = [{ name = 't' }]";
     let answer = check("old-minimum", text, "1000").remove(0);
