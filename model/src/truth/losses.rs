@@ -102,8 +102,16 @@ impl Partition {
     pub(crate) fn expose_out_of_office(&mut self, at: Time, node: NodeId, end: i64) {
         if end > self.committed.end() || self.holding(node, end) == Holding::Other {
             let common = self.replica(node).map_or(0, |replica| self.committed.log.common_end(&replica.log));
-            self.lose(at, common.min(self.committed.end())..end);
+            let exposed = common.min(self.committed.end())..end;
+            self.exposed_out_of_office.retain(|earlier| earlier.start != exposed.start || earlier.end > exposed.end);
+            self.exposed_out_of_office.push(exposed.clone());
+            self.lose(at, exposed);
         }
+    }
+
+    /// Whether a leader that an unclean election had replaced has shown clients a record of its own at this offset.
+    pub(crate) fn was_exposed_out_of_office(&self, offset: i64) -> bool {
+        self.exposed_out_of_office.iter().any(|exposed| exposed.contains(&offset))
     }
 
     fn lose(&mut self, at: Time, Range { start: from, end: to }: Range<i64>) {

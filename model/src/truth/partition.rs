@@ -118,6 +118,8 @@ pub(crate) struct Partition {
     /// The last leader epoch in which one of them was elected.
     pub(super) unsafe_election: Option<i32>,
     pub(super) lost: Option<super::Lost>,
+    /// The offsets at which replaced leaders have shown records that are not in the committed log.
+    pub(super) exposed_out_of_office: Vec<core::ops::Range<i64>>,
     pub(crate) leaderships: Vec<Leadership>,
     pub(crate) cuts: Vec<Cut>,
     /// Each rise of the highest log start of any replica.
@@ -159,6 +161,7 @@ impl Partition {
             awaits_unclean_leader: false,
             unclean_elections: 0,
             lost: None,
+            exposed_out_of_office: Vec::new(),
             leaderships: Vec::new(),
             cuts: Vec::new(),
             starts: Vec::new(),

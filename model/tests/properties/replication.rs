@@ -58,6 +58,23 @@ fn a_late_leader_may_lack_records_of_later_epochs() {
 }
 
 #[test]
+fn reads_differ_only_where_a_replaced_leader_has_committed() {
+    let mut trial = Trial::with_records(5);
+    trial.holds(1, committed(2, 1, 1, &[1]));
+    trial.holds(2, with(committed(3, 2, 2, &[2]), |state| state.unclean = true));
+    trial.holds(2, leads(2, 5));
+    // The old leader does not know yet that it was replaced.
+    trial.holds(1, append(5, 1));
+    trial.holds(1, exposes(6));
+    trial.holds(9, polled(5, "of the old leader"));
+    (5..7).for_each(|offset| trial.holds(2, append(offset, 2)));
+    trial.holds(2, exposes(7));
+    trial.holds(10, polled(5, "of the new leader"));
+    trial.holds(9, polled(6, "a"));
+    trial.breaks(10, polled(6, "b"), Property::ConsistentRead);
+}
+
+#[test]
 fn an_unclean_election_may_lose_committed_records() {
     let mut trial = Trial::with_records(5);
     trial.holds(1, polled(4, "old"));

@@ -2,7 +2,7 @@
 //!
 //! Every poll of a (partition, offset), by any consumer and at any time, returns the same key, value and timestamp.
 //! Offsets that were taken back by an unclean election, or by a loss that was already reported, are exempt: reads
-//! before and after may differ there.
+//! before and after may differ there. So are those that the replaced leader went on to commit, until it learned of the election.
 
 use tribunal_contract::{NodeId, Time};
 
@@ -47,7 +47,11 @@ impl Reads {
         }
         let digest = digest::optional(digest::optional(timestamp as u64, key), value) | 1;
         let first = core::mem::replace(&mut reads[index], digest);
-        if first == 0 || first == digest || truth.partitions[p].fate(offset) == Fate::TakenBack {
+        if first == 0 || first == digest {
+            return Ok(());
+        }
+        let partition = &truth.partitions[p];
+        if partition.fate(offset) == Fate::TakenBack || partition.was_exposed_out_of_office(offset) {
             return Ok(());
         }
         let (called, reader) = (truth.called(p), truth.names.of_node(node));
