@@ -89,7 +89,7 @@ impl Suite {
         Ok(crate::text::xml_characters(&xml.replacen(r#" skipped="0""#, "", 1)))
     }
 
-    /// At most [`MAX_ANNOTATIONS`] workflow commands. If there are more failures, the last one counts the rest.
+    /// At most `MAX_ANNOTATIONS` workflow commands. If there are more failures, the last one counts the rest.
     pub fn annotations(&self) -> Vec<String> {
         let failed = self.failures().count();
         let room = if failed > MAX_ANNOTATIONS { MAX_ANNOTATIONS - 1 } else { failed };

@@ -21,7 +21,7 @@ pub(crate) const HUNT_FORMAT: u32 = 1;
 /// The result of a hunt.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HuntRecord {
-    /// See [`HUNT_FORMAT`].
+    /// See `HUNT_FORMAT`.
     pub format: u32,
     /// The version of the tool.
     pub tribunal: String,

@@ -43,7 +43,7 @@ pub fn suite(record: &HuntRecord) -> Suite {
 }
 
 /// Workflow commands that annotate the regression file of each failure, or its scenario file. There are at most
-/// [`MAX_ANNOTATIONS`]; if there are more failures, the last command gives the number of the rest.
+/// `MAX_ANNOTATIONS`; if there are more failures, the last command gives the number of the rest.
 pub fn annotations(record: &HuntRecord) -> Vec<String> {
     suite(record).annotations()
 }

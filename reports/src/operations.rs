@@ -47,7 +47,7 @@ pub struct Operation {
     pub client: u16,
     /// The index of the kind in [`Operations::kinds`].
     pub kind: u16,
-    /// The index of the partition in [`Operations::partitions`]. [`Operation::NO_PARTITION`] if it is not known.
+    /// The index of the partition in [`Operations::partitions`]. `Operation::NO_PARTITION` if it is not known.
     pub partition: u16,
     /// The index of the error in [`Operations::errors`]. 0 is none.
     pub error: u16,

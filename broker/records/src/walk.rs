@@ -56,7 +56,7 @@ impl Decompression {
     /// As [`walk`], and counts the work if the batch is compressed.
     ///
     /// # Errors
-    /// As [`walk`], and [`RecordsError::TooLarge`] beyond [`Decompression::MAX_ITEMS`].
+    /// As [`walk`], and [`RecordsError::TooLarge`] beyond `Decompression::MAX_ITEMS`.
     pub fn walk(
         &mut self,
         header: &BatchHeader,

@@ -63,7 +63,7 @@ pub struct Axis {
 pub struct Layer {
     /// The name in the legend.
     pub name: String,
-    /// The colour, in [`super::PALETTE`].
+    /// The colour, in `super::PALETTE`.
     pub colour: u8,
     /// The way they are drawn.
     pub draw: Draw,
@@ -99,7 +99,7 @@ pub struct Cell {
     pub from: f64,
     /// The position of its end.
     pub to: f64,
-    /// The colour, in [`super::PALETTE`].
+    /// The colour, in `super::PALETTE`.
     pub colour: u8,
     /// The strength of the colour, from 0 to 1.
     pub strength: f64,
@@ -151,7 +151,7 @@ pub struct Band {
     pub from: f64,
     /// The time of its end, in seconds. Equal to `from` if it has no length.
     pub to: f64,
-    /// The colour of its kind, in [`super::PALETTE`].
+    /// The colour of its kind, in `super::PALETTE`.
     pub colour: u8,
     /// The kind of fault and its targets.
     pub text: String,

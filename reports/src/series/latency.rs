@@ -39,7 +39,7 @@ pub struct Latency {
 pub struct Distribution {
     /// The number of operations.
     pub count: u64,
-    /// Milliseconds at each of [`QUANTILES`].
+    /// Milliseconds at each of `QUANTILES`.
     pub quantiles_ms: [f64; 4],
     /// The mean, in milliseconds.
     pub mean_ms: f64,
@@ -54,7 +54,7 @@ pub struct BinQuantiles {
     pub bin: usize,
     /// The number of operations in it.
     pub count: u64,
-    /// Milliseconds at each of [`QUANTILES`].
+    /// Milliseconds at each of `QUANTILES`.
     pub quantiles_ms: [f64; 4],
 }
 

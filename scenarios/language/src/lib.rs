@@ -3,7 +3,7 @@
 //!
 //! The input is the text of a file, from the disk or built in. The output is a typed and checked value
 //! ([`Scenario::parse`]), or all mistakes at once, each with its place and the nearest known name. With a seed, a
-//! scenario gives a [`Plan`](plan::Plan): the run as a value, with nothing left to draw. Every key is defined once, in
+//! scenario gives a [`Plan`]: the run as a value, with nothing left to draw. Every key is defined once, in
 //! its table's type; [`reference()`] lists them all.
 //!
 //! | for | open |

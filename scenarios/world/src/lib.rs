@@ -1,6 +1,6 @@
 //! The simulated world: runs a plan on the kernel, with real brokers and clients, and judges it by the properties.
 //!
-//! It takes a [`Plan`](tribunal_language::plan::Plan) and [`How`] to run it, and returns a [`Trial`](run::Trial): the violations, the trace hash and, on request,
+//! It takes a [`Plan`] and [`How`] to run it, and returns a [`Trial`]: the violations, the trace hash and, on request,
 //! a run folder. A run has four phases:
 //!
 //! 1. *Warm-up*: the cluster starts, topics are created and every replica gets in sync. Then the workload's clock is at

@@ -33,7 +33,7 @@ pub struct Options {
     pub shares_starts: bool,
     /// Whether other runs of the program may change the same files at the same time.
     pub runs_beside_others: bool,
-    /// Whether the runs are those of [`World::probe`].
+    /// Whether the runs are those of [`How::is_probe`](tribunal_world::run::How::is_probe).
     pub is_probe: bool,
     /// What a run with a folder shows to the user.
     pub shown: Shown,

@@ -33,7 +33,7 @@ pub enum ConsumerInput {
     /// Reads all partitions again from their beginning.
     SeekToBeginning,
     /// Reads each partition up to the high watermark in fetch responses from now on, and at least up to its target.
-    /// [`ConsumerApp::has_reached_end`] says when that is done. The targets guard against a leader that does not know
+    /// `ConsumerApp::has_reached_end` says when that is done. The targets guard against a leader that does not know
     /// yet that it was replaced.
     ReadToEnd {
         /// The least next offset of each partition, by index in the configuration; 0 for a missing entry.
