@@ -123,7 +123,7 @@ mod tests {
         let limit = |topic: &str| {
             let what = AlterTopic { topic: topic.to_owned(), max_message_bytes: Some(1_500), ..AlterTopic::default() };
             let (trigger, action) = (Trigger::At(TIMES.0), Action::AlterTopic(what));
-            ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 })
+            ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: true })
         };
         let mut drawn = (0..).map(|seed| space::whole::draw(seed, "parent"));
         let mut parent = drawn.find(|scenario| scenario.topics.iter().any(|topic| topic.name == "results")).unwrap();

@@ -3,10 +3,11 @@
 use tribunal_common::{CleanupPolicy, FlushPolicy, RarePath, TruncationMode};
 use tribunal_contract::Span;
 
+use super::behaviour::{Behaviour, Defaults};
 use super::calibration::Calibration;
 use super::deployment::Deployment;
 use super::keys::{Keys, Visitor};
-use super::settings::{Configurable, Defaults, Settings};
+use super::settings::{Configurable, Settings};
 use super::timing::Timing;
 use super::units::{After, SpanRange};
 
@@ -15,8 +16,8 @@ pub const MAX_BROKERS: u32 = 200;
 
 /// The cluster: the number of brokers, their settings, their network and their disks.
 ///
-/// Timeouts are shorter than Kafka's, so that a run of 30 simulated seconds sees several failovers. Their ratios are
-/// Kafka's.
+/// [`Cluster::default`] tests Tribunal's own broker: its timeouts are short, so that 30 simulated seconds see several failovers.
+/// Reading a scenario gives the keys that the file leaves out Kafka's values.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Cluster {
     /// The number of brokers. Their ids are `1..=brokers`.
@@ -89,16 +90,18 @@ pub struct Cluster {
     pub disk_throughput: Option<u64>,
     /// How far a broker's clock may be off, in either direction.
     pub clock_skew: Span,
-    /// Whether to leave out damage after which no replica would have all acknowledged records.
-    pub fault_atlas: bool,
+    /// Whether to leave out damage after which no replica would have all acknowledged records; none is only for drawn faults.
+    pub fault_atlas: Option<bool>,
     /// The rare paths that brokers and clients sometimes take.
     pub rare_paths: Vec<RarePath>,
     /// The settings by Kafka's names that have no key of their own.
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
     pub settings_file: Option<String>,
-    /// The timeouts that apply where the file gives none; none is the short ones.
-    pub defaults: Option<Defaults>,
+    /// The values of the settings that the file leaves out.
+    pub defaults: Defaults,
+    /// Whether brokers have Kafka's weaknesses.
+    pub behaviour: Behaviour,
     /// The given settings of all tables that have no effect in any world.
     pub ignored_settings: Vec<String>,
     /// What is known about the real cluster beyond its settings.
@@ -169,11 +172,12 @@ impl Default for Cluster {
             link_spread: 0,
             disk_throughput: None,
             clock_skew: Span::ZERO,
-            fault_atlas: true,
+            fault_atlas: Some(true),
             rare_paths: Vec::new(),
             settings: Settings::default(),
             settings_file: None,
-            defaults: None,
+            defaults: Defaults::Short,
+            behaviour: Behaviour::Safe,
             ignored_settings: Vec::new(),
             deployment: None,
             internal_replication: None,
@@ -219,8 +223,13 @@ impl Keys for Cluster {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.key(
             "defaults",
-            "\"kafka\" gives brokers and clients Kafka's timeouts instead of the \"short\" ones listed here.",
+            "Values of the settings that the file leaves out: those of \"kafka\" and its Java clients, or \"short\" timeouts.",
             &mut self.defaults,
+        );
+        v.key(
+            "behaviour",
+            "Whether brokers have the known weaknesses of \"kafka\", or are \"safe\" from them. \"safe\" with `defaults = \"short\"` and `fault_atlas = true`.",
+            &mut self.behaviour,
         );
         self.settings_keys(v);
         v.key("brokers", "Number of brokers. Their ids are 1, 2, 3 and so on.", &mut self.brokers);
@@ -388,7 +397,7 @@ impl Keys for Cluster {
         );
         v.key(
             "fault_atlas",
-            "Whether the last copy of a record is protected: its broker goes down as written, but keeps its data.",
+            "Whether the last copy of a record is protected: its broker goes down, but keeps its data. If left out, it is protected only from faults that a seed draws.",
             &mut self.fault_atlas,
         );
         v.key(

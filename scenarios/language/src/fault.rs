@@ -28,6 +28,8 @@ pub struct Fault {
     pub action: Action,
     /// The line of the scenario that it comes from, from 1.
     pub line: u32,
+    /// Whether a seed or a hunt has chosen it. The fault atlas may weaken such a fault.
+    pub is_drawn: bool,
 }
 
 impl Fault {
@@ -99,6 +101,7 @@ struct FaultKeys {
     heal_after: Option<After>,
     lasts: Option<Span>,
     line: Option<u32>,
+    drawn: Option<bool>,
 }
 
 impl Keys for FaultKeys {
@@ -209,6 +212,11 @@ impl Keys for FaultKeys {
             &mut self.lasts,
         );
         v.key("line", "In a plan: the line of the scenario that the fault comes from.", &mut self.line);
+        v.key(
+            "drawn",
+            "Whether the fault atlas treats it as one that a seed has drawn. Plans and hunts set it.",
+            &mut self.drawn,
+        );
     }
 }
 
@@ -274,8 +282,9 @@ impl Entry for ScenarioFault {
                 let line = keys.line.unwrap_or_else(|| cx.line(&table.path_of(action)));
                 let trigger = keys.trigger(cx, table, unsound);
                 let after = keys.after.unwrap_or_default();
+                let is_drawn = keys.drawn.unwrap_or_default();
                 let action = keys.action(cx, table, action);
-                Some(ScenarioFault::Once(Fault { trigger: trigger?, after, action: action?, line }))
+                Some(ScenarioFault::Once(Fault { trigger: trigger?, after, action: action?, line, is_drawn }))
             }
             [first, second, ..] => {
                 let message = format!("a [[fault]] does one thing, this one has `{first}` and `{second}`");
@@ -474,6 +483,7 @@ impl FaultKeys {
         }
         keys.after = (fault.after != Span::ZERO).then_some(fault.after);
         keys.line = Some(fault.line).filter(|line| *line > 0);
+        keys.drawn = fault.is_drawn.then_some(true);
         match fault.action.clone() {
             Action::AlterTopic(what) => keys.alter_topic = Some(what),
             Action::Clock(what) => (keys.lasts, keys.clock) = (what.lasts, Some(what)),

@@ -26,6 +26,7 @@
 mod action;
 mod api;
 mod assignment;
+mod behaviour;
 pub mod build;
 mod calibration;
 pub(crate) mod check;
@@ -83,6 +84,7 @@ pub use action::{
 };
 pub use api::{Api, KafkaApi};
 pub use assignment::Assignment;
+pub use behaviour::{Behaviour, Defaults};
 pub use calibration::Calibration;
 pub use cluster::{Cluster, MAX_BROKERS, Topic};
 pub use deployment::{Aspect, Deployment};
@@ -118,7 +120,6 @@ pub use scenario::{Places, Scenario, is_world_name};
 pub use service_action::{
     Circumstance, ExtraInstance, Input, InputKind, PlaceCall, PlaceEvent, PlaceFault, ServiceAction,
 };
-pub use settings::Defaults;
 pub use settings::libraries::Unwritten;
 pub use share_group::Sharing;
 pub use source::{Position, Source};

@@ -24,7 +24,6 @@ pub use self::brokers::Overrides;
 use self::names::Meaning;
 pub use self::names::{Scope, is_name, of_topics};
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
-use crate::units::{quote, read_str, word_value};
 use crate::{Cluster, Commit, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload, key_by_name};
 
 /// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
@@ -178,7 +177,8 @@ pub(crate) fn resolve(
     live: &Live,
 ) {
     crate::assignment::complete(cx, cluster, topics);
-    let is_kafka = cluster.defaults == Some(Defaults::Kafka);
+    cluster.complete_purpose(cx);
+    let is_kafka = cluster.has_kafka_timeouts();
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
     let mut resolver =
         Resolver { cx, is_kafka, has_settings: false, has_client: false, ignored, files: file::Files::new() };
@@ -339,18 +339,4 @@ impl Resolver<'_> {
         }
         *table.settings().0 = passed;
     }
-}
-
-/// The timeouts that apply where a file gives none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Defaults {
-    /// Shortened, so that a brief run sees several failovers.
-    #[default]
-    Short,
-    /// Those of Apache Kafka 4.1 and its Java clients.
-    Kafka,
-}
-
-word_value! {
-    Defaults, "\"short\" or \"kafka\"", { "short" => Defaults::Short, "kafka" => Defaults::Kafka };
 }

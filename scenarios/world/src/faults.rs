@@ -263,7 +263,14 @@ impl Faults {
     pub(super) fn on_token(&mut self, plan: &Plan, kernel: &mut SimKernel, token: u64) {
         let Some((of, task)) = self.tasks.get_mut(token as usize).and_then(Option::take) else { return };
         self.log.resume(of);
+        let fault = match task {
+            Task::Fault { fault, .. } => Some(fault),
+            _ => of.map(|entry| self.log.happened[entry].fault),
+        };
+        let protects_from_all = plan.cluster.fault_atlas == Some(true);
+        self.atlas.protect(fault.map_or(protects_from_all, |fault| plan.cluster.protects_from(&plan.faults[fault])));
         self.perform(plan, kernel, task);
+        self.atlas.protect(protects_from_all);
         self.note_disks(kernel);
         self.log.pause(kernel.now());
     }

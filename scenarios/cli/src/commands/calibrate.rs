@@ -129,7 +129,13 @@ fn with_probes(mut plan: Plan) -> Plan {
     let down = PROBE_LASTS - Span::from_millis(500) + session;
     plan.duration = plan.duration + session;
     let action = Action::Shutdown { what: Shutdown { broker }, restart: After::Span(down) };
-    plan.faults.push(Fault { trigger: Trigger::At(plan.duration - down), after: Span::ZERO, action, line: 0 });
+    plan.faults.push(Fault {
+        trigger: Trigger::At(plan.duration - down),
+        after: Span::ZERO,
+        action,
+        line: 0,
+        is_drawn: false,
+    });
     plan
 }
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tribunal_client::group::{Assignor, GroupProtocol};
 use tribunal_client::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig};
-use tribunal_language::{Client, Compression, Defaults, Plan, Workload};
+use tribunal_language::{Client, Compression, Plan, Workload};
 use tribunal_world::apps::{CommitMode, MemberAppConfig};
 use tribunal_world::external::{DrivenClient, Work};
 
@@ -57,7 +57,7 @@ pub(super) fn has_scattered_header(plan: &Plan, own: &Workload) -> bool {
 const IDENTITY: [&str; 4] = ["bootstrap.servers", "client.id", "client.rack", "group.id"];
 
 fn keeps_defaults(driven: &DrivenClient, plan: &Plan) -> bool {
-    matches!(driven.client, Client::Library(..) | Client::Local(..)) && plan.cluster.defaults != Some(Defaults::Kafka)
+    matches!(driven.client, Client::Library(..) | Client::Local(..)) && !plan.cluster.has_kafka_timeouts()
 }
 
 /// The names of the settings that replace a library's defaults. Empty if it gets every setting.

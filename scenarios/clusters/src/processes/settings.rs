@@ -2,7 +2,7 @@
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::{After, Defaults, Workload};
+use tribunal_language::{After, Workload};
 use tribunal_service::scenario::MIN_SEGMENT;
 
 use super::cluster::Cluster;
@@ -109,7 +109,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
 }
 
 pub(super) fn has_kafkas_defaults(cluster: &Cluster) -> bool {
-    cluster.plan.cluster.defaults == Some(Defaults::Kafka)
+    cluster.plan.cluster.has_kafka_timeouts()
 }
 
 /// The names and values of `--config`, `--config-file` and `[serve]`.

@@ -69,6 +69,7 @@ pub const ROWS: &[Row] = &[
     ),
     // The cluster and its topics.
     row("cluster: fault_atlas", CannotMatter("the check protects no copy of a record"), DRILL_FAULTS, Used),
+    row("cluster: behaviour", CannotMatter("the check takes the defects of the release"), Used, Used),
     row("cluster: join_later", Used, DRILL_FAULTS, Used),
     row(
         "cluster: features",

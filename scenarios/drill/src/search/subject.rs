@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::{FlushPolicy, TruncationMode};
 use tribunal_contract::Span;
 use tribunal_language::{
-    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Defaults, Features, Group, Isolation, Producer, Protocol,
-    Scenario, Workload,
+    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Features, Group, Isolation, Producer, Protocol, Scenario,
+    Workload,
 };
 
 use super::harm::Harm;
@@ -414,7 +414,7 @@ fn short_sessions(cluster: &Cluster) -> Option<Timeouts> {
             ("request_timeout", own.request_timeout),
         ]
     };
-    let is_stated = cluster.defaults == Some(Defaults::Kafka) || timeouts(cluster) != timeouts(&Cluster::default());
+    let is_stated = cluster.has_kafka_timeouts() || timeouts(cluster) != timeouts(&Cluster::default());
     let search = cluster.fetch_timeout + cluster.request_timeout + cluster.election_timeout;
     // Trials have the user's proportions, and no timeout above those that their steps wait for.
     let longest = timeouts(cluster).iter().map(|(_, span)| span.as_millis()).max()?.max(3_000);

@@ -74,6 +74,6 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }));
     scenario.faults.extend(actions.into_iter().map(|action| {
         let trigger = Trigger::At(millis(800 + draws.below(2_000)));
-        ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 })
+        ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: false })
     }));
 }

@@ -38,7 +38,13 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         let trigger = step(draws.pick(&STEPS), draws);
         let lasts = draws.pick(&[Span::from_millis(50), replaced, replaced]);
         let action = depose(Target::Subject, lasts, draws);
-        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+        scenario.faults.push(ScenarioFault::Once(Fault {
+            trigger,
+            after: Span::ZERO,
+            action,
+            line: 0,
+            is_drawn: false,
+        }));
     }
     // The clients of the first workload are the first ones.
     if let Some(Workload::Producer(producer)) = scenario.workloads.first()
@@ -56,7 +62,13 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         };
         let silent = Action::Pause { what: Pause { broker: Target::Client(ClientKind::Producer, 0) }, lasts };
         for (after, action) in [(Span::ZERO, silent), (after, moved)] {
-            scenario.faults.push(ScenarioFault::Once(Fault { trigger: trigger.clone(), after, action, line: 0 }));
+            scenario.faults.push(ScenarioFault::Once(Fault {
+                trigger: trigger.clone(),
+                after,
+                action,
+                line: 0,
+                is_drawn: false,
+            }));
         }
         scenario.duration = scenario.duration.max(lasts);
     }

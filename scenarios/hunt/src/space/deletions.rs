@@ -31,7 +31,7 @@ pub(super) fn interrupt(seed: u64, scenario: &mut Scenario) {
         };
         // A short stop ends before another replica is elected.
         let action = stop(target, Span::from_millis(draws.pick(&[50, 700, 3_000])), draws);
-        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after, action, line: 0 }));
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after, action, line: 0, is_drawn: false }));
     }
 }
 

@@ -26,7 +26,7 @@ impl Gene {
     /// The fault at a time, unless it waits for a condition.
     pub(crate) fn on_the_clock(self, at: Span) -> Fault {
         let trigger = self.when.map_or(Trigger::At(at), Trigger::When);
-        Fault { trigger, after: self.after, action: self.action, line: 0 }
+        Fault { trigger, after: self.after, action: self.action, line: 0, is_drawn: false }
     }
 }
 

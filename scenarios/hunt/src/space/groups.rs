@@ -90,6 +90,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             after: Span::ZERO,
             action,
             line: 0,
+            is_drawn: false,
         }));
     }
     super::make_right(scenario);
@@ -126,8 +127,13 @@ fn return_and_failover(group: &Group, draws: &mut Draws) -> Option<[Fault; 2]> {
     let back = stop(member, Span::from_millis(50), draws);
     let moved = stop(Target::Coordinator(group.group.clone()), Span::from_millis(700), draws);
     let at = 1_000 + draws.below(1_500);
-    let fault =
-        |(at, action)| Fault { trigger: Trigger::At(Span::from_millis(at)), after: Span::ZERO, action, line: 0 };
+    let fault = |(at, action)| Fault {
+        trigger: Trigger::At(Span::from_millis(at)),
+        after: Span::ZERO,
+        action,
+        line: 0,
+        is_drawn: false,
+    };
     Some([(at, back), (at + draws.pick(&[60, 300, 600]), moved)].map(fault))
 }
 
@@ -193,7 +199,7 @@ pub(crate) fn fault(scenario: &Scenario, at: Span, draws: &mut Draws) -> Option<
         }
         false => (Trigger::At(at), Span::ZERO),
     };
-    Some(Fault { trigger, after, action: action(group, waits, draws), line: 0 })
+    Some(Fault { trigger, after, action: action(group, waits, draws), line: 0, is_drawn: false })
 }
 
 fn action(group: &Group, waits: bool, draws: &mut Draws) -> Action {

@@ -151,6 +151,7 @@ pub(super) fn add(seed: u64, is_fuzzed: Option<bool>, scenario: &mut Scenario) {
             after: Span::ZERO,
             action,
             line: 0,
+            is_drawn: false,
         }));
     }
 }

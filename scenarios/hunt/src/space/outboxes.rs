@@ -87,7 +87,7 @@ fn fault(at: Span, draws: &mut Draws) -> Fault {
             Action::Crash { what: Crash { broker, ..Crash::default() }, restart }
         }
     };
-    Fault { trigger, after, action, line: 0 }
+    Fault { trigger, after, action, line: 0, is_drawn: false }
 }
 
 /// Gives outboxes the time that they need in this cluster, which a variation may have replaced.

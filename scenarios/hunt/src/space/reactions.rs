@@ -70,7 +70,7 @@ impl Reaction {
         Reaction {
             moment,
             weight,
-            fault: Fault { trigger, after: Span::from_micros(draws.below(most)), action, line: 0 },
+            fault: Fault { trigger, after: Span::from_micros(draws.below(most)), action, line: 0, is_drawn: false },
         }
     }
 

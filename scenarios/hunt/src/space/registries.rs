@@ -56,7 +56,13 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             1 => Action::Pause { what: Pause { broker }, lasts },
             _ => Action::Partition { what: Cut { isolate: Some(broker), ..Cut::default() }, heal: restart },
         };
-        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+        scenario.faults.push(ScenarioFault::Once(Fault {
+            trigger,
+            after: Span::ZERO,
+            action,
+            line: 0,
+            is_drawn: false,
+        }));
     }
     super::make_right(scenario);
 }

@@ -27,6 +27,7 @@ pub(super) fn amid_rebalance(group: &mut Group, calm: Span, draws: &mut Draws) -
         after: Span::ZERO,
         action,
         line: 0,
+        is_drawn: false,
     };
     // The first member leads the group, so the generation waits long for its assignment.
     let latency = SpanRange { min: Span::from_millis(150), max: Span::from_millis(300) };

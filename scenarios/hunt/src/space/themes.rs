@@ -64,7 +64,7 @@ pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntS
 /// Adds a fault at so many milliseconds.
 pub(super) fn add(scenario: &mut Scenario, millis: u64, action: Action) {
     let trigger = Trigger::At(Span::from_millis(millis));
-    scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+    scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: false }));
 }
 
 /// The workload at which faults aim: the library's, or else a group, or else the first producer.

@@ -91,7 +91,13 @@ pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
                     let lasts = Span::from_millis(producer.transaction_timeout.as_millis() * (8 + draws.below(5)) / 10);
                     let trigger = Trigger::At(Span::from_millis(800 + draws.below(1_000)));
                     let action = Action::Pause { what: Pause { broker }, lasts };
-                    scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+                    scenario.faults.push(ScenarioFault::Once(Fault {
+                        trigger,
+                        after: Span::ZERO,
+                        action,
+                        line: 0,
+                        is_drawn: false,
+                    }));
                 }
                 clients += producer.clients;
             }

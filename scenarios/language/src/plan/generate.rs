@@ -115,7 +115,9 @@ impl<'s> Draw<'s> {
                 self.action(stream, random, kind, at, &mut stops)
             });
             if let Some(action) = drawn {
-                faults.push(Fault { trigger: Trigger::At(at), after: Span::ZERO, action, line: random.line });
+                // With the key, the atlas treats all faults alike.
+                let is_drawn = self.scenario.cluster.fault_atlas.is_none();
+                faults.push(Fault { trigger: Trigger::At(at), after: Span::ZERO, action, line: random.line, is_drawn });
             }
         }
     }

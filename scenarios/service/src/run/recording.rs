@@ -45,7 +45,8 @@ impl Context {
                 what: Shutdown { broker: Target::Broker(node) },
                 restart: After::Span(Span::from_nanos(PAUSE.as_nanos() as u64)),
             };
-            let fault = Fault { trigger: Trigger::At(run.elapsed()), after: Span::ZERO, action, line: 0 };
+            let fault =
+                Fault { trigger: Trigger::At(run.elapsed()), after: Span::ZERO, action, line: 0, is_drawn: false };
             let _ = run.inject(fault, "for the next part of the recording");
         }
     }

@@ -23,7 +23,7 @@ pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
         }
         cfg.give(&name, &value);
     }
-    if plan.cluster.defaults == Some(Defaults::Kafka) {
+    if plan.cluster.has_kafka_timeouts() {
         cfg.flush_indexes();
     }
     let transactions = &mut cfg.transactions;
@@ -78,13 +78,13 @@ pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n 
         !is_default && !given.0.contains_key(*name) && !has_key(name) && !settings::is_of_deployment(name)
     });
     let changed = Vec::from_iter(changed.map(|(name, value)| format!("{name}={value}")));
-    (plan.cluster.defaults == Some(Defaults::Kafka) && !changed.is_empty())
+    (plan.cluster.has_kafka_timeouts() && !changed.is_empty())
         .then(|| format!("these broker settings differ from Kafka's defaults: {}", changed.join(", ")))
 }
 
 /// The same for Tribunal's brokers with these settings.
 pub fn note_on_own_brokers(plan: &Plan, own: &BrokerConfig) -> Option<String> {
-    (plan.cluster.defaults == Some(Defaults::Kafka)).then_some(())?;
+    (plan.cluster.has_kafka_timeouts()).then_some(())?;
     let kafka = BrokerConfig::new(0, Vec::new());
     let values = settings::BROKER.iter().filter_map(|known| match known.support {
         // Kafka states some defaults in another unit, under another name.
@@ -115,7 +115,7 @@ fn overridden_notes(plan: &Plan) -> Vec<String> {
 
 pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
     let (cluster, net) = (&plan.cluster, &mut config.net);
-    if cluster.defaults == Some(Defaults::Kafka) {
+    if cluster.has_kafka_timeouts() {
         // Linux retransmits for 15 minutes and probes an idle peer after 2 hours, so Kafka's own timeouts fire first.
         (net.tcp_timeout, net.keepalive) = (Range::millis(900_000, 930_000), Range::millis(7_200_000, 7_200_000));
         // socket.connection.setup.timeout.ms, with its jitter.
@@ -268,7 +268,7 @@ pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
         spans.extend(transaction.map(|timeout| ("transaction.timeout.ms", timeout)));
         add(&whose, &spans);
     }
-    let defaults = match plan.cluster.defaults.unwrap_or_default() {
+    let defaults = match plan.cluster.defaults {
         Defaults::Kafka => "Kafka's defaults, except where the scenario sets one",
         Defaults::Short => {
             "shorter than Kafka's, except where the scenario sets one; defaults = \"kafka\" gives the real ones"

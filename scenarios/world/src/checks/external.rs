@@ -174,7 +174,7 @@ impl ExternalChecks {
 
     /// A fault has removed records from a broker's disk.
     pub fn see_disk_loss(&mut self) {
-        if !self.plan.cluster.fault_atlas {
+        if !self.plan.faults.iter().all(|fault| self.plan.cluster.protects_from(fault)) {
             self.note(RunEvent::PossibleLoss(None));
         }
     }

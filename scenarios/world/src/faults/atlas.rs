@@ -1,5 +1,6 @@
 //! The fault atlas leaves out damage after which no replica would have all acknowledged records. So every run has a
-//! right answer. The broker still goes down (`weakening.rs`). A scenario that wants to see such losses says `fault_atlas = false`.
+//! right answer. The broker still goes down (`weakening.rs`). Unless a scenario has the key `fault_atlas`, only the
+//! faults that a seed has drawn are weakened.
 //!
 //! | damage | is done only if |
 //! |---|---|
@@ -84,7 +85,8 @@ pub(crate) enum Damage {
 /// The replicas that are not whole, and what may still happen to others.
 #[derive(Debug)]
 pub(crate) struct Atlas {
-    on: bool,
+    /// Whether the fault that is being injected may be weakened.
+    is_protecting: bool,
     /// Whether it only keeps one whole copy of every record. That is enough for a run that need not serve at its end.
     only_copies: bool,
     voters: SortedSet<NodeId>,
@@ -121,7 +123,7 @@ impl Atlas {
             (Str::from(topic.name.as_str()), (flushed, crate::build::least_insync(plan, topic).min(topic.replication)))
         };
         Atlas {
-            on: plan.cluster.fault_atlas,
+            is_protecting: plan.cluster.fault_atlas == Some(true),
             only_copies: false,
             voters: plan.cluster.controller_ids().map(NodeId).collect(),
             topics: plan.topics.iter().map(topic).collect(),
@@ -141,7 +143,17 @@ impl Atlas {
 
     /// From now on, leaves out only the loss of the last whole copy of a record.
     pub(crate) fn keep_only_copies(&mut self) {
-        self.only_copies = std::mem::take(&mut self.on);
+        self.only_copies = true;
+    }
+
+    /// Sets whether the following damage may be left out. The atlas notes all damage in either case.
+    pub(crate) fn protect(&mut self, is_protecting: bool) {
+        self.is_protecting = is_protecting;
+    }
+
+    /// Whether every rule of the table applies to the fault that is being injected.
+    fn is_on(&self) -> bool {
+        self.is_protecting && !self.only_copies
     }
 
     /// Notes that a fault stops `node`, now or later: the current registration, or with `any` every later one as well.
@@ -181,7 +193,7 @@ impl Atlas {
             Action::RecreateTopic(again) => self.topics.get(&Str::from(again.topic.as_str())),
             _ => None,
         });
-        !self.on || placed.all(|&(flushed, least)| flushed || others + 1 < least)
+        !self.is_on() || placed.all(|&(flushed, least)| flushed || others + 1 < least)
     }
 
     /// Notes that `node` will die in the middle of one of its next steps. With `loses`, it loses written data; without,
@@ -217,11 +229,12 @@ impl Atlas {
     pub(crate) fn allows(&mut self, kernel: &SimKernel, node: NodeId, damage: Damage) -> bool {
         self.look(kernel);
         let hit: Vec<TopicIdPartition> = self.hit(kernel, node, damage);
-        if self.on && !(self.is_survivable(kernel, node, damage, &hit) && self.may_stop(kernel, node)) {
+        if self.is_on() && !(self.is_survivable(kernel, node, damage, &hit) && self.may_stop(kernel, node)) {
             return false;
         }
         let has_copy = |&id: &_| in_sync(kernel, id).any(|other| other != node && self.is_whole(kernel, other, id));
-        if self.only_copies && matches!(damage, Damage::Lost | Damage::PowerLoss) && !hit.iter().all(has_copy) {
+        let keeps_a_copy = self.is_protecting && self.only_copies;
+        if keeps_a_copy && matches!(damage, Damage::Lost | Damage::PowerLoss) && !hit.iter().all(has_copy) {
             return false;
         }
         let epoch = broker_epoch(kernel, node);
@@ -243,7 +256,7 @@ impl Atlas {
 
     /// Whether `node` may lose its metadata log.
     pub(crate) fn may_forget(&self, kernel: &SimKernel, node: NodeId) -> bool {
-        if !self.on || !self.voters.contains(&node) {
+        if !self.is_on() || !self.voters.contains(&node) {
             return true;
         }
         let truth = kernel.observer().checks.invariants.truth();
@@ -281,11 +294,11 @@ impl Atlas {
                 && others.clone().any(bad)
                 && !others.any(|member| self.is_whole(kernel, member, id) && self.stays(kernel, member))
         };
-        if self.on && kernel.observer().known.partitions.values().any(is_left_to_others) {
+        if self.is_on() && kernel.observer().known.partitions.values().any(is_left_to_others) {
             return false;
         }
         if !is_registered(kernel, node) {
-            if self.on && !self.may_stop(kernel, node) {
+            if self.is_on() && !self.may_stop(kernel, node) {
                 return false;
             }
             self.doom(kernel, node, false);
@@ -305,7 +318,7 @@ impl Atlas {
     pub(crate) fn allows_move(&mut self, kernel: &SimKernel, id: TopicIdPartition, to: Option<&[i32]>) -> bool {
         self.look(kernel);
         let whole = |node| !self.is_damaged(kernel, node, id);
-        let may = !self.on
+        let may = !self.is_on()
             || match to {
                 Some(replicas) => self.leaves_enough(id, replicas, None) && self.can_be_left_to(kernel, id, replicas),
                 None => self.moves.replicas(kernel, id).into_iter().all(whole),
@@ -353,7 +366,7 @@ impl Atlas {
 
     /// Whether the quorum survives a change.
     pub(crate) fn may_change_voter(&self, kernel: &SimKernel, node: NodeId, change: VoterChange) -> bool {
-        !self.on
+        !self.is_on()
             || match change {
                 VoterChange::Add => !self.dead.contains(&node),
                 // Kafka itself keeps the last voter.
@@ -392,7 +405,7 @@ impl Atlas {
                 Err(_) => eligible.all(|member| self.dead.contains(&member)),
             }
         };
-        self.on && self.dead.contains(&node) && kernel.observer().known.partitions.values().any(lacks)
+        self.is_on() && self.dead.contains(&node) && kernel.observer().known.partitions.values().any(lacks)
     }
 
     fn is_starved(&self, kernel: &SimKernel, leader: NodeId, state: &PartitionState) -> bool {

@@ -1,7 +1,7 @@
 //! Why a verdict may promise less than it seems to.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::{Acks, Action, Cluster, Commit, Defaults, Group, Plan, Producer, Protocol, Workload};
+use tribunal_language::{Acks, Action, Cluster, Commit, Group, Plan, Producer, Protocol, Workload};
 use tribunal_model::{Basis, ExcuseUse, PropertyKind};
 use tribunal_reports::KeyFigures;
 use tribunal_reports::series::UNAVAILABLE_AFTER_S;
@@ -39,7 +39,7 @@ pub fn waits_note(plan: &Plan, figures: &KeyFigures) -> Option<String> {
 /// The note on the timeouts that decide how long a fault is felt, if the plan has left any at its shortened default.
 pub(crate) fn short_timeouts(plan: &Plan) -> Option<String> {
     let (cluster, short) = (&plan.cluster, Cluster::default());
-    if cluster.defaults == Some(Defaults::Kafka) || plan.faults.is_empty() {
+    if cluster.has_kafka_timeouts() || plan.faults.is_empty() {
         return None;
     }
     let of_clients = plan.workloads.iter().filter_map(|workload| match workload {
@@ -79,7 +79,7 @@ pub(crate) fn of_long_commit(plan: &Plan, figures: &KeyFigures) -> Option<String
 pub(crate) fn of_network_stall(plan: &Plan, figures: &KeyFigures) -> Option<String> {
     figures.consumer_stall.as_ref().filter(|stall| stall.length_s >= UNAVAILABLE_AFTER_S)?;
     plan.faults.iter().find(|fault| matches!(fault.action, Action::Partition { .. } | Action::SlowLink { .. }))?;
-    longer_stalls_of_java(&plan.workloads).filter(|_| plan.cluster.defaults == Some(Defaults::Kafka))
+    longer_stalls_of_java(&plan.workloads).filter(|_| plan.cluster.has_kafka_timeouts())
 }
 
 /// The same note for workloads that will meet such faults, with Kafka's timeouts.

@@ -4,7 +4,7 @@
 //! waits for `replica.fetch.backoff.ms`. Until then the partition acknowledges nothing, which a running cluster would not show.
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Defaults, Objectives};
+use tribunal_language::Objectives;
 use tribunal_model::Wait;
 use tribunal_sim::Ran;
 
@@ -35,7 +35,7 @@ impl Run<'_> {
     fn is_measured(&self) -> bool {
         let cluster = &self.plan.cluster;
         cluster.is_settled() && (self.real().is_none() || self.can().has(Feature::Repeatable))
-            || cluster.defaults == Some(Defaults::Kafka)
+            || cluster.has_kafka_timeouts()
             || cluster.calibration.is_some()
             || cluster.dedicated() > 0
             || self.plan.faults.is_empty()

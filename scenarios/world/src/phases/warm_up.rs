@@ -3,7 +3,7 @@
 use super::{Run, STEP, WARM_UP_LIMIT, served};
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::{Action, Defaults, DiskLoss, SCHEMAS, Trigger, Workload};
+use tribunal_language::{Action, DiskLoss, SCHEMAS, Trigger, Workload};
 use tribunal_model::Names;
 use tribunal_sim::{Fault, Ran, Seed};
 
@@ -94,9 +94,8 @@ impl Run<'_> {
     /// With the legacy timing only some clusters wait.
     fn is_too_early_to_place(&self) -> bool {
         let (plan, brokers) = (self.plan, self.plan.cluster.first_brokers());
-        let describes_deployment = !plan.cluster.racks.is_empty()
-            || plan.cluster.dedicated() > 0
-            || plan.cluster.defaults == Some(Defaults::Kafka);
+        let describes_deployment =
+            !plan.cluster.racks.is_empty() || plan.cluster.dedicated() > 0 || plan.cluster.has_kafka_timeouts();
         // A program may create topics of its own.
         let has_choice = plan.topics.iter().any(|topic| topic.replication < brokers) && describes_deployment
             || plan.cluster.is_settled()

@@ -13,7 +13,7 @@ pub(super) fn hints(plan: &Plan, never_shown: &[Property]) -> Vec<String> {
     if !never_shown.iter().any(loss) {
         return hints;
     }
-    if plan.cluster.fault_atlas {
+    if plan.cluster.fault_atlas.unwrap_or(plan.faults.iter().any(|fault| fault.is_drawn)) {
         hints.push(
             "the fault atlas leaves out damage that takes a record's last copy: `fault_atlas = false` in [cluster] \
              allows it"

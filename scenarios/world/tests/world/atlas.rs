@@ -50,7 +50,7 @@ eventually = {{ produce_within = "10s", consume_within = "10s", after = "heal" }
 /// The properties that a run breaks, and the number of seeds that break any.
 fn broken(scenario: &Scenario, fault_atlas: bool) -> (Vec<String>, u64) {
     let mut scenario = scenario.clone();
-    scenario.cluster.fault_atlas = fault_atlas;
+    scenario.cluster.fault_atlas = Some(fault_atlas);
     let mut broken: (Vec<String>, u64) = (Vec::new(), 0);
     for seed in 0..5 {
         let trial: Trial = KernelWorld.run(&Plan::generate(&scenario, seed), &How::default()).unwrap();

@@ -49,6 +49,7 @@ pub(super) fn add(focus: Focus, scenario: &mut Scenario, draws: &mut Draws) {
                     after: Span::from_millis(after),
                     action,
                     line: 0,
+                    is_drawn: false,
                 }));
             }
         }

@@ -1,0 +1,71 @@
+//! The keys that say what a run is for: to predict Kafka, or to test Tribunal's own broker.
+
+use toml::Spanned;
+use toml::de::DeValue;
+
+use crate::keys::{Context, Value};
+use crate::units::{quote, read_str, word_value};
+use crate::{Cluster, Fault};
+
+/// The values of the settings that a file leaves out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Defaults {
+    /// Those of Apache Kafka and its Java clients.
+    Kafka,
+    /// Shortened, so that a brief run sees several failovers.
+    Short,
+}
+
+/// What brokers do where Kafka has a known weakness, and how a run is judged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Behaviour {
+    /// Brokers have Kafka's weaknesses, and every harm to a client fails the run.
+    Kafka,
+    /// Brokers avoid those weaknesses, and only a fault of their logic fails the run.
+    Safe,
+}
+
+word_value! {
+    Defaults, "\"short\" or \"kafka\"", { "short" => Defaults::Short, "kafka" => Defaults::Kafka };
+    Behaviour, "\"kafka\" or \"safe\"", { "kafka" => Behaviour::Kafka, "safe" => Behaviour::Safe };
+}
+
+impl Cluster {
+    /// Whether the run predicts what Kafka does. Otherwise it tests Tribunal's own broker.
+    pub fn predicts_kafka(&self) -> bool {
+        self.behaviour == Behaviour::Kafka
+    }
+
+    /// Whether the timeouts and sizes that the file leaves out are Kafka's.
+    pub fn has_kafka_timeouts(&self) -> bool {
+        self.defaults == Defaults::Kafka
+    }
+
+    /// Whether everything that the file leaves out is Kafka's, such as retention and the number of replicas.
+    pub fn has_all_kafka_defaults(&self) -> bool {
+        self.has_kafka_timeouts() && self.predicts_kafka()
+    }
+
+    /// Whether the fault atlas may weaken this fault.
+    pub fn protects_from(&self, fault: &Fault) -> bool {
+        self.fault_atlas.unwrap_or(fault.is_drawn)
+    }
+
+    /// Fills in `defaults`, `fault_atlas` and `behaviour` where the file leaves them out.
+    pub(crate) fn complete_purpose(&mut self, cx: &Context) {
+        // Plans up to release ec4018cc have no `behaviour`. What they leave out has the value of `Cluster::default`.
+        if cx.plan && !cx.has("cluster.behaviour") {
+            return;
+        }
+        if !cx.has("cluster.defaults") {
+            self.defaults = Defaults::Kafka;
+        }
+        if !cx.has("cluster.fault_atlas") {
+            self.fault_atlas = None;
+        }
+        let tests_own_broker = self.defaults == Defaults::Short && self.fault_atlas == Some(true);
+        if !cx.has("cluster.behaviour") && !tests_own_broker {
+            self.behaviour = Behaviour::Kafka;
+        }
+    }
+}
