@@ -42,10 +42,6 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
     private static final Pattern READY = Pattern.compile(
         "(?m)^ready: .* bootstrap\\.servers=(\\S+), (?:schema\\.registry\\.url=(\\S+), )?.*console=(http:[^\\s,]+).*\\n");
     private static final Pattern TOKEN = Pattern.compile("[?&]token=([^&]+)");
-    /** A crash is detected after 2 s instead of 9 s, and a new group gets its partitions at once. Flags override these. */
-    private static final List<String> QUICK = List.of(
-        "--config=broker.session.timeout.ms=2000", "--config=broker.heartbeat.interval.ms=500",
-        "--config=group.initial.rebalance.delay.ms=0");
 
     private final List<String> flags;
     private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
@@ -185,7 +181,6 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
         if (!hasFlag("--world") && !world().isEmpty()) {
             command.add("--world=" + world());
         }
-        command.addAll(QUICK);
         command.addAll(flags);
         // The brokers end with `read`: at a line of input, or with this process, however that ends.
         command.addAll(List.of("--", "sh", "-c", "read -r line || true"));

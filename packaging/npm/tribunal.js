@@ -19,8 +19,6 @@ const { setTimeout: sleep } = require("node:timers/promises");
 
 // `serve` prints this line once clients can connect.
 const READY = /^ready: .* bootstrap\.servers=(\S+), (?:schema\.registry\.url=(\S+), )?.*console=(http:[^\s,]+).*\n/m;
-// A crash is detected after 2 s instead of 9 s, and a new group gets its partitions at once. A test's flags override these.
-const QUICK = ["broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0"];
 
 /**
  * Starts brokers on free ports, with flags of `tribunal serve`. They stop with the test `t`.
@@ -181,13 +179,12 @@ class Cluster {
   async #spawn(flags) {
     const given = flags.map((flag) => flag.split("=")[0]);
     const ports = ["--console", "--listen"].filter((flag) => !given.includes(flag)).map((flag) => `${flag}=127.0.0.1:0`);
-    const settings = QUICK.map((setting) => `--config=${setting}`);
-    if (!given.includes("--world") && world(flags)) settings.push(`--world=${world(flags)}`);
+    const chosenWorld = !given.includes("--world") && world(flags) ? [`--world=${world(flags)}`] : [];
     this.report = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "tribunal-")), "report.log");
     const file = fs.openSync(this.report, "w");
     // The brokers end with `read`: at a line of input, or with this process, however that ends.
     const command = ["--", "sh", "-c", "read -r line || true"];
-    const child = spawn(program(), ["serve", ...ports, ...settings, ...flags, ...command], { stdio: ["pipe", "ignore", file] });
+    const child = spawn(program(), ["serve", ...ports, ...chosenWorld, ...flags, ...command], { stdio: ["pipe", "ignore", file] });
     fs.closeSync(file);
     this.process = child;
     this.#ended = new Promise((resolve) => {

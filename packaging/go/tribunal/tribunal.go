@@ -27,12 +27,6 @@ import (
 // `serve` prints this line once clients can connect.
 var ready = regexp.MustCompile(`(?m)^ready: .* bootstrap\.servers=(\S+), (?:schema\.registry\.url=(\S+), )?.*console=(http:[^\s,]+).*\n`)
 
-// A crash is detected after 2 s instead of 9 s, and a new group gets its partitions at once. A test's flags override these.
-var quick = []string{
-	"--config=broker.session.timeout.ms=2000", "--config=broker.heartbeat.interval.ms=500",
-	"--config=group.initial.rebalance.delay.ms=0",
-}
-
 // Cluster is a set of running brokers.
 type Cluster struct {
 	// Bootstrap is the brokers' addresses, separated by commas.
@@ -129,7 +123,7 @@ func (c *Cluster) spawn(flags []string) error {
 		}
 	}
 	// The brokers end with `read`: at a line of input, or with this process, however that ends.
-	c.process = exec.Command(program, slices.Concat(arguments, quick, flags, []string{"--", "sh", "-c", "read -r line || true"})...)
+	c.process = exec.Command(program, slices.Concat(arguments, flags, []string{"--", "sh", "-c", "read -r line || true"})...)
 	c.process.Stderr = report
 	if c.stdin, err = c.process.StdinPipe(); err == nil {
 		err = c.process.Start()

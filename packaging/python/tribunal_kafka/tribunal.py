@@ -30,9 +30,6 @@ READY = re.compile(
     r"^ready: .* bootstrap\.servers=(\S+), (?:schema\.registry\.url=(\S+), )?.*console=(http:[^\s,]+).*\n", re.MULTILINE
 )
 
-# A crash is detected after 2 s instead of 9 s, and a new group gets its partitions at once. A test's flags override these.
-QUICK = ["broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0"]
-
 
 def start(request: pytest.FixtureRequest, *flags: str | os.PathLike[str]) -> Cluster:
     """Starts brokers on free ports, with flags of `tribunal serve`. They stop when the scope of `request` ends."""
@@ -132,7 +129,7 @@ class Cluster:
     def _spawn(self, flags: list[str]) -> None:
         given = {flag.partition("=")[0] for flag in flags}
         ports = [f"{flag}=127.0.0.1:0" for flag in ("--console", "--listen") if flag not in given]
-        command = [program(), "serve", *ports, *(f"--config={setting}" for setting in QUICK), *flags]
+        command = [program(), "serve", *ports, *flags]
         if "--world" not in given and (world := _world(flags)):
             command.append(f"--world={world}")
         # The brokers end with `read`: at a line of input, or with this process, however that ends.

@@ -76,8 +76,7 @@ impl Base {
             reduce::topics(&mut base, origin);
         }
         load::add(&mut base, origin, is_whole);
-        base.replicate_transaction_log();
-        base.use_kafka_timeouts()?;
+        base.scenario = base.draft.parse(&base.scenario.path)?;
         load::start_after_groups(&mut base);
         base.scenario = base.draft.parse(&base.scenario.path)?;
         Ok(base)
@@ -196,33 +195,6 @@ impl Base {
                     table.insert(key, path.canonicalize().unwrap_or(path).to_string_lossy().as_ref().into());
                 }
             }
-        }
-    }
-
-    fn use_kafka_timeouts(&mut self) -> Result<(), Diagnostics> {
-        const SHORT: &str = "the timeouts are shorter than Kafka's, and so are the outages";
-        let (path, mut draft) = (format!("the drill of {}", self.name), self.draft.clone());
-        if draft.cluster.get_or_insert("defaults", "kafka").as_str() != Some("kafka") {
-            self.notes.push(format!("{SHORT}: the file has defaults = \"short\""));
-        }
-        match draft.parse(&path) {
-            Ok(scenario) => (self.scenario, self.draft) = (scenario, draft),
-            Err(conflicts) => {
-                self.scenario = self.draft.parse(&path)?;
-                self.notes.push(format!("{SHORT}: with defaults = \"kafka\", {}", conflicts.0[0].message));
-            }
-        }
-        Ok(())
-    }
-
-    /// A scenario's `__transaction_state` has no more replicas than there are voters, whereas Kafka's default is 3.
-    fn replicate_transaction_log(&mut self) {
-        let (cluster, [replicas, least]) =
-            (&self.scenario.cluster, Internal::Transactions.replicas(&self.scenario.cluster));
-        if cluster.dedicated() == 0 && cluster.controllers < replicas.min(3) {
-            let settings = self.draft.of_cluster("settings");
-            settings.get_or_insert("transaction.state.log.replication.factor", i64::from(replicas));
-            settings.get_or_insert("transaction.state.log.min.isr", i64::from(least));
         }
     }
 }

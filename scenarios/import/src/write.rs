@@ -136,13 +136,12 @@ impl Writer {
             }
         }
         let Topology { brokers, combined, dedicated, ref racks, ref controller_racks, .. } = self.topology;
-        let mut text = format!("\n[cluster]\ndefaults = \"kafka\"\nbrokers = {brokers}\n");
+        let mut text = format!("\n[cluster]\nbrokers = {brokers}\n");
         text.extend((combined > 0).then(|| format!("controllers = {combined} # They run on the first brokers.\n")));
         text.extend((dedicated > 0).then(|| format!("dedicated_controllers = {dedicated}\n")));
         for (key, racks) in [("racks", racks), ("controller_racks", controller_racks)] {
             text.extend((!racks.is_empty()).then(|| format!("{key} = {racks:?}\n")));
         }
-        text += "fault_atlas = false # Faults happen as written, even if they lose data.\n";
         text.extend(lacks_eligible_leaders.then_some("features = { \"eligible.leader.replicas.version\" = 0 }\n"));
         let replicas = self.internal_replicas(FACTORS[1], OFFSETS, "no consumer group can work");
         let least = self.min_insync(OFFSETS, offsets_min_insync, replicas.unwrap_or(brokers.min(3)));

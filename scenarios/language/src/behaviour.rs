@@ -1,11 +1,13 @@
 //! The keys that say what a run is for: to predict Kafka, or to test Tribunal's own broker.
 
+use std::collections::BTreeMap;
+
 use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::keys::{Context, Value};
 use crate::units::{quote, read_str, word_value};
-use crate::{Cluster, Fault};
+use crate::{Cluster, Fault, key_by_name};
 
 /// The values of the settings that a file leaves out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,7 +32,21 @@ word_value! {
     Behaviour, "\"kafka\" or \"safe\"", { "kafka" => Behaviour::Kafka, "safe" => Behaviour::Safe };
 }
 
+/// Whether Tribunal has stored the file before it had the key `behaviour`, up to release ec4018cc. What such a plan, finding or
+/// counterexample leaves out has the value of [`Cluster::default`].
+fn is_of_earlier_release(cx: &Context) -> bool {
+    let text = cx.source.text();
+    let is_finding = text.starts_with("# Found by tribunal ");
+    let is_counterexample = text.contains("\nabout = \"A counterexample ");
+    (cx.plan || is_finding || is_counterexample) && !cx.has("cluster.behaviour")
+}
+
 impl Cluster {
+    /// The keys that say what the run is for, with their values in TOML. A stored scenario has them, so that it keeps its meaning.
+    pub fn purpose_keys(&self) -> BTreeMap<String, String> {
+        key_by_name::get(&mut self.clone(), &["defaults", "behaviour", "fault_atlas"])
+    }
+
     /// Whether the run predicts what Kafka does. Otherwise it tests Tribunal's own broker.
     pub fn predicts_kafka(&self) -> bool {
         self.behaviour == Behaviour::Kafka
@@ -53,8 +69,7 @@ impl Cluster {
 
     /// Fills in `defaults`, `fault_atlas` and `behaviour` where the file leaves them out.
     pub(crate) fn complete_purpose(&mut self, cx: &Context) {
-        // Plans up to release ec4018cc have no `behaviour`. What they leave out has the value of `Cluster::default`.
-        if cx.plan && !cx.has("cluster.behaviour") {
+        if is_of_earlier_release(cx) {
             return;
         }
         if !cx.has("cluster.defaults") {

@@ -287,15 +287,15 @@ impl Keys for Cluster {
         );
         v.key("bootstrap_controllers", "With `dynamic_quorum`: number of the first controllers that are in controller.quorum.bootstrap.servers; all if left out.", &mut self.bootstrap_controllers);
         v.key("features", "On Kafka: the feature levels at the start. The others are those of the release, or of the given metadata.version. The simulator takes only eligible.leader.replicas.version.", &mut self.features);
-        v.key("segment_bytes", "log.segment.bytes", &mut self.segment_bytes);
+        v.key("segment_bytes", "log.segment.bytes; short: 1 MiB", &mut self.segment_bytes);
         v.key(
             "snapshot_every",
             "Metadata records between two snapshots, at least half the number of partitions; 0 takes none.",
             &mut self.snapshot_every,
         );
-        v.key("session_timeout", "broker.session.timeout.ms; Kafka's is 9s", &mut self.session_timeout);
-        v.key("heartbeat_interval", "broker.heartbeat.interval.ms; Kafka's is 2s", &mut self.heartbeat_interval);
-        v.key("replica_lag", "replica.lag.time.max.ms; Kafka's is 30s", &mut self.replica_lag);
+        v.key("session_timeout", "broker.session.timeout.ms; short: 2s", &mut self.session_timeout);
+        v.key("heartbeat_interval", "broker.heartbeat.interval.ms; short: 400ms", &mut self.heartbeat_interval);
+        v.key("replica_lag", "replica.lag.time.max.ms; short: 3s", &mut self.replica_lag);
         v.key("replica_fetch_wait", "replica.fetch.wait.max.ms", &mut self.replica_fetch_wait);
         v.key(
             "fetch_sessions_from",
@@ -316,7 +316,7 @@ impl Keys for Cluster {
         );
         v.key(
             "leader_rebalance",
-            "Interval at which leadership moves back to preferred replicas, or \"never\"; Kafka's is 300s.",
+            "Interval at which leadership moves back to preferred replicas, or \"never\"; short: never.",
             &mut self.leader_rebalance,
         );
         v.key(
@@ -324,7 +324,7 @@ impl Keys for Cluster {
             "Replicas of __consumer_offsets and __transaction_state; 3, or all brokers if there are fewer.",
             &mut self.internal_replication,
         );
-        v.key("offsets_partitions", "offsets.topic.num.partitions; Kafka's is 50", &mut self.offsets_partitions);
+        v.key("offsets_partitions", "offsets.topic.num.partitions; short: 3", &mut self.offsets_partitions);
         v.key(
             "offsets_min_insync",
             "min.insync.replicas of __consumer_offsets: a commit is on this many replicas when it is acknowledged.",
@@ -332,7 +332,7 @@ impl Keys for Cluster {
         );
         v.key(
             "offsets_segment_bytes",
-            "offsets.topic.segment.bytes; Kafka's is 100 MiB. Compaction leaves the newest segment alone.",
+            "offsets.topic.segment.bytes; short: 1 MiB. Compaction leaves the newest segment alone.",
             &mut self.offsets_segment_bytes,
         );
         v.key(
@@ -340,7 +340,7 @@ impl Keys for Cluster {
             "offsets.retention.minutes; brokers look for expired offsets four times as often.",
             &mut self.offsets_retention,
         );
-        v.key("rebalance_delay", "group.initial.rebalance.delay.ms; Kafka's is 3s", &mut self.rebalance_delay);
+        v.key("rebalance_delay", "group.initial.rebalance.delay.ms; short: 0s", &mut self.rebalance_delay);
         v.key(
             "transaction_version",
             "Level of the feature transaction.version: 2 (KIP-890), or 0 for the old protocol, in which a late marker may end the next transaction (KAFKA-17754).",
@@ -351,10 +351,10 @@ impl Keys for Cluster {
             "transaction.partition.verification.enable: whether leaders ask the coordinator before the first records of a transaction.",
             &mut self.verify_transactions,
         );
-        v.key("retention_check", "log.retention.check.interval.ms; Kafka's is 300s", &mut self.retention_check);
+        v.key("retention_check", "log.retention.check.interval.ms; short: 5s", &mut self.retention_check);
         v.key(
             "cleaner_backoff",
-            "log.cleaner.backoff.ms: how often compaction looks for dirty logs; Kafka's is 15s",
+            "log.cleaner.backoff.ms: how often compaction looks for dirty logs; short: 1s",
             &mut self.cleaner_backoff,
         );
         v.key("latency", "Latency of a message from one node to another.", &mut self.latency);
@@ -524,7 +524,11 @@ impl Keys for Topic {
         );
         v.key("flush", "As in [cluster]; the cluster's if left out.", &mut self.flush);
         v.key("segment_bytes", "segment.bytes; the cluster's if left out.", &mut self.segment_bytes);
-        v.key("retention_ms", "retention.ms; unlimited if left out.", &mut self.retention_ms);
+        v.key(
+            "retention_ms",
+            "retention.ms; 7 days if left out, but unlimited with `defaults = \"short\"` or records from a file.",
+            &mut self.retention_ms,
+        );
         v.key("retention_bytes", "retention.bytes; unlimited if left out.", &mut self.retention_bytes);
         v.key(
             "max_message_bytes",

@@ -223,26 +223,22 @@ impl Keys for Group {
             "\"read-uncommitted\" or \"read-committed\"; without it the second one only with commit \"transaction\".",
             &mut self.isolation,
         );
-        v.key(
-            "commit_interval",
-            "auto.commit.interval.ms, with commit \"auto\"; Kafka's is 5s",
-            &mut self.commit_interval,
-        );
+        v.key("commit_interval", "auto.commit.interval.ms, with commit \"auto\"; short: 1s", &mut self.commit_interval);
         v.key(
             "processing",
             "Time that the application works on each record, such as \"1ms..5ms\".",
             &mut self.processing,
         );
         v.key("from", "Where a partition without a committed offset is read from: \"earliest\", \"latest\", or how old records may be.", &mut self.from);
-        v.key("max_poll_records", "max.poll.records; Kafka's is 500", &mut self.max_poll_records);
-        v.key("session_timeout", "session.timeout.ms; Kafka's is 45s", &mut self.session_timeout);
-        v.key("heartbeat_interval", "heartbeat.interval.ms; Kafka's is 3s", &mut self.heartbeat_interval);
+        v.key("max_poll_records", "max.poll.records; short: 50", &mut self.max_poll_records);
+        v.key("session_timeout", "session.timeout.ms; short: 3s", &mut self.session_timeout);
+        v.key("heartbeat_interval", "heartbeat.interval.ms; short: 500ms", &mut self.heartbeat_interval);
         v.key(
             "max_poll_interval",
-            "max.poll.interval.ms, for which a rebalance waits too; Kafka's is 5min",
+            "max.poll.interval.ms, for which a rebalance waits too; short: 5s",
             &mut self.max_poll_interval,
         );
-        v.key("metadata_max_age", "metadata.max.age.ms; Kafka's is 5min", &mut self.metadata_max_age);
+        v.key("metadata_max_age", "metadata.max.age.ms; short: 5s", &mut self.metadata_max_age);
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
         v.key(
             "rack",
@@ -257,7 +253,7 @@ impl Keys for Group {
             &mut self.transaction_timeout,
         );
         v.key("compression", "compression.type of the records for `to`.", &mut self.compression);
-        v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
+        v.key("request_timeout", "request.timeout.ms; short: 2s", &mut self.request_timeout);
     }
 }
 

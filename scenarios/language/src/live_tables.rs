@@ -482,7 +482,7 @@ impl Keys for App {
             &mut self.ready,
         );
         v.key("starts_within", "Time that a process has to become ready; by default 60s.", &mut self.starts_within);
-        v.key("expire_sessions", "Whether a dead process leaves its groups at once.", &mut self.expire_sessions);
+        v.key("expire_sessions", "Whether a dead process leaves its groups at once. On Kafka it does not, so this is true only with `defaults = \"short\"`.", &mut self.expire_sessions);
         v.key("verify", "A command that checks the result. The file TRIBUNAL_INPUT has the input.", &mut self.verify);
         v.key("within", "Time without progress after which `verify` runs; by default 10s.", &mut self.within);
         v.key(

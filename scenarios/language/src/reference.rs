@@ -20,7 +20,7 @@ use super::workload::Outbox;
 /// The reference of the language: every table with its keys, their defaults and their meaning.
 pub fn reference() -> String {
     let mut lister = Lister::default();
-    ScenarioKeys::default().keys(&mut lister);
+    ScenarioKeys::unwritten().keys(&mut lister);
     let Lister { mut out, later, .. } = lister;
     out = later.into_iter().fold(out, |out, section| out + &section);
     section::<Outbox>(&mut out, "outbox = { … } of a producer");
@@ -149,9 +149,9 @@ impl Visitor for Lister {
         self.later.push(format!("\n[[{name}]]    {about}\n{}", lister.out));
     }
 
-    fn table<T: Keys>(&mut self, name: &'static str, about: &'static str, _: &mut T) {
+    fn table<T: Keys>(&mut self, name: &'static str, about: &'static str, table: &mut T) {
         let mut lister = Lister::default();
-        T::default().keys(&mut lister);
+        table.keys(&mut lister);
         self.later.push(format!("\n[{name}]    {about}\n{}", lister.out));
     }
 }

@@ -297,12 +297,29 @@ fn pasted_character(text: &str) -> &'static str {
 }
 
 impl ScenarioKeys {
+    /// The values of the keys that a file leaves out.
+    pub(crate) fn unwritten() -> ScenarioKeys {
+        ScenarioKeys { cluster: crate::Defaults::Kafka.cluster(), ..ScenarioKeys::default() }
+    }
+
+    /// A dead process keeps its partitions until its session ends, unless its app says otherwise.
+    fn wait_for_sessions(&mut self, cx: &Context) {
+        for (index, app) in self.live.apps.iter_mut().enumerate() {
+            if !cx.has(&format!("app[{index}].expire_sessions")) {
+                app.expire_sessions = false;
+            }
+        }
+    }
+
     /// Fills in values that follow from other keys.
     fn resolve(mut self, cx: &mut Context) -> Scenario {
         if cx.source.is_for_simulated_processes() && self.live != Live::default() {
             cx.clients = Clients::Real;
         }
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect, &self.live);
+        if self.cluster.has_all_kafka_defaults() {
+            self.wait_for_sessions(cx);
+        }
         check::live::check(cx, &self.live);
         if !matches!(self.time.as_deref(), None | Some("real" | "simulated")) {
             cx.error_at(

@@ -13,6 +13,7 @@ pub use self::client::{Client, Library};
 pub use self::consumer::{Consumer, From, Isolation, Partitions};
 pub use self::outbox::{Outbox, Store};
 pub use self::producer::{Acks, Partitioner, Producer, RecordKeys, Serializer};
+use super::behaviour::Defaults;
 use super::group::Group;
 use super::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys};
 use super::listener::{Listener, OF_TABLES};
@@ -181,17 +182,17 @@ impl Entry for Workload {
 
     fn list<V: Visitor>(v: &mut V) {
         v.key("kind", "\"producer\"", &mut Some(Kind::Producer));
-        Producer::default().keys(v);
+        Defaults::Kafka.producer().keys(v);
         v.key("kind", "\"consumer\"", &mut Some(Kind::Consumer));
-        Consumer::default().keys(v);
+        Defaults::Kafka.consumer().keys(v);
         v.key("kind", "\"group\"", &mut Some(Kind::Group));
-        Group::default().keys(v);
+        Defaults::Kafka.group().keys(v);
         v.key("kind", "\"listener\": a group with these keys as well", &mut Some(Kind::Listener));
         Listener::default().keys(v);
         v.key("kind", "\"registry\"", &mut Some(Kind::Registry));
         Registries::default().keys(v);
         v.key("kind", "\"share-group\", on Apache Kafka 4.1 or later", &mut Some(Kind::ShareGroup));
-        ShareGroup::default().keys(v);
+        ShareDefaults::Kafka.group().keys(v);
     }
 }
 

@@ -116,8 +116,6 @@ impl Conclusion {
                 .map(|figures| figures.line()),
         );
         self.summary.extend(tribunal_reports::ExcuseRecord::line(&answer.excused));
-        let timeouts = answer.figures.as_ref().and_then(|figures| tribunal_world::waits_note(plan, figures));
-        self.summary.extend(timeouts.map(|note| format!("note: {note}")));
         run.notes.push(VIEWPOINT.to_owned());
         run.wall = tribunal_hosts::clock::duration(run.simulated);
         // Other commands judge `must` and `sometimes` over all seeds. Here the one run's folder must show that they failed.

@@ -81,7 +81,8 @@ impl LiveScenario {
     /// A scenario without topics and faults, for a cluster of this size that only a console breaks. What was in the logs before
     /// the start is unknown, so only a cluster that `is_empty` is checked.
     pub fn blank(brokers: u32, is_empty: bool) -> LiveScenario {
-        let text = "name = \"console\"\n[cluster]\nbrokers = 1\n";
+        // Such a cluster may store real data, so its brokers stay safe and no fault takes the last copy of a record.
+        let text = "name = \"console\"\n[cluster]\nbrokers = 1\ndefaults = \"short\"\nfault_atlas = true\n";
         let mut blank = LiveScenario::read(Source::new("console", text), None).expect("the text is sound");
         // Every broker of `serve` votes, whatever their number.
         (blank.plan.cluster.brokers, blank.plan.cluster.controllers) = (brokers, brokers);
@@ -305,7 +306,9 @@ impl LiveScenario {
             settings.log.timestamp_after_max_ms = usual.log.timestamp_after_max_ms;
         }
         settings.topic.auto_create = usual.topic.auto_create;
-        settings.topic.replication_factor = usual.topic.replication_factor;
+        if !self.plan.cluster.has_all_kafka_defaults() {
+            settings.topic.replication_factor = usual.topic.replication_factor;
+        }
         settings.transactions.topic_replication_factor = usual.transactions.topic_replication_factor;
         settings.transactions.topic_min_isr = usual.transactions.topic_min_isr;
         settings.transactions.version = self.plan.cluster.transaction_version as i16;

@@ -20,7 +20,7 @@ use crate::apps::{AdminAppConfig, ConsumerAppConfig, MemberAppConfig, ProducerAp
 pub(super) use self::clients::clients;
 pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober, transfer_time};
-pub use self::settings::{apply_settings, broker_settings, conditions, note_on_changed_defaults, note_on_own_brokers};
+pub use self::settings::{apply_settings, broker_settings, conditions};
 pub(super) use self::settings::{
     bandwidth, buffer_memory, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
 };
@@ -133,8 +133,8 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.groups.offsets_retention_check = cfg.groups.offsets_retention_check.min(check);
     // Sessions are shorter than Kafka allows, so that a run of 30 simulated seconds sees several end.
     cfg.groups.min_session_timeout_ms = 1;
-    if cluster.dedicated() > 0 {
-        // The default follows from the voters, which here say nothing about the brokers.
+    if cluster.dedicated() > 0 || cluster.predicts_kafka() {
+        // `BrokerConfig::new` counts the voters, but replicas are placed on brokers.
         cfg.transactions.topic_replication_factor = cfg.groups.topic_replication_factor;
         cfg.transactions.topic_min_isr = cfg.groups.topic_replication_factor.min(2).into();
     }

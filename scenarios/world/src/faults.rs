@@ -86,7 +86,7 @@ pub(super) enum Task {
     Restart(NodeId),
     /// Stops a process whose turn in a rolling restart has come, or that stops repeatedly.
     Stop { node: NodeId, stop: Stop, down: Span, truncation: Option<TruncationMode> },
-    /// A stop in a series. That of a broker waits until real brokers, or those with a `start_time`, are back.
+    /// A stop in a series. That of a broker waits until real brokers, or those that restart slowly, are back.
     Turn(Box<Task>),
     /// Wakes a zombie once its successor has registered.
     Wake(NodeId),
@@ -164,6 +164,8 @@ pub(super) struct Faults {
     shutdowns: BTreeMap<NodeId, Time>,
     /// `start_time`, and the simulated brokers that are within it.
     start_time: Span,
+    /// Whether a simulated broker that restarts waits for its start and for the end of its old session.
+    restarts_slowly: bool,
     loading: SortedSet<NodeId>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
@@ -217,6 +219,7 @@ impl Faults {
             sessions: (plan.cluster.heartbeat_interval, plan.cluster.session_timeout),
             shutdowns: BTreeMap::new(),
             start_time: plan.cluster.start_time.unwrap_or_default(),
+            restarts_slowly: plan.cluster.predicts_kafka() || plan.cluster.start_time > Some(Span::ZERO),
             loading: SortedSet::new(),
             zombies: SortedMap::new(),
             program: None,
@@ -366,7 +369,7 @@ impl Faults {
         let facts = kernel.observer().outside.real.as_ref().map(|real| real.facts().borrow());
         let serves = |node: &NodeId| match (&facts, kernel.machine(*node)) {
             (Some(facts), _) => facts.serving.contains(node),
-            _ if self.start_time == Span::ZERO => true,
+            _ if !self.restarts_slowly => true,
             (None, Some(Node::Broker(broker))) => {
                 self.dedicated.contains(node) || broker.image().is_some_and(|image| image.is_active(node.0 as i32))
             }
@@ -394,8 +397,7 @@ impl Faults {
         if *stops > 0 || self.buried.contains(&node) || kernel.observer().returned.contains(&node) {
             return;
         }
-        let is_slow =
-            self.start_time > Span::ZERO && kernel.observer().outside.real.is_none() && self.brokers.contains(&node);
+        let is_slow = self.restarts_slowly && kernel.observer().outside.real.is_none() && self.brokers.contains(&node);
         let has_loaded = self.loading.remove(&node);
         match kernel.mode(node) {
             Mode::Down | Mode::Off if is_slow && !has_loaded => {

@@ -60,13 +60,10 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
-pub use build::{
-    apply_settings, broker_config, broker_settings, conditions, consumer_sessions, note_on_changed_defaults,
-    note_on_own_brokers, producers,
-};
+pub use build::{apply_settings, broker_config, broker_settings, conditions, consumer_sessions, producers};
 pub use checks::activities::{Activities, Activity, Occurrence};
 pub use faults::triggers::{Fired, Scene};
-pub use findings::cautions::{longer_stalls_of_java, waits_note};
+pub use findings::cautions::longer_stalls_of_java;
 pub use findings::remedy;
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};

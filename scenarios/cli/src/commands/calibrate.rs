@@ -34,7 +34,7 @@ pub(crate) struct CalibrateArgs {
     pub(super) world: WorldArgs,
 }
 
-const DEFAULT: &str = "name = \"calibration\"\ncluster = { defaults = \"kafka\" }\n\
+const DEFAULT: &str = "name = \"calibration\"\n\
     topic = [{ name = \"load\", partitions = 3, replication = 3, min_insync = 2 }]\n\
     workload = [{ kind = \"producer\", topic = \"load\" }]";
 const PROBE: &str = "calibration-probe-";

@@ -265,7 +265,7 @@ fn simulated_template(args: &HuntArgs, scenario: Option<Source>, flags: &Cluster
     let mut more = serve_simulated::of_flags(&program.command, &program.bootstrap_env)?;
     (more.seed, more.out, more.has_report) =
         (args.seeds.map(|seeds| seeds.start), runs_folder(args), !args.how.no_report);
-    let scenario = scenario.unwrap_or_else(|| Source::new(Template::FLAGS, "name = \"hunt\"\n"));
+    let scenario = scenario.unwrap_or_else(|| flags.scenario("hunt"));
     more.record_folder = places(args.how.out.as_deref()).1.parent().map(Path::to_owned);
     Ok(Template::simulated(scenario, flags, more).map_err(LoadError::from)?)
 }
@@ -311,10 +311,8 @@ fn options_for_scenario(
         config: broker_settings::for_hunt(program.config_file.as_deref(), &of_serve, &program.config, target)
             .map_err(Wrong::Usage)?,
         registry: program.registry.is_some(),
+        has_config_file: program.config_file.is_some(),
     };
-    // The default timeouts of a trial are too short for a JVM.
-    let scenario = scenario
-        .or_else(|| super::worlds::runs_in_real_time().then(|| Source::new(Template::FLAGS, "name = \"hunt\"\n")));
     let template = match is_simulated {
         true => simulated_template(args, scenario, &flags)?,
         false => Template::new(scenario, &flags).map_err(LoadError::from)?,

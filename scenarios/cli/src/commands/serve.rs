@@ -15,6 +15,7 @@ use tribunal_clusters::processes::Brokers;
 use tribunal_hosts::process::Reaper;
 use tribunal_language::Source;
 use tribunal_language::settings::Overrides;
+use tribunal_program_hunt::ClusterFlags;
 use tribunal_protocol::{Str, Uuid};
 use tribunal_server::settings::WrongSetting;
 use tribunal_server::{ClusterConfig, Member, settings};
@@ -103,9 +104,11 @@ pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
 
 /// The scenario of `--scenario`. Brokers in child processes always need one, and get that of the flags.
 fn scenario(args: &ServeArgs, brokers: Option<&Brokers>, overrides: &Overrides) -> Result<Option<LiveScenario>, Wrong> {
+    let flags =
+        ClusterFlags { brokers: Some(args.brokers), has_config_file: args.config_file.is_some(), ..Default::default() };
     let racks = if args.racks.is_empty() { String::new() } else { format!("racks = {}", super::line(&args.racks)) };
-    let of_flags =
-        Source::new("the cluster flags", format!("name = \"serve\"\n[cluster]\nbrokers = {}\n{racks}", args.brokers));
+    let of_flags = format!("{}brokers = {}\n{racks}", flags.scenario("serve").text(), args.brokers);
+    let of_flags = Source::new("the cluster flags", of_flags);
     match (&args.scenario, brokers) {
         (Some(path), _) => {
             LiveScenario::load(path, brokers.map(Brokers::capabilities), overrides).map(Some).map_err(Wrong::File)
@@ -182,8 +185,6 @@ fn in_process(
     });
     if let Some(script) = &mut script {
         script.adopt(&config.settings);
-        let changed = tribunal_world::note_on_own_brokers(&script.plan, &config.settings);
-        changed.iter().for_each(|changed| note(format!("note: {changed}")));
     }
     if let Some(script) = script.as_mut().filter(|_| args.scenario.is_some() && args.record_values != RecordValues::All)
     {

@@ -123,9 +123,8 @@ fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
         ("TLS or SASL", !args.security.flags().is_empty()),
     ])?;
     let given = args.scenario.as_deref().map(files::load).transpose()?;
-    let source = given.unwrap_or_else(|| Source::new(Template::FLAGS, "name = \"serve\"\n"));
-    let of_serve =
-        Scenario::parse_live(source.clone()).map_err(LoadError::from)?.0.live.serve.config.unwrap_or_default();
+    let parsed = given.clone().map(Scenario::parse_live).transpose().map_err(LoadError::from)?;
+    let of_serve = parsed.and_then(|(scenario, _)| scenario.live.serve.config).unwrap_or_default();
     let target = broker_settings::Target::new(world.brokers(), &args.security, false);
     let topic = |NewTopic { name, partitions, replication, .. }: &NewTopic| {
         let numbers = [*partitions, i32::from(*replication)].into_iter().filter(|number| *number > 0);
@@ -141,7 +140,9 @@ fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
         registry: args.registry.is_some(),
         #[cfg(not(feature = "registry"))]
         registry: false,
+        has_config_file: args.config_file.is_some(),
     };
+    let source = given.unwrap_or_else(|| flags.scenario("serve"));
     let template = Template::simulated(source.clone(), &flags, of_flags(&args.command, &args.bootstrap_env)?);
     let template = template.map_err(LoadError::from)?;
     // The scenario of a trial has the choice of its hunt.

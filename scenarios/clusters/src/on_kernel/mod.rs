@@ -24,7 +24,7 @@ use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external::{Attachment, Facts, LibraryEvidence, Nodes, ProcessControl, Processes, SharedLinks};
 use tribunal_world::requests::Armed;
-use tribunal_world::{App, Duty, broker_settings, note_on_own_brokers};
+use tribunal_world::{App, Duty};
 
 use self::requests::Requests;
 use crate::drivers::{DrivenCluster, Drivers, Workload};
@@ -142,11 +142,6 @@ impl Processes for Simulation {
         self.drivers.unconnected().into_iter().for_each(|why| self.fail(why));
         let mut notes = self.drivers.notes();
         notes.extend(self.brokers.notes());
-        if !self.scenario.live().commands().is_empty() {
-            let mut settings = broker_settings(&self.scenario.plan);
-            self.configure(&mut settings);
-            notes.extend(note_on_own_brokers(&self.scenario.plan, &settings));
-        }
         let needs_flag = Capabilities::SIMULATOR.admit(&self.scenario.plan).is_err();
         if self.handle.get().is_none() && !needs_flag {
             notes.push("the scenario has no program and no client library, so --deterministic adds nothing".to_owned());

@@ -333,11 +333,7 @@ impl Cluster {
         };
         self.program.is_some()
             || self.plan.faults.iter().any(|fault| deletes(&fault.action))
-            || self
-                .plan
-                .topics
-                .iter()
-                .any(|topic| topic.name == name && topic.retention_ms.or(topic.retention_bytes).is_some())
+            || self.plan.topics.iter().any(|topic| topic.name == name && self.plan.may_reach_retention(topic))
     }
 
     /// Follows the active controller, and checks that a replaced one resigns.

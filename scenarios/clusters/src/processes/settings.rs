@@ -19,7 +19,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         ("controller.quorum.election.timeout.ms", ms(cluster.election_timeout)),
         ("controller.quorum.fetch.timeout.ms", ms(cluster.fetch_timeout)),
         ("controller.quorum.request.timeout.ms", ms(cluster.request_timeout)),
-        ("default.replication.factor", copies),
+        ("default.replication.factor", if cluster.has_all_kafka_defaults() { 1 } else { copies }),
         ("group.initial.rebalance.delay.ms", cluster.rebalance_delay.as_millis()),
         ("leader.imbalance.check.interval.seconds", rebalance.map_or(300, |every| ms(every).div_ceil(1_000))),
         ("log.cleaner.backoff.ms", ms(cluster.cleaner_backoff)),
@@ -99,12 +99,6 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         .chain(own)
         .chain(altered.iter().map(|(name, value)| (name.as_str(), value.clone())))
         .collect();
-    let unasked = settings
-        .iter()
-        .filter(|(name, _)| written(all, name).is_none() && !altered.contains_key(**name) && **name != "broker.rack");
-    let note = tribunal_world::note_on_changed_defaults(&all.plan, unasked.map(|(name, value)| (*name, value.clone())));
-    let notes = &mut all.facts.borrow_mut().notes;
-    notes.extend(note.filter(|note| node.id.0 == 1 && !notes.contains(note)));
     settings.into_iter().map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()
 }
 

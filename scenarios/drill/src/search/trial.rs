@@ -241,6 +241,8 @@ impl Writing<'_> {
         let [(offsets, of_offsets), (states, of_states)] =
             [Assignment::OFFSETS, Assignment::TRANSACTIONS].map(|topic| self.partition(Some(topic)));
         let flush = flush(if self.trial.probe.internal_topic().is_some() { self.trial.durability } else { SAFE });
+        // The steps of a trial are timed for the short timeouts.
+        text += "defaults = \"short\"\nbehaviour = \"safe\"\n";
         text += &format!("fault_atlas = false\nflush = \"{flush}\"\noffsets_min_insync = {}\n", of_offsets.min_insync);
         let mut settings = format!(
             "\"offsets.topic.replication.factor\" = {}\n\"unclean.leader.election.enable\" = {}\n",

@@ -13,15 +13,8 @@ use tribunal_language::{Containers, Diagnostics, Source, Workload};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 
-/// Short broker timeouts keep a failover within the patience of an ordinary test.
-const DEFAULT: &str = r#"name = "hunt"
-
-[cluster]
-session_timeout = "1s"
-heartbeat_interval = "100ms"
-fetch_timeout = "1s"
-election_timeout = "50ms"
-"#;
+/// The brokers of a cluster that neither a scenario nor `--brokers` describes.
+const BROKERS: u16 = 3;
 
 /// The cluster flags of `serve`.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +29,21 @@ pub struct ClusterFlags {
     pub config: Vec<String>,
     /// `--registry`.
     pub registry: bool,
+    /// Whether `--config-file` has given some of `config`.
+    pub has_config_file: bool,
+}
+
+impl ClusterFlags {
+    /// The scenario of a command without a scenario file. It ends with `[cluster]`.
+    pub fn scenario(&self, name: &str) -> Source {
+        let mut text = format!("name = \"{name}\"\n\n[cluster]\n");
+        // Flags alone stand for a production cluster, and a topic with Kafka's single replica would have no failover to test.
+        if !self.has_config_file {
+            let replicas = self.brokers.unwrap_or(BROKERS).min(BROKERS);
+            text += &format!("settings = {{ \"default.replication.factor\" = {replicas} }}\n");
+        }
+        Source::new(Template::FLAGS, text)
+    }
 }
 
 /// The user's scenario or the default one, with the cluster flags in it.
@@ -80,7 +88,7 @@ impl Template {
     /// # Errors
     /// If the scenario has mistakes, alone or with the flags.
     pub fn new(scenario: Option<Source>, flags: &ClusterFlags) -> Result<Template, Diagnostics> {
-        Template::of(scenario.unwrap_or_else(|| Source::new(Template::FLAGS, DEFAULT)), flags, None)
+        Template::of(scenario.unwrap_or_else(|| flags.scenario("hunt")), flags, None)
     }
 
     /// The same for `--deterministic`, where the scenario has the command too.

@@ -30,7 +30,7 @@ pub(super) fn replacements(original: &Plan, shrunk: &Plan) -> Vec<String> {
     };
     let new = shrunk.faults.iter().filter(|own| !original.faults.iter().any(|old| is_from(&own.action, &old.action)));
     let mut all = SortedSet::from_iter(new.map(|own| format!("the fault `{}`", own.action.name())));
-    let (own, old, usual) = (&shrunk.cluster, &original.cluster, Cluster::default());
+    let (own, old, usual) = (&shrunk.cluster, &original.cluster, original.cluster.defaults.cluster());
     let settings = [
         ("latency", ![old.latency, usual.latency].contains(&own.latency)),
         ("leader_rebalance", ![old.leader_rebalance, usual.leader_rebalance].contains(&own.leader_rebalance)),

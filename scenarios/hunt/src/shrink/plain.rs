@@ -159,7 +159,8 @@ fn settings(search: &mut Search<'_>) -> Result<(), RunError> {
     ];
     let rare = search.best.cluster.rare_paths.clone();
     ddmin(rare, |some| search.change(|plan| plan.cluster.rare_paths = some.to_vec()))?;
-    let default = Cluster::default();
+    let defaults = search.best.cluster.defaults;
+    let default = defaults.cluster();
     for set in SETTINGS {
         search.change(|plan| {
             set(&mut plan.cluster, &default);
@@ -173,7 +174,7 @@ fn settings(search: &mut Search<'_>) -> Result<(), RunError> {
     for place in 0..search.best.workloads.len() {
         search.change(|plan| {
             if let Workload::Producer(producer) = &mut plan.workloads[place] {
-                let plain = Producer::default();
+                let plain = defaults.producer();
                 (producer.linger, producer.request_timeout) = (plain.linger, plain.request_timeout);
             }
         })?;

@@ -62,7 +62,7 @@ pub fn roles(library: &HuntedLibrary) -> Vec<(Scenario, String)> {
             format!("[[topic]]\nname = '{name}'\npartitions = {partitions}\nreplication = 3\nmin_insync = 2\n")
         };
         let mut text = format!(
-            "name = 'role'\nduration = '10s'\ncluster = {{ latency = '8ms..16ms' }}\n{}\
+            "name = 'role'\nduration = '10s'\ncluster = {{ defaults = 'short', fault_atlas = true, latency = '8ms..16ms' }}\n{}\
              [[workload]]\nkind = 'producer'\ntopic = 'orders'\nlinger = '0s'\n{}\n",
             topic("orders"),
             lines(producer)

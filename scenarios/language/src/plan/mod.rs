@@ -7,6 +7,7 @@ pub(crate) mod contents;
 mod corrected;
 mod file;
 mod generate;
+mod retention;
 mod stream;
 
 use tribunal_common::Bug;

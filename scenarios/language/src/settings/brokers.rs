@@ -32,6 +32,9 @@ impl Resolver<'_> {
             if self.is_kafka && !has_file && self.cx.clients != Clients::Applications {
                 all.entry("log.message.timestamp.after.max.ms".to_owned()).or_insert(self.default("3600000"));
             }
+            if cluster.has_all_kafka_defaults() && !has_file {
+                all.entry("log.retention.hours".to_owned()).or_insert(self.default("168"));
+            }
         }
         if all.get("auto.leader.rebalance.enable").is_some_and(|given| given.value.eq_ignore_ascii_case("true")) {
             all.entry("leader.imbalance.check.interval.seconds".to_owned()).or_insert(self.default("300"));

@@ -1,13 +1,14 @@
-//! What `defaults = "kafka"` changes.
+//! Kafka's values of the settings that a file leaves out.
 
 use tribunal_common::settings;
 use tribunal_contract::Span;
 
 use super::Scope;
-use crate::keys::Context;
-use crate::{Cluster, Eventually, Workload};
+use super::names::Meaning;
+use crate::keys::{Context, Keys};
+use crate::{Cluster, Consumer, Defaults, Eventually, Group, Producer, Workload, key_by_name};
 
-/// The broker settings that are otherwise shortened. The table of Kafka's settings has their defaults.
+/// The broker settings that `defaults = "short"` shortens. The table of Kafka's settings has their defaults.
 const BROKER: &str = "broker.heartbeat.interval.ms broker.session.timeout.ms controller.quorum.election.timeout.ms \
     group.initial.rebalance.delay.ms leader.imbalance.check.interval.seconds log.cleaner.backoff.ms \
     log.flush.start.offset.checkpoint.interval.ms log.retention.check.interval.ms log.segment.bytes log.segment.delete.delay.ms \
@@ -32,6 +33,49 @@ pub(super) fn of(scope: Scope) -> impl Iterator<Item = (&'static str, &'static s
     let brokers = BROKER.split(' ').filter_map(|name| Some((name, settings::broker(name)?.default?)));
     let is_client = !matches!(scope, Scope::Broker | Scope::Topic);
     brokers.filter(move |_| scope == Scope::Broker).chain(CLIENT.into_iter().filter(move |_| is_client))
+}
+
+/// Gives Kafka's value to those keys of a table that are `chosen`.
+pub(super) fn assume(table: &mut impl Keys, scope: Scope, chosen: impl Fn(&str) -> bool) {
+    for (name, value) in of(scope) {
+        if let Ok(Meaning::Key(key, text)) = scope.meaning(name, value)
+            && chosen(key)
+        {
+            key_by_name::set(table, key, &text).expect("Kafka's defaults are valid");
+        }
+    }
+}
+
+impl Defaults {
+    /// The cluster of a file that has only the key `defaults`.
+    pub fn cluster(self) -> Cluster {
+        let mut cluster: Cluster = self.table(Scope::Broker);
+        (cluster.defaults, cluster.behaviour, cluster.fault_atlas) = (self, crate::Behaviour::Kafka, None);
+        cluster
+    }
+
+    /// A producer without keys of its own.
+    pub fn producer(self) -> Producer {
+        self.table(Scope::Producer)
+    }
+
+    /// A consumer without keys of its own.
+    pub(crate) fn consumer(self) -> Consumer {
+        self.table(Scope::Consumer)
+    }
+
+    /// A group without keys of its own.
+    pub(crate) fn group(self) -> Group {
+        self.table(Scope::Group)
+    }
+
+    fn table<T: Keys>(self, scope: Scope) -> T {
+        let mut table = T::default();
+        if self == Defaults::Kafka {
+            assume(&mut table, scope, |_| true);
+        }
+        table
+    }
 }
 
 /// Extends the default times of `eventually`, which suit the short timeouts.

@@ -178,13 +178,7 @@ impl Expect {
 }
 
 fn assume(table: &mut impl Keys, keys: &[&str], scope: Scope) {
-    for (name, value) in defaults::of(scope) {
-        if let Ok(Meaning::Key(key, text)) = scope.meaning(name, value)
-            && keys.contains(&key)
-        {
-            key_by_name::set(table, key, &text).expect("Kafka's defaults are valid");
-        }
-    }
+    defaults::assume(table, scope, |key| keys.contains(&key));
 }
 
 /// The unwritten keys to which no remedy or hunt has given a value since.

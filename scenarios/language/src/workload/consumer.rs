@@ -134,7 +134,7 @@ impl Keys for Consumer {
         v.key("client", CLIENT_KEY, &mut self.client);
         self.settings_keys(v);
         v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
-        v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
+        v.key("request_timeout", "request.timeout.ms; short: 2s", &mut self.request_timeout);
         v.key(
             "isolation",
             "\"read-uncommitted\", or \"read-committed\" to leave out what transactions have not committed.",

@@ -265,8 +265,8 @@ impl Keys for Producer {
         v.key("client", CLIENT_KEY, &mut self.client);
         self.settings_keys(v);
         v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
-        v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
-        v.key("delivery_timeout", "delivery.timeout.ms; Kafka's is 120s", &mut self.delivery_timeout);
+        v.key("request_timeout", "request.timeout.ms; short: 2s", &mut self.request_timeout);
+        v.key("delivery_timeout", "delivery.timeout.ms; short: 20s", &mut self.delivery_timeout);
         v.key(
             "idempotent",
             "enable.idempotence; true with acks \"all\", 1 to 5 in flight and retries.",
@@ -285,7 +285,7 @@ impl Keys for Producer {
         );
         v.key(
             "transaction_timeout",
-            "transaction.timeout.ms, after which the coordinator aborts a transaction; Kafka's is 60s",
+            "transaction.timeout.ms, after which the coordinator aborts a transaction; short: 5s",
             &mut self.transaction_timeout,
         );
         v.key(

@@ -63,35 +63,7 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
         Some(_) => (loses_power && !can.has(Feature::Internals))
             .then_some("a power loss here also takes records that were synced for flush.ms; --world sim keeps them"),
     };
-    // Brokers in child processes report their own, and programs get those of `serve`.
-    let is_ours = plan.live.commands().is_empty() && can.has(Feature::Internals) && can.has(Feature::Repeatable);
-    let changed = is_ours.then(|| note_on_own_brokers(plan, &broker_settings(plan))).flatten();
-    ignored.into_iter().chain(on_kafka).chain(changed).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
-}
-
-/// With `defaults = "kafka"`: a note on those of a broker's settings that have neither Kafka's value nor one that the user wrote.
-pub fn note_on_changed_defaults<'n>(plan: &Plan, all: impl Iterator<Item = (&'n str, String)>) -> Option<String> {
-    let given = plan.cluster.broker_settings();
-    let has_key = |name: &str| Scope::Broker.keys().any(|(own, key)| own == name && key.is_some());
-    let changed = all.filter(|(name, value)| {
-        let is_default = settings::broker(name).and_then(|known| known.default).is_some_and(|default| default == value);
-        !is_default && !given.0.contains_key(*name) && !has_key(name) && !settings::is_of_deployment(name)
-    });
-    let changed = Vec::from_iter(changed.map(|(name, value)| format!("{name}={value}")));
-    (plan.cluster.has_kafka_timeouts() && !changed.is_empty())
-        .then(|| format!("these broker settings differ from Kafka's defaults: {}", changed.join(", ")))
-}
-
-/// The same for Tribunal's brokers with these settings.
-pub fn note_on_own_brokers(plan: &Plan, own: &BrokerConfig) -> Option<String> {
-    (plan.cluster.has_kafka_timeouts()).then_some(())?;
-    let kafka = BrokerConfig::new(0, Vec::new());
-    let values = settings::BROKER.iter().filter_map(|known| match known.support {
-        // Kafka states some defaults in another unit, under another name.
-        Support::Field(get, _) if known.default.is_some() || get(own) != get(&kafka) => Some((known.name, get(own)?)),
-        _ => None,
-    });
-    note_on_changed_defaults(plan, values)
+    ignored.into_iter().chain(on_kafka).chain(flush.map(str::to_owned)).chain(overridden_notes(plan))
 }
 
 /// A note for each altered broker setting that topics override.
@@ -270,9 +242,7 @@ pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
     }
     let defaults = match plan.cluster.defaults {
         Defaults::Kafka => "Kafka's defaults, except where the scenario sets one",
-        Defaults::Short => {
-            "shorter than Kafka's, except where the scenario sets one; defaults = \"kafka\" gives the real ones"
-        }
+        Defaults::Short => "shorter than Kafka's, except where the scenario sets one",
     };
     Conditions { defaults: defaults.to_owned(), timeouts, ..Conditions::default() }
 }

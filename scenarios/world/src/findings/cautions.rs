@@ -1,7 +1,7 @@
 //! Why a verdict may promise less than it seems to.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::{Acks, Action, Cluster, Commit, Group, Plan, Producer, Protocol, Workload};
+use tribunal_language::{Acks, Action, Commit, Plan, Protocol, Workload};
 use tribunal_model::{Basis, ExcuseUse, PropertyKind};
 use tribunal_reports::KeyFigures;
 use tribunal_reports::series::UNAVAILABLE_AFTER_S;
@@ -28,36 +28,6 @@ pub(crate) fn of_failed_sends(figures: &KeyFigures) -> Option<String> {
         "some failed sends are in the log all the same, so an application that sends them again writes duplicates"
             .to_owned()
     })
-}
-
-/// For a run in which clients waited: that they would wait longer with Kafka's timeouts.
-pub fn waits_note(plan: &Plan, figures: &KeyFigures) -> Option<String> {
-    let mut waits = figures.write_outage.iter().chain(&figures.consumer_stall);
-    short_timeouts(plan).filter(|_| waits.any(|wait| wait.length_s >= UNAVAILABLE_AFTER_S))
-}
-
-/// The note on the timeouts that decide how long a fault is felt, if the plan has left any at its shortened default.
-pub(crate) fn short_timeouts(plan: &Plan) -> Option<String> {
-    let (cluster, short) = (&plan.cluster, Cluster::default());
-    if cluster.has_kafka_timeouts() || plan.faults.is_empty() {
-        return None;
-    }
-    let of_clients = plan.workloads.iter().filter_map(|workload| match workload {
-        Workload::Group(own) => Some(("session.timeout.ms", own.session_timeout, Group::default().session_timeout)),
-        Workload::Producer(own) => {
-            Some(("request.timeout.ms", own.request_timeout, Producer::default().request_timeout))
-        }
-        Workload::Consumer(_) | Workload::Registry(_) => None,
-    });
-    let of_brokers = [
-        ("broker.session.timeout.ms", cluster.session_timeout, short.session_timeout),
-        ("replica.lag.time.max.ms", cluster.replica_lag, short.replica_lag),
-    ];
-    let (name, value, _) = of_brokers.into_iter().chain(of_clients).find(|(_, own, short)| own == short)?;
-    Some(format!(
-        "outages and stalls are measured with shortened timeouts, such as {name}={}; `defaults = \"kafka\"` in [cluster] gives Kafka's",
-        value.as_millis()
-    ))
 }
 
 /// For a stall that is longer than Java's timeout of a commit: that our client has no such timeout.

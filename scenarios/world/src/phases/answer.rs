@@ -146,7 +146,6 @@ impl<'p> Run<'p> {
         answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));
         answer.cautions.extend(facts.untold_causes(&answer.findings));
-        answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::waits_note(plan, figures)));
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_long_commit(plan, figures)));
         answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
         (answer.figures, answer.figures_so_far) =

@@ -78,7 +78,7 @@ impl Run<'_> {
     /// has a check at least one period into the workload.
     pub(super) async fn await_retention(&mut self) {
         let (plan, period) = (self.plan, self.plan.cluster.retention_check);
-        let has_retention = plan.topics.iter().any(|topic| topic.retention_ms.or(topic.retention_bytes).is_some());
+        let has_retention = plan.topics.iter().any(|topic| plan.may_reach_retention(topic));
         let is_due = period <= plan.duration && self.kernel.now() < self.zero + period.times(2);
         if has_retention
             && is_due

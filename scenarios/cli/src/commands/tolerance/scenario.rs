@@ -52,7 +52,8 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
     let order = Vec::from_iter(1..=replicas);
     let mut text = format!(
         "name = \"{}\"\nabout = \"A counterexample of the model checker: {}.\"\nseeds = \"{seed}..{}\"\nduration = \"{}s\"\n\n\
-         [cluster]\nbrokers = {replicas}\ndedicated_controllers = 1\nfault_atlas = false\n{latency}{features}\
+         [cluster]\nbrokers = {replicas}\ndedicated_controllers = 1\n\
+         defaults = \"short\"\nbehaviour = \"safe\"\nfault_atlas = false\n{latency}{features}\
          assignment = {{ {topic:?} = [{order:?}] }}\n\n\
          [[topic]]\nname = \"{topic}\"\nreplication = {replicas}\nmin_insync = {min_insync}\n\
          unclean_election = {unclean_elections}\nflush = \"{flush}\"\n\n\

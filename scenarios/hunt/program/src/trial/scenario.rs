@@ -10,18 +10,6 @@ use crate::fault::{Class, Episode, Fault, Position, Step, numbered};
 use crate::options::Options;
 use crate::requests::Effect;
 
-/// The `[cluster]` keys that decide how long a failover takes.
-const QUICK_FAILOVER: [(&str, &str); 3] =
-    [("session_timeout", "1s"), ("heartbeat_interval", "100ms"), ("fetch_timeout", "1s")];
-
-/// The keys whose defaults are shorter than Kafka's, with Kafka's values and the beginning of their settings' names.
-const KAFKA_TIMEOUTS: [(&str, &str, &str); 4] = [
-    ("session_timeout", "9s", "broker."),
-    ("heartbeat_interval", "2s", "broker."),
-    ("replica_lag", "30s", "replica."),
-    ("rebalance_delay", "3s", "group.initial."),
-];
-
 /// The language writes every key. A saved finding is easier to read without those that have these values.
 const DEFAULTS: [(&str, &str); 6] = [
     ("direction", "\"both\""),
@@ -36,18 +24,17 @@ const DEFAULTS: [(&str, &str); 6] = [
 pub(crate) fn scenario(options: &Options, episodes: &[Episode], timeout: Duration) -> String {
     let (mut document, given) = (options.template.document(), &options.template.scenario);
     document["serve"]["timeout"] = value(format!("{}s", timeout.as_secs_f64().ceil()));
-    for (key, time) in timeouts(options) {
-        document["cluster"].or_insert(table())[key] = value(time);
+    for (key, text) in given.plan.cluster.purpose_keys() {
+        document["cluster"].or_insert(table())[&key].or_insert(text.parse().expect("the language writes TOML"));
     }
     if options.counts_records() && episodes.iter().flat_map(|one| &one.faults).any(Fault::is_refusal) {
         document["serve"]["allows_reported_loss"] = value(true);
     }
-    // Unlike a trial with further input, which would spend most of its time on that, it waits for the session of a dead process.
-    if options.is_simulated() && episodes.iter().all(Episode::is_fixed) {
-        // A server has no session, and with the same keys in every trial it starts from one checkpoint.
-        for (index, _) in given.live().apps.iter().enumerate().filter(|(_, app)| app.server.is_none()) {
-            document["app"][index]["expire_sessions"].or_insert(value(false));
-        }
+    // A trial in real time, or with further input, would spend most of its time waiting for the sessions of dead processes.
+    let waits_for_sessions = options.is_simulated() && episodes.iter().all(Episode::is_fixed);
+    // A server has no session, and with the same keys in every trial it starts from one checkpoint.
+    for (index, _) in given.live().apps.iter().enumerate().filter(|(_, app)| app.server.is_none()) {
+        document["app"][index]["expire_sessions"].or_insert(value(!waits_for_sessions));
     }
     for (number, Episode { faults, input, .. }) in numbered(episodes) {
         for fault in faults {
@@ -59,30 +46,6 @@ pub(crate) fn scenario(options: &Options, episodes: &[Episode], timeout: Duratio
         append(&mut document, "fault", input.iter().map(|step| table_of(step, Some(number), 0)).collect());
     }
     document.to_string()
-}
-
-/// A simulated trial waits for Kafka's own timeouts, and one in real time has quick failovers. Neither holds if something that the
-/// user wrote may depend on the timeouts.
-fn timeouts(options: &Options) -> Vec<(&'static str, &'static str)> {
-    let given = &options.template.scenario;
-    let sets = |key: &str| given.sets(&format!("cluster.{key}"));
-    let has_setting = |start: &str| given.live().serve.config.iter().flatten().any(|own| own.starts_with(start));
-    match () {
-        () if !given.plan.faults.is_empty() || sets("settings") => Vec::new(),
-        () if options.is_simulated() => {
-            let has_own = sets("defaults")
-                || sets("settings_file")
-                || KAFKA_TIMEOUTS.iter().any(|(key, _, setting)| sets(key) || has_setting(setting));
-            KAFKA_TIMEOUTS.iter().filter(|_| !has_own).map(|(key, time, _)| (*key, *time)).collect()
-        }
-        () => {
-            let has_own = options.serve_flags.iter().any(|flag| flag.starts_with("--world"))
-                || ["broker.", "controller."].into_iter().any(has_setting)
-                || sets("election_timeout")
-                || QUICK_FAILOVER.iter().any(|(key, _)| sets(key));
-            QUICK_FAILOVER.into_iter().filter(|_| !has_own).collect()
-        }
-    }
 }
 
 /// The name of its tables, and the tables.
@@ -99,7 +62,9 @@ fn tables_of(fault: &Fault, episode: u32) -> (&'static str, Vec<Table>) {
 fn table_of(step: &Step, episode: Option<u32>, later_ms: u64) -> Table {
     let time = Span::from_millis(step.after_ms + later_ms);
     let (trigger, after) = episode.map_or((Trigger::At(time), Span::ZERO), |number| (Trigger::Episode(number), time));
-    let text = WrittenFault { trigger, after, action: step.action.clone(), line: 0 }.text();
+    // The user has not asked for this fault, so it must not take the last copy of a record from the brokers.
+    let is_drawn = step.action.targets().iter().any(|target| target.is_broker());
+    let text = WrittenFault { trigger, after, action: step.action.clone(), line: 0, is_drawn }.text();
     let written: DocumentMut = text.parse().expect("the language writes TOML");
     let mut table = Table::from_iter(written.iter().map(|(key, item)| (key, item.clone())));
     let lasts = table.contains_key("for");
