@@ -76,7 +76,7 @@ fn open_large_page() -> io::Result<Vec<f64>> {
 fn run([rate, seconds, partitions]: [u32; 3]) -> io::Result<[f64; 3]> {
     let (folder, before) = (tempfile::tempdir()?, cpu_of_children()?);
     let scenario = format!(
-        "name = 'long'\nseeds = '0..1'\n\
+        "name = 'long'\ncluster = {{ defaults = 'short', fault_atlas = true }}\nseeds = '0..1'\n\
          topic = [{{ name = 'o', partitions = {partitions}, replication = 3, min_insync = 2 }}]\n\
          workload = [{{ kind = 'producer', topic = 'o', rate = '{rate}/s', for = '{seconds}s' }},\n\
          {{ kind = 'group', group = 'g', topics = ['o'] }}]\n\

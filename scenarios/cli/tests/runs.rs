@@ -18,6 +18,7 @@ use tribunal_world::run::{
 
 const SCENARIO: &str = r#"
 name = "orders"
+cluster = { defaults = "short", fault_atlas = true }
 [[topic]]
 name = "orders"
 [[workload]]

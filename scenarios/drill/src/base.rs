@@ -9,7 +9,6 @@ use tribunal_world::remedy::Place;
 
 use crate::chosen::Chosen;
 use crate::draft::{Draft, table};
-use crate::placement::Internal;
 use crate::risks::distinct;
 use crate::{key_use, load, reduce};
 

@@ -192,7 +192,7 @@ impl Entry for Workload {
         v.key("kind", "\"registry\"", &mut Some(Kind::Registry));
         Registries::default().keys(v);
         v.key("kind", "\"share-group\", on Apache Kafka 4.1 or later", &mut Some(Kind::ShareGroup));
-        ShareDefaults::Kafka.group().keys(v);
+        ShareGroup::default().keys(v);
     }
 }
 

@@ -15,6 +15,7 @@ use tribunal_app_database::{DatabaseError, OpenDatabase};
 
 const SCENARIO: &str = r#"
 name = "payments-are-billed"
+cluster = { defaults = "short", fault_atlas = true }
 seeds = "0..3"
 duration = "12s"
 
@@ -162,6 +163,8 @@ seeds = "0..30"
 duration = "20s"
 
 [cluster]
+defaults = "short"
+fault_atlas = true
 session_timeout = "800ms"
 heartbeat_interval = "150ms"
 replica_lag = "1s"
@@ -253,8 +256,7 @@ fn a_function_does_the_same_in_the_simulator() {
             Ok::<(), Error>(())
         }
     };
-    let text =
-        "name = \"round-trip\"\nseeds = \"0..3\"\nduration = \"20s\"\n[[topic]]\nname = \"other\"\nreplication = 3\n";
+    let text = "name = \"round-trip\"\ncluster = { defaults = 'short', fault_atlas = true }\nseeds = \"0..3\"\nduration = \"20s\"\n[[topic]]\nname = \"other\"\nreplication = 3\n";
     Trials::of_text(text).app("round trip", app).run();
     assert_eq!(done.load(Ordering::Relaxed), 3, "it came to its end at each seed");
 }
@@ -289,7 +291,7 @@ fn a_database_keeps_its_transactions_through_power_losses() {
             )
         };
         let text = format!(
-            "name = \"book\"\nduration = \"4s\"\n[[topic]]\nname = \"other\"\n{}{}{}",
+            "name = \"book\"\ncluster = {{ defaults = 'short', fault_atlas = true }}\nduration = \"4s\"\n[[topic]]\nname = \"other\"\n{}{}{}",
             fault("701ms"),
             fault("1507ms"),
             fault("2811ms")

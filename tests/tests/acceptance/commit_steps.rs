@@ -21,7 +21,7 @@ fn a_commit_survives_the_loss_of_its_coordinator_after_every_step() {
                 name = "{step}-{count}-version-{version}-power-{power}"
                 seeds = "0..3"
                 duration = "8s"
-                cluster = {{ transaction_version = {version} }}
+                cluster = {{ defaults = "short", fault_atlas = true, transaction_version = {version} }}
                 topic = [{{ name = "orders", partitions = 2, replication = 3, min_insync = 2 }}]
                 expect = {{ sometimes = ["leader-elected", "transaction-committed"] }}
 

@@ -10,6 +10,8 @@ use tribunal_tests::run;
 const FLUSHED: &str = r#"
 name = "flushed"
 [cluster]
+defaults = "short"
+fault_atlas = true
 brokers = 3
 flush = "every-write"
 [[topic]]

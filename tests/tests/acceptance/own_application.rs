@@ -8,6 +8,7 @@ use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, Timer
 
 const SCENARIO: &str = r#"
 name = "payments-in-order"
+cluster = { defaults = "short", fault_atlas = true }
 seeds = "0..3"
 duration = "6s"
 

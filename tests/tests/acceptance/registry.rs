@@ -24,6 +24,8 @@ seeds = "0..4"
 duration = "10s"
 
 [cluster]
+defaults = "short"
+fault_atlas = true
 cleaner_backoff = "500ms"
 
 [[topic]]

@@ -15,6 +15,7 @@ use tribunal_tests::round_trip::{Promises, RoundTrip};
 /// brokers, the test body creates it.
 const SCENARIO: &str = r#"
 name = "round-trip"
+cluster = { defaults = "short", fault_atlas = true }
 about = "a client's records are where they were acknowledged, also when the leader moves"
 duration = "15s"
 

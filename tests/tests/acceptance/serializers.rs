@@ -22,6 +22,7 @@ use tribunal_server::{Cluster, ClusterConfig};
 /// The leader of both topics and the application are killed.
 const SCENARIO: &str = r#"
 name = "orders-have-schemas"
+cluster = { defaults = "short", fault_atlas = true }
 seeds = "0..5"
 duration = "12s"
 

@@ -79,6 +79,6 @@ async fn poison(ctx: Context, compared: Compared) -> Result<(), Error> {
 fn undecodable_null_and_huge_records_become_dead_letters_and_are_replayed() {
     let compared = Compared::default();
     let count = compared.clone();
-    let scenario = "name = \"poison\"\nseeds = \"0..1\"\nduration = \"25s\"\n[cluster]\nsegment_bytes = 16777216\n[[topic]]\nname = \"numbers-dlt\"\n";
+    let scenario = "name = \"poison\"\nseeds = \"0..1\"\nduration = \"25s\"\n[cluster]\ndefaults = 'short'\nfault_atlas = true\nsegment_bytes = 16777216\n[[topic]]\nname = \"numbers-dlt\"\n";
     compared.in_all_runs_of(Trials::of_text(scenario).app("sums", move |ctx| poison(ctx, count.clone())));
 }

@@ -15,6 +15,7 @@ const RECORDS: usize = 400;
 
 const SCENARIO: &str = r#"
 name = "rebalances"
+cluster = { defaults = "short", fault_atlas = true }
 seeds = "0..3"
 duration = "30s"
 

@@ -57,6 +57,6 @@ async fn office(ctx: Context, compared: Compared) -> Result<(), StoreError> {
 fn tasks_run_on_their_own_schedules_while_they_are_started() {
     let compared = Compared::default();
     let count = compared.clone();
-    let scenario = "name = \"office\"\nseeds = \"0..2\"\nduration = \"12s\"\n[[topic]]\nname = \"mails\"\n";
+    let scenario = "name = \"office\"\ncluster = { defaults = 'short', fault_atlas = true }\nseeds = \"0..2\"\nduration = \"12s\"\n[[topic]]\nname = \"mails\"\n";
     compared.in_all_runs_of(Trials::of_text(scenario).app("office", move |ctx| office(ctx, count.clone())));
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tribunal_clusters::deterministic::DeterministicWorld;
 use tribunal_language::files::LoadError;
-use tribunal_language::{Plan, Scenario, Source, files};
+use tribunal_language::{Plan, Scenario, files};
 use tribunal_program_hunt::{ClusterFlags, Simulated, Template};
 use tribunal_server::admin::NewTopic;
 use tribunal_service::run::observed::NextTrial;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use tribunal_language::Plan;
 
-use crate::support::{err, lines, out, scratch, tribunal};
+use crate::support::{err, lines, out, own_broker, scratch, tribunal};
 
 const ORDERS: &str = r#"name = "orders"
 seeds = "0..3"
@@ -17,7 +17,7 @@ fault = [{ at = "2s", partition = { isolate = "leader:orders/0" }, heal_after = 
 
 pub(crate) fn with_scenario(test: &str, text: &str) -> PathBuf {
     let folder = scratch(test);
-    fs::write(folder.join("s.toml"), text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(text)).unwrap();
     folder
 }
 
@@ -97,7 +97,7 @@ fn a_pass_says_what_it_does_not_promise() {
 fn a_regression_keeps_the_settings_and_passes_with_corrected_ones() {
     let folder = scratch("answer-regression");
     assert!(words(&folder, "init").status.success());
-    fs::write(folder.join("tribunal/s.toml"), ORDERS).unwrap();
+    fs::write(folder.join("tribunal/s.toml"), own_broker(ORDERS)).unwrap();
     words(&folder, "run tribunal/s.toml --no-report");
     let original = Plan::load(&folder.join("target/tribunal/latest/plan.toml")).unwrap();
     assert_eq!(words(&folder, "shrink target/tribunal/latest").status.code(), Some(100));
@@ -114,7 +114,7 @@ fn a_regression_keeps_the_settings_and_passes_with_corrected_ones() {
     );
     fs::write(
         folder.join("tribunal/s.toml"),
-        ORDERS.replace("acks = 1", "acks = \"all\"") + "expect = { availability = \"10%\" }",
+        own_broker(ORDERS.replace("acks = 1", "acks = \"all\"") + "expect = { availability = \"10%\" }"),
     )
     .unwrap();
     let fixed = rerun();
@@ -123,8 +123,11 @@ fn a_regression_keeps_the_settings_and_passes_with_corrected_ones() {
         "{}",
         out(&fixed)
     );
-    fs::write(folder.join("tribunal/s.toml"), ORDERS.replace("orders", "other").replacen("other", "orders", 1))
-        .unwrap();
+    fs::write(
+        folder.join("tribunal/s.toml"),
+        own_broker(ORDERS.replace("orders", "other").replacen("other", "orders", 1)),
+    )
+    .unwrap();
     assert!(err(&rerun()).contains("moved.toml does not fit tribunal/s.toml"));
 }
 
@@ -139,7 +142,7 @@ fn a_project_keeps_its_folder_and_a_hunt_writes_its_page() {
             .contains("is cut off from the other brokers")
     );
     words(&folder, "init");
-    fs::write(folder.join("s.toml"), ORDERS.replacen("orders", "second", 1)).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(ORDERS.replacen("orders", "second", 1))).unwrap();
     assert!(err(&words(&folder, "shrink s.toml --seed 0")).contains("the CI file runs tribunal/regressions"));
     assert_eq!(fs::read_dir(folder.join("scenarios/regressions")).unwrap().count(), 2);
 }

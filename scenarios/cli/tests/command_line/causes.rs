@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 fn said(folder: &Path, line: &str, code: i32) -> String {
     let ran = tribunal(folder, &Vec::from_iter(line.split(' ')));
@@ -21,7 +21,7 @@ echo WARN always near the end; sleep 99";
     let scenario = "name = 's'\napp = [{ name = 'a', command = ['sh', 'app.sh'], ready = ['true'], env = { DB_PASSWORD = 'Tr0ub4dor-3' } }]
 serve = { command = ['sh', '-c', 'sleep 5; grep -q 3 $TMPDIR/ledger'] }
 fault = [{ at = '2500ms', full_disk = { broker = 'app:a', free = 0 }, for = '1s' }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let text = said(&folder, "run s.toml --deterministic --seed 0 --no-report --out o", 100);
     (folder, text)
 }
@@ -66,7 +66,7 @@ fn a_pass_explains_its_longest_outage() {
     let folder = scratch("causes-outage");
     let scenario = "name = 's'\nduration = '10s'\ncluster = { brokers = 1 }\ntopic = [{ name = 't', partitions = 1 }]
 workload = [{ kind = 'producer', topic = 't', rate = '5/s' }]\nfault = [{ at = '1s', pause = { broker = 'broker 1' }, for = '7s' }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     for text in [
         said(&folder, "run s.toml --seed 0 --out o", 0),
         fs::read_to_string(folder.join("o/latest/report.html")).unwrap(),
@@ -78,7 +78,7 @@ workload = [{ kind = 'producer', topic = 't', rate = '5/s' }]\nfault = [{ at = '
 #[test]
 fn no_seed_runs_after_the_first_violation() {
     let folder = scratch("causes-fail-fast");
-    fs::write(folder.join("s.toml"), "name = 's'\nserve = { command = ['false'] }").unwrap();
+    fs::write(folder.join("s.toml"), own_broker("name = 's'\nserve = { command = ['false'] }")).unwrap();
     said(&folder, "run s.toml --deterministic --seeds 0..9 -j 1 --no-report --out o", 100);
     assert_eq!(fs::read_dir(folder.join("o/s")).unwrap().count(), 1);
 }

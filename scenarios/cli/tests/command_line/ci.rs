@@ -5,7 +5,7 @@ use std::path::Path;
 
 use tribunal_import::yaml;
 
-use crate::support::{TRIBUNAL, err, out, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, out, own_broker, scratch, tribunal};
 
 /// The exit code, the standard output and the JUnit XML of a command.
 fn in_ci(folder: &Path, command: &str, rest: &[&str]) -> (i32, String, String) {
@@ -161,8 +161,12 @@ fn links(page: &Path) -> Vec<String> {
 #[test]
 fn a_run_has_one_table_with_the_worst_first() {
     let folder = scratch("ci-table");
-    fs::write(folder.join("a.toml"), ORDERS.replacen("orders", "safe", 1).replace("acks = 1", "acks = 'all'")).unwrap();
-    fs::write(folder.join("b.toml"), ORDERS).unwrap();
+    fs::write(
+        folder.join("a.toml"),
+        own_broker(ORDERS.replacen("orders", "safe", 1).replace("acks = 1", "acks = 'all'")),
+    )
+    .unwrap();
+    fs::write(folder.join("b.toml"), own_broker(ORDERS)).unwrap();
     let (text, summary) = with_summary(&folder, "run a.toml b.toml --no-fail-fast -j 1 --out o");
     let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
     assert!(rows[2].starts_with("| orders | **FAIL in 3 of 3 seeds** | **lost "), "{summary}");
@@ -220,8 +224,8 @@ fn each_case_has_a_name_of_its_own() {
 #[test]
 fn files_with_one_scenario_name_each_link_to_a_run() {
     let folder = scratch("ci-same-name");
-    fs::write(folder.join("a.toml"), ORDERS).unwrap();
-    fs::write(folder.join("b.toml"), ORDERS.replace("acks = 1", "acks = 'all'")).unwrap();
+    fs::write(folder.join("a.toml"), own_broker(ORDERS)).unwrap();
+    fs::write(folder.join("b.toml"), own_broker(ORDERS.replace("acks = 1", "acks = 'all'"))).unwrap();
     with_summary(&folder, "run a.toml b.toml --seed 0 --no-fail-fast -j 1 --out o");
     assert_eq!(std::collections::BTreeSet::from_iter(links(&folder.join("o/run.html"))).len(), 2);
 }

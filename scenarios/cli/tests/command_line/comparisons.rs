@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::support::{lines, out, scratch, tribunal};
+use crate::support::{lines, out, own_broker, scratch, tribunal};
 
 const TOO_LARGE: &str = "name = 'large'\nduration = '2s'\ncluster = { brokers = 1 }\n\
     topic = [{ name = 't', max_message_bytes = 1024 }]\n\
@@ -13,10 +13,10 @@ const TOO_LARGE: &str = "name = 'large'\nduration = '2s'\ncluster = { brokers = 
 #[test]
 fn both_worlds_name_the_error_of_failed_sends() {
     let folder = scratch("compare-errors");
-    fs::write(folder.join("large.toml"), TOO_LARGE).unwrap();
+    fs::write(folder.join("large.toml"), own_broker(TOO_LARGE)).unwrap();
     let said = out(&tribunal(&folder, &["run", "large.toml", "--seed", "0", "--no-report"]));
     assert!(said.contains("failed operations: send MESSAGE_TOO_LARGE ×4"), "{said}");
-    fs::write(folder.join("slow.toml"), TOO_LARGE.replace("brokers = 1", "bandwidth = 100000")).unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(TOO_LARGE.replace("brokers = 1", "bandwidth = 100000"))).unwrap();
     let ran = tribunal(&folder, &["compare", ".", "--world", "turmoil", "--message-format", "json"]);
     let all = lines(&ran, "comparison");
     assert_eq!(
@@ -35,7 +35,7 @@ fn a_different_verdict_fails_the_comparison() {
     // Only the simulator counts requests.
     fs::write(
         folder.join("s.toml"),
-        format!("{TOO_LARGE}expect = {{ at_most = [{{ request = 'Produce', count = 0 }}] }}"),
+        own_broker(format!("{TOO_LARGE}expect = {{ at_most = [{{ request = 'Produce', count = 0 }}] }}")),
     )
     .unwrap();
     let ran = tribunal(&folder, &["compare", "s.toml", "--world", "processes", "--seeds", "0..1"]);

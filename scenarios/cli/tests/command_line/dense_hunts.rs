@@ -11,7 +11,7 @@ use std::{env, fs};
 
 use crate::program_hunts::record;
 use crate::service_shapes::{PROGRAM, check};
-use crate::support::scratch;
+use crate::support::{own_broker, scratch};
 
 fn call(method: &str, body: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect("store:7000")?;
@@ -66,7 +66,7 @@ fn write_service(folder: &Path, fault: &str) {
             {{ name = "worker", command = {worker}, instances = 2, ready = ["test", "-d", "${{TMPDIR}}/inbox"] }},
         ]"#
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
 }
 
 #[test]

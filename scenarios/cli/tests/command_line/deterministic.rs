@@ -9,7 +9,7 @@ use tribunal_protocol::encode_request;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 pub(crate) fn compile(folder: &Path, name: &str, source: &str) {
     fs::write(folder.join(format!("{name}.c")), source).unwrap();
@@ -22,7 +22,7 @@ pub(crate) fn compile(folder: &Path, name: &str, source: &str) {
 fn with_command(test: &str, command: &str, more: &str) -> PathBuf {
     let folder = scratch(&format!("deterministic-{test}"));
     let scenario = format!("name = 's'\nduration = '60s'\nserve = {{ command = {command} }}\n{more}");
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     folder
 }
 
@@ -59,7 +59,8 @@ fn each_fault_below_requests_reaches_the_program() {
     assert!(run(&folder, &[]).status.success());
     assert_eq!(printed(&folder), vec![healthy; 60].join("\n"));
     for (fault, line) in cases {
-        fs::write(folder.join("s.toml"), format!("{scenario}fault = [{{ at = '5500ms', {fault} }}]")).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(format!("{scenario}fault = [{{ at = '5500ms', {fault} }}]")))
+            .unwrap();
         let ran = run(&folder, &["--check-determinism"]);
         assert!(ran.status.success(), "{fault}: {}", said(&ran));
         assert!(printed(&folder).contains(line), "{fault}: {}", printed(&folder));
@@ -146,7 +147,7 @@ fn other_worlds_refuse_faults_of_processes() {
     let folder = scratch("deterministic-refused");
     let scenario = "name = 's'\ntopic = [{ name = 't' }]\nworkload = [{ kind = 'producer', topic = 't' }]\n\
                     fault = [{ at = '1s', process = { unresolved_names = true } }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     for line in ["run s.toml", "run s.toml --world processes", "serve --scenario s.toml", "run s.toml --deterministic"]
     {
         let ran = tribunal(&folder, &Vec::from_iter(line.split(' ')));
@@ -159,7 +160,7 @@ fn a_kill_reaches_an_app_that_has_put_itself_in_the_background() {
     let folder = scratch("deterministic-background");
     let scenario = "name = 's'\nduration = '9200ms'\nfault = [{ at = '2500ms', crash = { broker = 'app:a' }, restart_after = '5s' }]\n\
                     app = [{ name = 'a', command = ['sh', '-c', 'for n in 1 2 3 4 5 6; do sleep 1; echo $n; done &'] }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let ran = run(&folder, &[]);
     assert!(ran.status.success(), "{}", said(&ran));
     assert_eq!(printed(&folder), "1\n2\n1");

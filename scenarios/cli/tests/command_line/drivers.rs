@@ -4,14 +4,14 @@ use std::fs;
 use std::process::Command;
 
 use crate::real_brokers::{ONE, expect};
-use crate::support::{TRIBUNAL, scratch, tribunal};
+use crate::support::{TRIBUNAL, own_broker, scratch, tribunal};
 
 const HELLO: &str = r#"echo '{"protocol":1,"library":"shell","supports":["idempotence"]}'"#;
 
 #[test]
 fn a_broken_driver_is_an_error_and_no_finding() {
     let folder = scratch("drivers-broken");
-    fs::write(folder.join("s.toml"), ONE.replace("'2s'", "'3s'")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(ONE.replace("'2s'", "'3s'"))).unwrap();
     let responds = |line: &str| format!("{HELLO}; read request; echo '{line}'; sleep 60");
     for (script, said) in [
         ("echo starting".to_owned(), "wrote `starting` as line 1"),
@@ -38,7 +38,7 @@ fn a_broken_driver_is_an_error_and_no_finding() {
 #[test]
 fn a_hunt_keeps_its_record_when_the_driver_crashes() {
     let folder = scratch("drivers-crash");
-    fs::write(folder.join("s.toml"), format!("{ONE}settings={{'send.buffer.bytes'=4096}}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("{ONE}settings={{'send.buffer.bytes'=4096}}"))).unwrap();
     fs::write(folder.join("d.sh"), format!("{HELLO}; read request; echo $request > given")).unwrap();
     let line = ["hunt", "s.toml", "--client", "driver:sh d.sh", "--seeds", "0..2", "--no-report", "--out", "o"];
     expect(&tribunal(&folder, &line), 1, &["seed 0x1 has no verdict", "has ended"]);
@@ -49,7 +49,7 @@ fn a_hunt_keeps_its_record_when_the_driver_crashes() {
 #[test]
 fn a_missing_toolchain_is_named() {
     let folder = scratch("drivers-toolchain");
-    fs::write(folder.join("s.toml"), ONE).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(ONE)).unwrap();
     for (client, tool) in [("aiokafka", "Python"), ("java", "JDK"), ("kafkajs", "Node.js"), ("sarama", "Go")] {
         let mut run = Command::new(TRIBUNAL);
         run.current_dir(&*folder).env("PATH", "/none").env("TRIBUNAL_CACHE", "cache").env_remove("JAVA_HOME");
@@ -65,8 +65,9 @@ fn a_missing_toolchain_is_named() {
 fn what_a_client_cannot_do_is_refused() {
     let folder = scratch("drivers-refused");
     fs::write(folder.join("d.sh"), HELLO).unwrap();
-    fs::write(folder.join("s.toml"), format!("{ONE}transactional_id='t'\nclient='driver:sh d.sh'")).unwrap();
-    fs::write(folder.join("own.toml"), ONE).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("{ONE}transactional_id='t'\nclient='driver:sh d.sh'")))
+        .unwrap();
+    fs::write(folder.join("own.toml"), own_broker(ONE)).unwrap();
     fs::create_dir(folder.join("run")).unwrap();
     fs::copy(folder.join("s.toml"), folder.join("run/plan.toml")).unwrap();
     for (line, code, said) in [

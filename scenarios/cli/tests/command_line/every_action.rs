@@ -15,7 +15,7 @@ use std::{env, fs, thread};
 
 use serde_json::Value;
 
-use crate::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, lines, out, own_broker, scratch, tribunal};
 use World::{Madsim, Processes, Serve, Sim, Turmoil};
 
 /// Names the binary of `tribunal-madsim`, which needs its own build. Without it that world is left out.
@@ -462,7 +462,7 @@ enum World {
 impl World {
     fn run(self, scenario: &str, folder: &Path) -> Output {
         fs::create_dir_all(folder).unwrap();
-        fs::write(folder.join("s.toml"), scenario).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
         let arguments = match self {
             Madsim => "run s.toml --out . --no-report --world madsim",
             Processes => "run s.toml --out . --no-report --world processes --repeats 0",

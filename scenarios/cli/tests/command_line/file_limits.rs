@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Output};
 
 use crate::real_brokers::expect;
-use crate::support::{TRIBUNAL, scratch};
+use crate::support::{TRIBUNAL, own_broker, scratch};
 
 /// With a group and a transaction, each broker has the 100 partitions of the internal topics too.
 const SCENARIO: &str = r#"
@@ -20,7 +20,7 @@ workload = [
 
 fn serve(test: &str, ulimit: &str, arguments: &[&str]) -> Output {
     let folder = scratch(test);
-    fs::write(folder.join("s.toml"), SCENARIO).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(SCENARIO)).unwrap();
     let script = format!(r#"ulimit {ulimit} && exec "$0" serve --listen 127.0.0.1:0 "$@""#);
     Command::new("sh").args(["-c", &script, TRIBUNAL]).args(arguments).current_dir(folder).output().unwrap()
 }

@@ -14,7 +14,7 @@ use tribunal_protocol::messages::offset_commit_request::{
 use tribunal_server::admin::call_as;
 
 use crate::program_hunts::{PRODUCER, command, has_record, record, relay, replay, write};
-use crate::support::{err, out, scratch};
+use crate::support::{err, out, own_broker, scratch};
 
 /// The test that runs the apps.
 const APPS: &str = "a_kill_reaches_a_process_behind_a_launcher";
@@ -85,7 +85,7 @@ fn write_service(folder: &Path, apps: &[(&str, &str)], guarantee: &str, more: &s
         within = "2s"
         guarantee = "{guarantee}""#
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
 }
 
 fn serve(folder: &Path, scenario: &str) -> Output {
@@ -146,7 +146,7 @@ fn a_saved_finding_without_its_fault_is_inconclusive() {
              app = [{{ name = 'idle', command = ['sleep', '600'] }}]\n\
              fault = [{{ at = '0s', request = {{ api = 'Produce', {keys} }} }}]"
         );
-        fs::write(folder.join("s.toml"), scenario).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
         let replayed = replay(&folder, "s.toml");
         let says_why = err(&replayed).contains("the fault of line 6 did not happen");
         assert_eq!((replayed.status.code(), says_why), (Some(code), code == 120), "{keys}: {replayed:?}");
@@ -163,7 +163,7 @@ fn a_simulated_finding_without_its_fault_is_inconclusive() {
         let scenario = format!(
             "{heading}name = 's'\nduration = '2s'\napp = [{{ name = 'a', command = ['sleep', '9'] }}]\nfault = [{{ at = '0s', {fault} }}]"
         );
-        fs::write(folder.join("s.toml"), scenario).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
         for words in [["serve", "--scenario", "s.toml"], ["replay", "s.toml", "--seed=0"]] {
             let ran = command(&folder, &words).args(["--deterministic", "--no-report"]).output().unwrap();
             assert_eq!(ran.status.code(), Some(code), "{fault}: {ran:?}");

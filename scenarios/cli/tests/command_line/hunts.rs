@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use tribunal_reports::hunt::HuntRecord;
 
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal, with_failover};
+use crate::support::own_broker;
 
 /// A bug that is found within a few seeds.
 const BUG: &str = "KIP-101";
@@ -154,7 +155,7 @@ eventually = { produce_within = "10s", consume_within = "10s", after = "heal" }
 #[test]
 fn a_find_with_many_bytes_shrinks_to_few_records() {
     let folder = scratch("bytes");
-    fs::write(folder.join("full.toml"), FULL_DISK).unwrap();
+    fs::write(folder.join("full.toml"), own_broker(FULL_DISK)).unwrap();
     let shrink = ["shrink", "full.toml", "--seed", "0", "--bug", "KAFKA-10778", "--out", "small"];
     let output = tribunal(&folder, &[&shrink[..], &["--message-format", "json"]].concat());
     let shrunk = lines(&output, "shrunk");

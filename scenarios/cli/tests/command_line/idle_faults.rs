@@ -4,6 +4,7 @@ use std::fs;
 
 use super::answers::{first_run, with_scenario, words};
 use super::support::{err, out, scratch, tribunal};
+use crate::support::own_broker;
 
 const SCENARIO: &str = r#"name = "idle"
 seeds = "0..2"
@@ -30,7 +31,7 @@ pause = { broker = "broker 1" }
 #[test]
 fn a_fault_that_strikes_in_no_run_gets_a_warning_with_its_reason() {
     let folder = scratch("idle-faults");
-    fs::write(folder.join("idle.toml"), SCENARIO).unwrap();
+    fs::write(folder.join("idle.toml"), own_broker(SCENARIO)).unwrap();
     let done = tribunal(&folder, &["run", "idle.toml", "--no-report"]);
     let said = out(&done);
     assert_eq!(done.status.code(), Some(0), "{said}{}", err(&done));

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::answers::{with_scenario, words};
-use crate::support::{err, out};
+use crate::support::{err, out, own_broker};
 
 const PLAIN: &str =
     "name = 's'\ntopic = [{ name = 't' }]\nworkload = [{ kind = 'producer', topic = 't', rate = '5/s', for = '1s' }]\n";
@@ -17,7 +17,7 @@ fn a_file_states_its_world_and_a_flag_overrides_that_with_a_note() {
     assert_eq!(world().trim(), "turmoil");
     assert!(err(&words(&folder, "run s.toml --seed 0 --world sim")).contains("\"turmoil\", but --world decides"));
     assert_ne!(world().trim(), "turmoil");
-    fs::write(folder.join("other.toml"), PLAIN).unwrap();
+    fs::write(folder.join("other.toml"), own_broker(PLAIN)).unwrap();
     let mixed = words(&folder, "run .");
     assert!(mixed.status.code() == Some(2) && err(&mixed).contains("separate commands"), "{mixed:?}");
 }
@@ -47,7 +47,7 @@ fn other_commands_take_a_file_with_programs() {
     let folder = with_scenario("programs-elsewhere", &format!("{PLAIN}serve.command = ['false']"));
     let drilled = words(&folder, "drill s.toml --only slow-link --seed 0 --no-remedies");
     assert!(drilled.status.success() && out(&drilled).contains("starts none of the file's programs"), "{drilled:?}");
-    fs::write(folder.join("plain.toml"), PLAIN.replace("'s'", "'plain'")).unwrap();
+    fs::write(folder.join("plain.toml"), own_broker(PLAIN.replace("'s'", "'plain'"))).unwrap();
     let compared = words(&folder, "compare plain.toml s.toml --seed 0");
     assert!(compared.status.code() == Some(120) && out(&compared).contains("the command has failed"), "{compared:?}");
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::real_brokers::{ONE, expect};
-use crate::support::{TRIBUNAL, scratch};
+use crate::support::{TRIBUNAL, own_broker, scratch};
 
 /// A driver that supports nothing, so that a run is refused as soon as the driver has started.
 const DRIVER: &str = r#"echo '{"protocol":1,"library":"shell","supports":[]}'"#;
@@ -19,7 +19,7 @@ const DRIVER: &str = r#"echo '{"protocol":1,"library":"shell","supports":[]}'"#;
 fn project(test: &str, programs: &[(&str, &str)]) -> PathBuf {
     let folder = scratch(test);
     ["bin", "tmp"].iter().for_each(|name| fs::create_dir(folder.join(name)).unwrap());
-    fs::write(folder.join("s.toml"), format!("{ONE}transactional_id='t'")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("{ONE}transactional_id='t'"))).unwrap();
     for (name, script) in programs {
         let path = folder.join("bin").join(name);
         fs::write(&path, format!("#!/bin/sh\nPROJECT='{}'\n{script}\n", folder.display())).unwrap();

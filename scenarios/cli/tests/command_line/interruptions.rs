@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{TRIBUNAL, err, lines, out, scratch};
+use crate::support::{TRIBUNAL, err, lines, out, own_broker, scratch};
 
 const LOSSY: &str = "name = 'lossy'\nseeds = '0..1'\ncluster = { fault_atlas = false }\n\
     topic = [{ name = 'orders', replication = 3, min_insync = 2 }]\n\
@@ -19,8 +19,8 @@ const FOR_CI: &str = "--junit junit.xml --github";
 fn with_scenarios(test: &str) -> PathBuf {
     let folder = scratch(test);
     let endless = LOSSY.replace("lossy", "endless").replace("acks = 1", "acks = 'all'").replace("'8s'", "'200h'");
-    fs::write(folder.join("lossy.toml"), LOSSY).unwrap();
-    fs::write(folder.join("endless.toml"), endless).unwrap();
+    fs::write(folder.join("lossy.toml"), own_broker(LOSSY)).unwrap();
+    fs::write(folder.join("endless.toml"), own_broker(endless)).unwrap();
     folder
 }
 
@@ -62,8 +62,11 @@ fn an_interrupted_run_keeps_its_failures() {
 #[test]
 fn an_interrupted_run_neither_passes_nor_misses_its_expectations() {
     let folder = with_scenarios("interrupted-json");
-    fs::write(folder.join("endless.toml"), read(&folder, "endless.toml") + "expect = { must = ['lost-write'] }")
-        .unwrap();
+    fs::write(
+        folder.join("endless.toml"),
+        own_broker(read(&folder, "endless.toml") + "expect = { must = ['lost-write'] }"),
+    )
+    .unwrap();
     let output = interrupted(&folder, "run endless.toml --out o --message-format json", "o/endless/0x0", Signal::INT);
     assert_eq!((output.status.code(), lines(&output, "interrupted").len()), (Some(120), 1));
     assert_eq!(lines(&output, "summary")[0]["exit"], 120);
@@ -75,7 +78,11 @@ fn a_run_that_is_cut_short_has_its_figures_so_far() {
     let folder = with_scenarios("figures-so-far");
     let mut command = Command::new(TRIBUNAL);
     command.args(["run", "endless.toml", "--out", "o"]).current_dir(&folder).env("TRIBUNAL_MEMORY_LIMIT", "1MiB");
-    fs::write(folder.join("endless.toml"), read(&folder, "endless.toml").split("fault = [").next().unwrap()).unwrap();
+    fs::write(
+        folder.join("endless.toml"),
+        own_broker(read(&folder, "endless.toml").split("fault = [").next().unwrap()),
+    )
+    .unwrap();
     let said = out(&command.output().unwrap());
     // The last send is still under way, which does not make it unavailable.
     assert!(said.contains(" s: acknowledged ") && said.contains(" · lost unknown · availability 100% · "), "{said}");
@@ -86,7 +93,7 @@ fn a_run_that_is_cut_short_has_its_figures_so_far() {
 fn an_interrupted_sweep_keeps_its_finished_values() {
     let folder = with_scenarios("interrupted-sweep");
     let sweep = "sweep = { knob = 'workload.for', values = ['8s', '200h'] }";
-    fs::write(folder.join("s.toml"), read(&folder, "endless.toml") + sweep).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(read(&folder, "endless.toml") + sweep)).unwrap();
     let output = interrupted(&folder, "sweep s.toml -j 1 --out o", "o/endless/runs/1", Signal::TERM);
     assert_eq!(output.status.code(), Some(120));
     assert!(read(&folder, "o/endless/compare.csv").contains("8s"));
@@ -97,7 +104,7 @@ fn an_interrupted_sweep_keeps_its_finished_values() {
 #[test]
 fn an_interrupted_hunt_without_a_finding_is_inconclusive() {
     let folder = with_scenarios("interrupted-hunt");
-    fs::write(folder.join("s.toml"), LOSSY.replace("acks = 1", "acks = 'all'")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(LOSSY.replace("acks = 1", "acks = 'all'"))).unwrap();
     let output = interrupted(&folder, &format!("hunt s.toml --budget 1h -j 1 --out o {FOR_CI}"), "o", Signal::INT);
     assert_eq!(output.status.code(), Some(120));
     assert!(read(&folder, "o/hunt.html").contains(">INCONCLUSIVE<"));

@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::program_hunts::record;
 use crate::service_shapes::{PROGRAM, check, write_service};
-use crate::support::scratch;
+use crate::support::{own_broker, scratch};
 
 const HUNT: [&str; 6] = ["hunt", "--deterministic", "--no-report", "--single-faults", "--budget=5m", "-j1"];
 
@@ -16,7 +16,8 @@ fn all_faults_that_end_at_one_call_are_one_finding_and_one_accepted_cause() {
     let folder = scratch("mistake-once");
     write_service(&folder, "1m", "");
     let scenario = fs::read_to_string(folder.join("s.toml")).unwrap();
-    fs::write(folder.join("s.toml"), scenario.replace("within = \"2s\"", "guarantee = 'at-most-once'")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario.replace("within = \"2s\"", "guarantee = 'at-most-once'")))
+        .unwrap();
     let hunt = [&HUNT[..], &["s.toml", "--requests-only", "--max-delay=1s"]].concat();
     check(&folder, "", &hunt, 100, &[&format!("cause:  {CAUSE}"), "also follows", "arrived more than once"]);
     assert_eq!(record(&folder).findings.len(), 1);
@@ -33,7 +34,7 @@ fn a_service_gets_input_after_an_hour() {
     let folder = scratch("mistake-hour");
     write_service(&folder, "1m", "");
     let scenario = fs::read_to_string(folder.join("s.toml")).unwrap();
-    fs::write(folder.join("s.toml"), scenario.replace(", within = \"2s\"", "")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario.replace(", within = \"2s\"", ""))).unwrap();
     check(&folder, "expires", &[&HUNT[..], &["s.toml", "--fail-fast"]].concat(), 100, &["after one and two hours"]);
 }
 
@@ -62,7 +63,7 @@ fn write_sink(folder: &std::path::Path, names: &[&str], keys: &str, faults: &str
         fault = [{faults}]",
         Vec::from_iter(names.iter().map(delivery)).join(", ")
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 /// The exit code and the output of a command for a scenario with these parts.
 fn run(test: &str, command: &str, [cluster, consumer, fault]: [&str; 3]) -> (i32, String) {
@@ -12,7 +12,7 @@ fn run(test: &str, command: &str, [cluster, consumer, fault]: [&str; 3]) -> (i32
          workload = [{{ kind = 'producer', topic = 't', rate = '5/s' }}, {{ {consumer} kind = 'consumer', topic = 't' }}]\n\
          [[fault]]\nat = '1s'\n{fault}"
     );
-    fs::write(folder.join("s.toml"), text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(text)).unwrap();
     let ran = tribunal(&folder, &Vec::from_iter(command.split(' ').chain(["s.toml"])));
     (ran.status.code().unwrap(), out(&ran) + &err(&ran))
 }

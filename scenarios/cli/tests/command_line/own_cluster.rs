@@ -8,7 +8,7 @@ use serde_json::Value;
 use tribunal::language::{Scenario, Source, Workload};
 use tribunal::plan::Plan;
 
-use crate::support::{TRIBUNAL, err, out, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, out, own_broker, scratch, tribunal};
 
 const LOAD: &str = "[[topic]]\nname='t'\nreplication=3\nmin_insync=2\n[[workload]]\nkind='producer'\ntopic='t'\nrate='20/s'\nfor='20s'\n";
 const GROUP: &str = "[[workload]]\nkind='group'\ngroup='g'\ntopics=['t']\n";
@@ -23,7 +23,7 @@ fn expect(folder: &Path, arguments: &[&str], code: i32) -> String {
 
 fn run(name: &str, scenario: &str, code: i32) -> (String, PathBuf) {
     let folder = scratch(name);
-    fs::write(folder.join("s.toml"), format!("name='s'\n{scenario}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("name='s'\n{scenario}"))).unwrap();
     (expect(&folder, &["run", "s.toml", "--seed", "0", "--out", ".", "--no-report"], code), folder)
 }
 
@@ -257,7 +257,7 @@ fn an_import_asks_for_the_version_that_decides_the_nodes() {
 #[test]
 fn a_run_beyond_the_memory_limit_is_inconclusive() {
     let folder = scratch("own-limit");
-    fs::write(folder.join("s.toml"), format!("name='s'\n{}", LOAD.replace("'20s'", "'20h'"))).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("name='s'\n{}", LOAD.replace("'20s'", "'20h'")))).unwrap();
     let output = Command::new(TRIBUNAL)
         .args(["run", "s.toml", "--seed", "0", "--check-determinism"])
         .env("TRIBUNAL_MEMORY_LIMIT", "1MiB")
@@ -295,7 +295,8 @@ fn compressed_files_are_read_like_plain_ones() {
 #[test]
 fn calibration_is_written_into_the_scenario() {
     let folder = scratch("own-calibrate");
-    fs::write(folder.join("s.toml"), format!("# mine\nname='s'\n{}", LOAD.replace("'20s'", "'2s'"))).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("# mine\nname='s'\n{}", LOAD.replace("'20s'", "'2s'"))))
+        .unwrap();
     assert!(expect(&folder, &["calibrate", "s.toml"], 2).contains("--world"));
     expect(&folder, &["calibrate", "s.toml", "--world", "processes", "--write"], 0);
     let text = fs::read_to_string(folder.join("s.toml")).unwrap();
@@ -310,7 +311,11 @@ fn listeners_and_registries_hold_with_kafkas_defaults() {
         let text = fs::read_to_string(format!("{}/../catalog/{name}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let text = if text.contains("[cluster]") { text } else { text + "\n[cluster]" };
         let lines: Vec<_> = text.lines().filter(|line| !line.starts_with("eventually")).collect();
-        fs::write(folder.join("s.toml"), lines.join("\n").replace("[cluster]", "[cluster]\ndefaults='kafka'")).unwrap();
+        fs::write(
+            folder.join("s.toml"),
+            own_broker(lines.join("\n").replace("[cluster]", "[cluster]\ndefaults='kafka'")),
+        )
+        .unwrap();
         let output = tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]);
         assert!(output.status.success(), "{output:?}");
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 const PIPELINE: &str = include_str!("../../../catalog/transactional-offsets-survive-rebalances.toml");
 const KEYED: (&str, &str) = ("kind = \"producer\"", "keys = 500\npartitioner = \"key\"");
@@ -18,7 +18,7 @@ fn run(test: &str, more: &[(&str, &str)], flags: &[&str]) -> (i32, String) {
         assert!(text.contains(line), "{line}");
         text.replace(line, &format!("{line}\n{more}"))
     });
-    fs::write(folder.join("pipeline.toml"), text).unwrap();
+    fs::write(folder.join("pipeline.toml"), own_broker(text)).unwrap();
     let done = tribunal(&folder, &[&["run", "pipeline.toml", "--no-report"], flags].concat());
     (done.status.code().unwrap(), out(&done) + &err(&done))
 }

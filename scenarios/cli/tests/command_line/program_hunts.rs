@@ -14,7 +14,7 @@ use tribunal_records::{BatchBuilder, BatchOptions};
 use tribunal_reports::program_hunt::{Outcome, ProgramHunt};
 use tribunal_server::admin::call_as;
 
-use crate::support::{TRIBUNAL, err, out, scratch};
+use crate::support::{TRIBUNAL, err, out, own_broker, scratch};
 
 /// A shell command that writes one record and fails if it is written twice.
 pub(crate) const PRODUCER: &str = "\"$PROGRAM\" a_lost_response_is_found --nocapture";
@@ -141,7 +141,7 @@ fn many_faults_are_shrunk_to_the_one_that_loses() {
         app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" --ignored many_faults_are_shrunk'] }]
         workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
         delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "2s" }]"#;
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let accepted =
         "accept = [{ cause = 'at-least-once after refused send at Produce orders', reason = 'it comes first' }]";
     fs::write(folder.join("known.toml"), accepted).unwrap();
@@ -211,7 +211,7 @@ fn a_service_that_writes_nothing_violates_at_least_once() {
     let scenario = "name = 'idle'\n[[topic]]\nname = 'in'\n[[app]]\nname = 'idle'\ncommand = ['true']\n\
                     [[workload]]\nkind = 'producer'\ntopic = 'in'\nat = ['0s', '1ms']\n\
                     [[delivery]]\nfrom = 'in'\nto = 'out'\nwithin = '1s'\n";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let served = command(&folder, &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml"]).output().unwrap();
     assert_eq!(served.status.code(), Some(100));
     assert!(err(&served).contains("at-least-once: out has 2 missing of 2"), "{}", err(&served));

@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use crate::support::{TRIBUNAL, err, out, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, out, own_broker, scratch, tribunal};
 
 pub(crate) const ONE: &str = "name='s'\nduration='2s'\n[cluster]\nbrokers=1\nfault_atlas=false\n[[topic]]\nname='t'\npartitions=1\n\
                    replication=1\nmin_insync=1\n[[workload]]\nkind='producer'\ntopic='t'\nrate='20/s'\n";
@@ -27,7 +27,7 @@ fn a_failover_and_a_late_request_hold_and_are_reported() {
     let text = "name='s'\nduration='11s'\n[[topic]]\nname='t'\nreplication=3\nmin_insync=2\n[[workload]]\nkind='producer'\ntopic='t'\n\
                 rate='20/s'\n[[fault]]\nat='0s'\nrequest={api='Produce',late='100ms'}\n\
                 [[fault]]\nat='1s'\ncrash={broker='leader:t/0'}\nrestart_after='6s'\n";
-    fs::write(folder.join("s.toml"), text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(text)).unwrap();
     expect(&tribunal(&folder, &["run", "s.toml", "--world", "processes"]), 0, &["2 faults", "not checked"]);
     let read = |file: &str| fs::read_to_string(folder.join("target/tribunal/latest").join(file)).unwrap();
     assert!(["leader-elected", "produce-retried"].iter().all(|kind| read("verdict.json").contains(kind)));
@@ -57,7 +57,7 @@ fn a_simulated_failure_is_replayed_and_shrunk_on_real_brokers() {
     let folder = scratch("real-replay");
     let faults = "[[fault]]\nwhen={acknowledged='t/0',at_least=5}\ncrash={broker='broker 1',power='lost'}\nrestart_after='100ms'\n\
                   [[fault]]\nat='0s'\nrequest={api='Produce',delay='10ms'}\n";
-    fs::write(folder.join("s.toml"), format!("{ONE}{faults}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("{ONE}{faults}"))).unwrap();
     expect(&tribunal(&folder, &["run", "s.toml", "--no-report"]), 100, &["lost-write"]);
     let replay = tribunal(&folder, &["replay", "target/tribunal/latest", "--world", "processes", "--repeats", "1"]);
     expect(&replay, 100, &["lost-write", "failed in 2 of 2 runs", "tribunal replay --world processes"]);

@@ -4,12 +4,12 @@ use std::fs;
 
 use tribunal_common::SaferPath;
 
-use crate::support::{err, out, repository, scratch, tribunal};
+use crate::support::{err, out, own_broker, repository, scratch, tribunal};
 
 /// The paths whose notes a passing command prints for a scenario, which it finds in `s.toml`.
 fn noted(test: &str, scenario: &str, command: &str) -> Vec<SaferPath> {
     let folder = scratch(&format!("safer-{test}"));
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let output = tribunal(&folder, &Vec::from_iter(command.split(' ')));
     let text = out(&output) + &err(&output);
     assert!(output.status.success(), "{command}: {text}");
@@ -88,7 +88,7 @@ fn a_timeout_with_a_full_buffer_has_a_note() {
         let folder = scratch(&format!("safer-buffer-{bytes}"));
         let producer = format!("for = '4s', value_size = 9000, settings = {{ 'buffer.memory' = {bytes} }}");
         let scenario = with_faults("{ at = '1s', partition = { isolate = 'leader:t/0' }, heal_after = '9s' }");
-        fs::write(folder.join("s.toml"), scenario.replace("for = '4s'", &producer)).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(scenario.replace("for = '4s'", &producer))).unwrap();
         out(&tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"])).contains("notices late")
     };
     assert_eq!([has_note(100_000), has_note(10_000_000)], [true, false]);

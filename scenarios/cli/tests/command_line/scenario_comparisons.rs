@@ -4,6 +4,7 @@ use std::fs;
 
 use super::answers::words;
 use super::support::{err, lines, out, scratch, tribunal};
+use crate::support::own_broker;
 
 const SLOW: &str = r#"name = "slow"
 seeds = "0..4"
@@ -16,9 +17,9 @@ fault = [{ at = "2s", crash = { broker = "leader:orders/0" }, restart_after = "7
 #[test]
 fn scenarios_are_compared_by_their_settings_and_beyond_chance() {
     let folder = scratch("compared-scenarios");
-    fs::write(folder.join("slow.toml"), SLOW).unwrap();
-    fs::write(folder.join("fast.toml"), SLOW.replace("slow", "fast").replace("5s", "1s")).unwrap();
-    fs::write(folder.join("same.toml"), SLOW.replace("slow", "same").replace("0..4", "4..8")).unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(SLOW)).unwrap();
+    fs::write(folder.join("fast.toml"), own_broker(SLOW.replace("slow", "fast").replace("5s", "1s"))).unwrap();
+    fs::write(folder.join("same.toml"), own_broker(SLOW.replace("slow", "same").replace("0..4", "4..8"))).unwrap();
     let done = tribunal(&folder, &["compare", "slow.toml", "fast.toml", "same.toml"]);
     let said = out(&done);
     assert!(said.contains("cluster.session_timeout: 5s → 1s → 5s"), "{said}{}", err(&done));
@@ -38,12 +39,15 @@ fn scenarios_are_compared_by_their_settings_and_beyond_chance() {
 fn comparisons_and_sweeps_name_a_fault_that_did_not_happen() {
     let folder = scratch("compared-notes");
     let late = SLOW.replace("at = \"2s\"", "when = { acknowledged = \"orders/0\", at_least = 1000 }");
-    fs::write(folder.join("slow.toml"), SLOW).unwrap();
-    fs::write(folder.join("late.toml"), &late).unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(SLOW)).unwrap();
+    fs::write(folder.join("late.toml"), own_broker(&late)).unwrap();
     let said = out(&tribunal(&folder, &["compare", "slow.toml", "late.toml", "--seed", "1"]));
     assert!(said.lines().any(|line| line.starts_with("  note: late.toml: ") && line.contains("line 6")), "{said}");
-    fs::write(folder.join("late.toml"), late + "sweep = { knob = 'cluster.session_timeout', values = ['2s', '3s'] }")
-        .unwrap();
+    fs::write(
+        folder.join("late.toml"),
+        own_broker(late + "sweep = { knob = 'cluster.session_timeout', values = ['2s', '3s'] }"),
+    )
+    .unwrap();
     let said = out(&tribunal(&folder, &["sweep", "late.toml", "--seed", "1"]));
     assert_eq!(said.matches("line 6").count(), 1, "{said}");
     let said = out(&tribunal(&folder, &["compare", "slow.toml", "slow.toml", "--seed", "1"]));
@@ -53,9 +57,9 @@ fn comparisons_and_sweeps_name_a_fault_that_did_not_happen() {
 #[test]
 fn a_folder_of_seeds_is_one_side_and_what_was_not_observed_is_not_zero() {
     let folder = scratch("compared-folders");
-    fs::write(folder.join("slow.toml"), SLOW).unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(SLOW)).unwrap();
     let idle = "name = \"idle\"\nduration = \"2s\"\ntopic = [{ name = \"t\" }]\nworkload = [{ kind = \"consumer\", topic = \"t\" }]\n";
-    fs::write(folder.join("idle.toml"), idle).unwrap();
+    fs::write(folder.join("idle.toml"), own_broker(idle)).unwrap();
     for (file, seed) in [("slow.toml", "0"), ("slow.toml", "1"), ("idle.toml", "0")] {
         tribunal(&folder, &["run", file, "--seed", seed, "--no-report"]);
     }
@@ -71,7 +75,7 @@ fn a_folder_of_seeds_is_one_side_and_what_was_not_observed_is_not_zero() {
 #[test]
 fn a_run_that_a_limit_has_cut_short_has_no_figures() {
     let folder = scratch("compared-limit");
-    fs::write(folder.join("long.toml"), SLOW.replace("10s", "100h")).unwrap();
+    fs::write(folder.join("long.toml"), own_broker(SLOW.replace("10s", "100h"))).unwrap();
     let mut command = std::process::Command::new(super::support::TRIBUNAL);
     command.current_dir(&folder).env("TRIBUNAL_MEMORY_LIMIT", "1MiB");
     let done = command.args(["compare", "long.toml", "long.toml", "--seed", "0", "--out", "c"]).output().unwrap();
@@ -86,8 +90,9 @@ fn a_run_that_a_limit_has_cut_short_has_no_figures() {
 #[test]
 fn a_run_that_a_violation_or_until_has_ended_makes_a_comparison_inconclusive() {
     let folder = scratch("compared-cut");
-    fs::write(folder.join("whole.toml"), SLOW).unwrap();
-    fs::write(folder.join("violated.toml"), SLOW.replace("session_timeout = \"5s\"", "latency = \"60s\"")).unwrap();
+    fs::write(folder.join("whole.toml"), own_broker(SLOW)).unwrap();
+    fs::write(folder.join("violated.toml"), own_broker(SLOW.replace("session_timeout = \"5s\"", "latency = \"60s\"")))
+        .unwrap();
     for side in ["whole", "violated"] {
         words(&folder, &format!("run {side}.toml --seed 0 --no-report --out {side}"));
     }
@@ -106,8 +111,9 @@ fn a_run_that_a_violation_or_until_has_ended_makes_a_comparison_inconclusive() {
 #[test]
 fn a_violation_on_one_side_is_in_the_conclusion() {
     let folder = scratch("compared-violation");
-    fs::write(folder.join("slow.toml"), SLOW).unwrap();
-    fs::write(folder.join("s.toml"), SLOW.replace("slow", "strict") + "expect = { longest_outage = '1s' }").unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(SLOW)).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(SLOW.replace("slow", "strict") + "expect = { longest_outage = '1s' }"))
+        .unwrap();
     let done = words(&folder, "compare slow.toml s.toml --seed 0");
     assert!(out(&done).starts_with("strict against slow: only strict violates outage-objective"), "{}", out(&done));
     assert_eq!(done.status.code(), Some(0), "the run has reached its end");
@@ -116,7 +122,7 @@ fn a_violation_on_one_side_is_in_the_conclusion() {
 #[test]
 fn a_sweep_takes_values_from_the_command_line_and_opens_with_a_line() {
     let folder = scratch("swept-values");
-    fs::write(folder.join("slow.toml"), SLOW).unwrap();
+    fs::write(folder.join("slow.toml"), own_broker(SLOW)).unwrap();
     let said =
         out(&words(&folder, "sweep slow.toml --knob cluster.session_timeout --values 4s,1500ms --seed 0 --out o"));
     let first = said.lines().next().unwrap();
@@ -148,7 +154,7 @@ fn a_key_that_the_file_lacks_is_swept_where_it_applies() {
     let text = "name = 'new'\nduration = '2s'\n[[topic]]\nname = 't'\n[[workload]]\nkind = 'consumer'\ntopic = 't'\n\
         [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '2/s'\n\n\
         [[fault]]\nwhen = { acknowledged = 't/0', at_least = 99 }\ncrash = { broker = 'broker 1' }\n";
-    fs::write(folder.join("s.toml"), text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(text)).unwrap();
     let done = words(&folder, "sweep s.toml --knob workload.linger --values 0s,200ms --seed 0 --message-format json");
     let medians = Vec::from_iter(lines(&done, "sweep-point").iter().map(|point| point["p50_ms"].as_f64().unwrap()));
     assert!(medians[0] < 50.0 && medians[1] > 200.0, "{medians:?}");

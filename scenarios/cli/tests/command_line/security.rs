@@ -13,7 +13,7 @@ use tribunal_protocol::encode_request;
 use tribunal_protocol::messages::MetadataRequest;
 use tribunal_security::{ClientTls, Connector, Credentials, Identity, Mechanism, TestCa};
 
-use crate::support::{TRIBUNAL, err, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, own_broker, scratch, tribunal};
 
 const PASSWORD: &str = "correct-horse";
 const SECURED: &str = "--tls-dir=certs --tls-client-auth --sasl-users=users";
@@ -178,7 +178,7 @@ fn a_service_is_fed_and_checked_on_a_secured_cluster() {
                     command = ['sh', '-c', 'cp \"$TRIBUNAL_TLS_CA\" $TRIBUNAL_SECURITY_PROTOCOL']\n\
                     [[workload]]\nkind = 'producer'\ntopic = 'in'\nat = ['0s', '1ms']\n\
                     [[delivery]]\nfrom = 'in'\nto = 'out'\nwithin = '1s'\n";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     let served =
         tribunal(&folder, &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml", "--tls", "--sasl-users=users"]);
     assert!(err(&served).contains("out has 2 missing of 2"), "{served:?}");

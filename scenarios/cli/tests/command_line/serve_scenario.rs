@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::serve::{at_last, produce, produce_with, values};
 use super::support::{TRIBUNAL, err, out, scratch, tribunal};
+use crate::support::own_broker;
 
 /// A scenario whose leader dies once a few records are acknowledged.
 const FAILOVER: &str = r#"
@@ -36,7 +37,7 @@ sometimes = ["record-acknowledged", "leader-elected", "isr-shrunk"]
 "#;
 
 pub(super) fn serve(folder: &Path, scenario: &str, arguments: &[&str]) -> Command {
-    fs::write(folder.join("scenario.toml"), scenario).unwrap();
+    fs::write(folder.join("scenario.toml"), own_broker(scenario)).unwrap();
     let mut command = Command::new(TRIBUNAL);
     command.args(["serve", "--listen", "127.0.0.1:0", "--scenario", "scenario.toml"]).args(arguments);
     command.current_dir(folder).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -14,6 +14,7 @@ use tribunal_server::admin::call_as;
 use super::serve::at_last;
 use super::serve_scenario::{Served, ask, brokers, said, serve};
 use super::support::{err, out, scratch, tribunal};
+use crate::support::own_broker;
 
 const ONE: &str = "name = \"one\"\ncluster = { brokers = 1 }\ntopic = [{ name = \"t\" }, { name = \"out\" }]\n";
 
@@ -145,7 +146,7 @@ fn run_requires_an_expected_event_in_each_world() {
     let scenario =
         format!("{ONE}{workload}\nseeds = \"0..1\"\nduration = \"1s\"\nexpect = {{ sometimes = [\"isr-shrunk\"] }}");
     in_each_world("expected", |folder, world| {
-        std::fs::write(folder.join("s.toml"), &scenario).unwrap();
+        std::fs::write(folder.join("s.toml"), own_broker(&scenario)).unwrap();
         let output = tribunal(folder, &[&["run", "s.toml", "--no-report"], world].concat());
         assert_eq!((output.status.code(), out(&output).contains("isr-shrunk")), (Some(100), true), "{output:?}");
     });

@@ -10,7 +10,7 @@ use std::{env, fs};
 
 use crate::program_hunts::{command, record};
 use crate::service_shapes::{PROGRAM, check};
-use crate::support::scratch;
+use crate::support::{own_broker, scratch};
 
 const SERVE: [&str; 4] = ["serve", "--deterministic", "--no-report", "--scenario=s.toml"];
 
@@ -48,7 +48,7 @@ fn write_service(folder: &Path, faults: &str, of_mover: &str) {
         ready = ["test", "-d", "${{TMPDIR}}/inbox"]
         {of_mover}"#
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
 }
 
 fn kill_at_removal(applied: bool) -> String {
@@ -81,7 +81,7 @@ fn the_excuse_recovery_has_a_limit() {
     // Input that keeps coming does not suspend a chosen `within`.
     write_service(&folder, &(kill_at_removal(false) + ", { episode = 1, input = { records = 8, every = '5s' } }"), "");
     let scenario = fs::read_to_string(folder.join("s.toml")).unwrap();
-    fs::write(folder.join("s.toml"), scenario.replace("inputs = 2", "inputs = 2, within = '8s'")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario.replace("inputs = 2", "inputs = 2, within = '8s'"))).unwrap();
     check(&folder, "4", &SERVE, 0, &[]);
     check(&folder, "20", &SERVE, 100, &["late, not lost"]);
 }

@@ -11,7 +11,7 @@ use tribunal_protocol::{ErrorCode, ResponseBody};
 use tribunal_server::admin::call_as;
 
 use crate::program_hunts::{command, has_record, record, write};
-use crate::support::{err, out, scratch};
+use crate::support::{err, out, own_broker, scratch};
 
 const WORLDS: [&str; 2] = ["--listen=127.0.0.1:0", "--deterministic"];
 pub(crate) const PROGRAM: &str = r#"exec "$PROGRAM" input_comes_from_a_command --nocapture"#;
@@ -117,7 +117,7 @@ pub(crate) fn write_service(folder: &Path, starts_within: &str, more: &str) {
         ready = ["test", "-d", "${{TMPDIR}}/outbox"]
         starts_within = "{starts_within}""#
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
 }
 
 /// Checks the exit code and the output, and returns the output.
@@ -235,7 +235,7 @@ fn a_command_that_never_connects_is_no_pass() {
     let folder = scratch("shape-unconnected");
     let scenario = "name = 's'\ncluster = { brokers = 1 }\nserve = { command = ['echo', 'cached'] }\n\
                     fault = [{ at = '0s', request = { api = 'Produce', close = true } }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     for (line, code) in [
         ("run s.toml --no-report --seed=0 --deterministic", 120),
         ("serve --scenario=s.toml --no-report --deterministic", 120),
@@ -251,7 +251,7 @@ fn a_commands_skipped_and_repeated_records_are_figures() {
     let folder = scratch("shape-figures");
     let scenario = "name = 's'\ncluster = { brokers = 1 }\ntopic = [{ name = 'orders' }]\n\
                     fault = [{ at = '0s', request = { api = 'Produce', nth = 4, close = true, applied = true } }]";
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     for world in WORLDS {
         let serve = ["serve", world, "--no-report", "--scenario=s.toml", "--", "sh", "-c", PROGRAM];
         check(&folder, "skips", &serve, 0, &["duplicated 1 · skipped 2 ", "redelivered 1 "]);

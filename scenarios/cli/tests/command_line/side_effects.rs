@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::support::{TRIBUNAL, err, scratch};
+use crate::support::{TRIBUNAL, err, own_broker, scratch};
 
 /// The app leaves the rows of `$ROWS` in the folder that `setup` has made. The filter passes `b` and `c`.
 const SCENARIO: &str = r#"
@@ -41,7 +41,7 @@ fn commands_check_a_service_or_fail_by_themselves() {
     ];
     for (variable, code, says) in cases {
         let folder = scratch("side-effects");
-        fs::write(folder.join("s.toml"), SCENARIO).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(SCENARIO)).unwrap();
         fs::write(folder.join("in.csv"), "key,value,timestamp\na,9,0\nb,10,1\nc,100,2\n").unwrap();
         let mut serve = Command::new(TRIBUNAL);
         serve.args(["serve", "--listen=127.0.0.1:0", "--scenario=s.toml", "--no-report"]).current_dir(&folder);

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 const RUN: &str = "run s.toml --world processes --deterministic --no-report";
 
@@ -15,7 +15,7 @@ fn with_faults(test: &str, cluster: &str, faults: &str) -> PathBuf {
          topic = [{{ name = 'orders', partitions = 1, replication = 1, min_insync = 1 }}]\n\
          workload = [{{ kind = 'producer', topic = 'orders', rate = '5/s' }}]\nfault = [{faults}]\n"
     );
-    fs::write(folder.join("s.toml"), scenario).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
     folder
 }
 

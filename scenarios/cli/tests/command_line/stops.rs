@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{lines, out, scratch, tribunal};
+use crate::support::{lines, out, own_broker, scratch, tribunal};
 
 /// Broker 1 acknowledges alone while broker 2 is away, and then loses power.
 fn scenario(fault: &str) -> String {
@@ -18,7 +18,7 @@ const ROLLING: &str = "{ at = '3s', rolling_restart = { every = '6s', down = '4s
 
 fn replay(name: &str, fault: &str, flags: &[&str]) -> std::process::Output {
     let folder = scratch(&format!("stops-{name}"));
-    fs::write(folder.join("s.toml"), scenario(fault)).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario(fault))).unwrap();
     let output = tribunal(&folder, &[&["replay", "s.toml", "--seed", "0", "--no-report"], flags].concat());
     assert_eq!(output.status.code(), Some(100), "{output:?}");
     output
@@ -108,7 +108,7 @@ fn a_leader_that_does_not_know_its_successor_is_no_follower() {
     let folder = scratch("stops-replaced");
     let faults = "{ at = '2s', partition = { isolate = 'broker 2' }, heal_after = '9s' }, \
         { at = '8s', crash = { broker = 'broker 2' }, restart_after = '1s' }";
-    fs::write(folder.join("s.toml"), scenario(faults).replace("rate =", "acks = 1, rate =")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(scenario(faults).replace("rate =", "acks = 1, rate ="))).unwrap();
     let said = out(&tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]));
     assert_in_order(&said, &["8.000 s  broker 2, the replaced leader of audit/0, crashes"]);
 }

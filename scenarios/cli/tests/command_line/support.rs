@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
+use toml_edit::{DocumentMut, InlineTable, value};
 
 /// The path of the binary, built like these tests.
 pub(crate) const TRIBUNAL: &str = env!("CARGO_BIN_EXE_tribunal");
@@ -31,6 +32,17 @@ pub(crate) fn with_failover(test: &str) -> PathBuf {
     let folder = scratch(test);
     fs::write(folder.join("failover.toml"), scenario.replace("200/s", "10/s").replace("= 500", "= 25")).unwrap();
     folder
+}
+
+/// The scenario as a test of Tribunal's own broker, with short timeouts and the fault atlas, unless its keys say otherwise.
+pub(crate) fn own_broker(scenario: impl AsRef<str>) -> String {
+    // Some tests are about files that are no TOML.
+    let Ok(mut file) = scenario.as_ref().parse::<DocumentMut>() else { return scenario.as_ref().to_owned() };
+    let cluster = file["cluster"].or_insert(value(InlineTable::new()));
+    cluster["defaults"].or_insert(value("short"));
+    cluster["fault_atlas"].or_insert(value(true));
+    cluster["behaviour"].or_insert(value("safe"));
+    file.to_string()
 }
 
 /// Runs `tribunal` in `folder` until it ends.

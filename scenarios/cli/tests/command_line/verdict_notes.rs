@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{out, scratch, tribunal};
+use crate::support::{out, own_broker, scratch, tribunal};
 
 /// A member crashes before its automatic commit, so its group gets records again.
 const REDELIVERY: &str = "duration = '6s'\ncluster = { brokers = 1 }\ntopic = [{ name = 't' }]\n\
@@ -13,7 +13,7 @@ const REDELIVERY: &str = "duration = '6s'\ncluster = { brokers = 1 }\ntopic = [{
 #[track_caller]
 fn run(name: &str, scenario: &str, flags: &[&str], code: i32) -> String {
     let folder = scratch(&format!("verdict-notes-{name}"));
-    fs::write(folder.join("s.toml"), format!("name = 's'\n{scenario}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("name = 's'\n{scenario}"))).unwrap();
     let ran = tribunal(&folder, &[&["run", "s.toml", "--no-report"], flags].concat());
     assert_eq!(ran.status.code(), Some(code), "{ran:?}");
     out(&ran)
@@ -64,7 +64,7 @@ fn a_pass_with_lost_records_says_why_they_are_allowed() {
     let excused = format!("{text}expect = {{ excuse = ['unreplicated-write'] }}");
     assert!(run("excused", &excused, &["--seed", "0"], 0).contains("excused cases: unreplicated-write ×"));
     let folder = scratch("verdict-notes-hunt");
-    fs::write(folder.join("s.toml"), format!("name = 's'\n{excused}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("name = 's'\n{excused}"))).unwrap();
     let share = |words: &[&str]| {
         out(&tribunal(&folder, words)).lines().find(|line| line.contains("excused by")).map(str::to_owned)
     };

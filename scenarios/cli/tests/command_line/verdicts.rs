@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 use tribunal_sim::trace::Trace;
 
-use crate::support::{err, out, scratch, tribunal};
+use crate::support::{err, out, own_broker, scratch, tribunal};
 
 const TOPIC: &str = "[[topic]]\nname='t'\nreplication=3\nmin_insync=2\n";
 const PRODUCER: &str = "[[workload]]\nkind='producer'\ntopic='t'\nrate='10/s'\nfor='20s'\n";
@@ -18,7 +18,7 @@ fn run(name: &str, scenario: &str, code: i32) -> (String, PathBuf) {
     let others: String = (0..90).map(|n| format!("other,{n},{}\n", 1_735_689_609_000_u64 + 500 * n)).collect();
     let records = format!("key,value,timestamp\ngone,old,1735689600000\ngone,NULL,1735689608000\n{others}");
     fs::write(folder.join("k.csv"), records).unwrap();
-    fs::write(folder.join("s.toml"), format!("name='s'\n{scenario}")).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(format!("name='s'\n{scenario}"))).unwrap();
     let output = tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]);
     assert_eq!(output.status.code(), Some(code), "{}{}", out(&output), err(&output));
     (out(&output), folder.join("target/tribunal/latest"))

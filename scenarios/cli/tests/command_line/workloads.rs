@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::answers::{with_scenario, words};
-use crate::support::{err, lines, out, scratch, tribunal};
+use crate::support::{err, lines, out, own_broker, scratch, tribunal};
 
 const GROUP: &str = "[[workload]]\nkind = 'group'\ngroup = 'g'\ntopics = ['t']\n";
 
@@ -16,7 +16,7 @@ fn history(name: &str, seconds: u32, cluster: &str, rest: &str) -> Vec<Value> {
         "name = 's'\nduration = '{seconds}s'\n[cluster]\noffsets_partitions = 1\n{cluster}\n[[topic]]\nname = 't'\npartitions = 6\n\
          [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '30/s'\n{rest}"
     );
-    fs::write(folder.join("s.toml"), text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(text)).unwrap();
     let output = tribunal(&folder, &["run", "s.toml", "--seed", "0", "--out", ".", "--no-report"]);
     assert!(output.status.success(), "{}{}", out(&output), err(&output));
     let lines = fs::read_to_string(folder.join("latest/history.jsonl")).unwrap();
@@ -98,7 +98,7 @@ fn objectives_leave_out_the_start_but_no_fault() {
     );
     let late_join = "[[fault]]\nat = '0s'\npause = { broker = 'members:g' }";
     for (more, seeds, passes) in [("", "0..10", true), (late_join, "0..1", false), ("start = '2s'", "0..1", false)] {
-        fs::write(folder.join("s.toml"), format!("{healthy}{more}")).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(format!("{healthy}{more}"))).unwrap();
         let output = tribunal(&folder, &["run", "s.toml", "--seeds", seeds, "--no-report"]);
         assert_eq!(
             (output.status.success(), out(&output).contains("latency-objective")),

@@ -17,8 +17,7 @@ use super::cluster::Cluster;
 use super::node::Listener;
 use super::{Access, Brokers};
 
-const SCENARIO: &str =
-    "name = \"proxy\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\nreplication = 1\nmin_insync = 1\n";
+const SCENARIO: &str = "name = \"proxy\"\n[cluster]\ndefaults = 'short'\nfault_atlas = true\nbrokers = 1\n[[topic]]\nname = \"t\"\nreplication = 1\nmin_insync = 1\n";
 const REQUESTS: usize = 5_000;
 
 /// For each round, the median time in ms of a Produce with one record of 1 KiB: straight to our broker, and through the proxy.

@@ -2,8 +2,8 @@
 
 use tribunal_contract::{SortedSet, Span};
 use tribunal_language::{
-    Action, After, Cluster, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink,
-    Stop, Target, Trigger,
+    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink, Stop,
+    Target, Trigger,
 };
 use tribunal_world::run::RunError;
 
@@ -219,7 +219,7 @@ mod tests {
     fn only_a_fault_of_another_kind_or_of_more_brokers_is_a_replacement() {
         let plan = |faults: &str| {
             let text = format!(
-                "name = 's'\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
+                "name = 's'\ncluster = {{ defaults = 'short', fault_atlas = true }}\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
             );
             Plan::generate(
                 &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(),

@@ -1,7 +1,7 @@
 //! Simplifies a plan. That does not make it smaller, but easier to understand.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, After, Cluster, Cut, Direction, Fault, Plan, Producer, Trigger, Workload};
+use tribunal_language::{Action, After, Cluster, Cut, Direction, Fault, Plan, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;

@@ -34,7 +34,7 @@ fn an_unusable_value_costs_only_itself() {
 
 #[test]
 fn written_faults_are_unprotected() {
-    assert!(!import(&[("s.properties", "node.id=1")]).scenario.cluster.fault_atlas);
+    assert_eq!(import(&[("s.properties", "node.id=1")]).scenario.cluster.fault_atlas, None);
 }
 
 #[test]

@@ -6,7 +6,6 @@ use std::hash::{Hash, Hasher};
 
 use tribunal_contract::Span;
 
-use super::names::Meaning;
 use super::{CLIENT_RACK, Scope, Settings, defaults};
 use crate::keys::{Context, Keys};
 use crate::{Client, Commit, Expect, Protocol, Workload, key_by_name};

@@ -24,6 +24,8 @@ fault = [
 ]
 
 [cluster]
+defaults = "short"
+fault_atlas = true
 brokers = 3
 controllers = {controllers}
 session_timeout = "1s"

@@ -19,6 +19,8 @@ name = "two-topics"
 duration = "16s"
 
 [cluster]
+defaults = "short"
+behaviour = "safe"
 brokers = 3
 fault_atlas = false
 
@@ -74,6 +76,7 @@ fn a_plan_keeps_violations_allowed_on_topics() {
 fn a_bound_counts_events_or_requests_within_its_times() {
     let text = r#"
         name = "bounded"
+        cluster = { defaults = "short", fault_atlas = true }
         duration = "5s"
         topic = [{ name = "orders" }]
         workload = [{ kind = "producer", topic = "orders", at = ["1s", "2s", "3s", "4s"] }]

@@ -11,6 +11,8 @@ name = "names"
 duration = "6s"
 
 [cluster]
+defaults = "short"
+fault_atlas = true
 brokers = 4
 
 [[topic]]

@@ -8,7 +8,7 @@ use tribunal_world::run::{How, Trial, World};
 /// A broker's clock jumps beyond the retention time. A consumer reads before or after the jump.
 fn clock_jump(consumer_starts: &str) -> Trial {
     let text = format!(
-        "name = \"clock-jump\"\nduration = \"12s\"\n[cluster]\nretention_check = \"500ms\"\n\
+        "name = \"clock-jump\"\nduration = \"12s\"\n[cluster]\ndefaults = 'short'\nfault_atlas = true\nretention_check = \"500ms\"\n\
          [[topic]]\nname = \"events\"\nreplication = 3\nmin_insync = 2\nretention_ms = 604800000\n\
          [[workload]]\nkind = \"producer\"\ntopic = \"events\"\nfor = \"5s\"\nrate = \"100/s\"\n\
          [[workload]]\nkind = \"consumer\"\ntopic = \"events\"\nstart = \"{consumer_starts}\"\n\

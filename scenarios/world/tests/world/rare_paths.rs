@@ -11,6 +11,8 @@ name = "rare"
 duration = "6s"
 
 [cluster]
+defaults = "short"
+fault_atlas = true
 brokers = 3
 snapshot_every = 1000
 

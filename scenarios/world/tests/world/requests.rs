@@ -7,7 +7,7 @@ use tribunal_model::Property;
 use tribunal_world::KernelWorld;
 use tribunal_world::run::{How, Trial, World};
 
-const BASE: &str = "name='s'\nduration='8s'\n[[topic]]\nname='t'\npartitions=6\nreplication=3\nmin_insync=2\n\
+const BASE: &str = "name='s'\nduration='8s'\ncluster={defaults='short',fault_atlas=true}\n[[topic]]\nname='t'\npartitions=6\nreplication=3\nmin_insync=2\n\
                     [[workload]]\nkind='group'\ngroup='g'\ntopics=['t']\n\
                     [[workload]]\nkind='producer'\ntopic='t'\nrate='50/s'\npartitioner='round-robin'\n";
 
@@ -56,9 +56,11 @@ fn each_effect_has_its_consequence_and_no_other() {
 #[test]
 fn an_error_behind_other_requests_comes_as_soon_as_they_are_answered() {
     // The fault meets the last request, so no later message moves it on.
-    let trial = run("name='s'\nduration='2s'\ntopic=[{name='t',replication=3}]\nexpect={latency={max='150ms'}}\n\
+    let trial = run(
+        "name='s'\nduration='2s'\ncluster={defaults='short',fault_atlas=true}\ntopic=[{name='t',replication=3}]\nexpect={latency={max='150ms'}}\n\
         workload=[{kind='producer',topic='t',rate='1000/s',for='1004ms',linger='0ms',idempotent=false}]\n\
-        fault=[{at='1s',request={api='Produce',nth=4,error='NOT_ENOUGH_REPLICAS'}}]");
+        fault=[{at='1s',request={api='Produce',nth=4,error='NOT_ENOUGH_REPLICAS'}}]",
+    );
     assert_eq!((&trial.violations[..], trial.faults), (&[][..], 1));
 }
 
@@ -90,7 +92,7 @@ fn a_commit_whose_response_never_comes_skips_no_record() {
 fn an_expired_producer_may_write_a_batch_twice() {
     let is_deduplicated = |expiration: u32| {
         let trial = run(&format!(
-            "name='s'\nduration='3s'\n[cluster.settings]\n'producer.id.expiration.ms'={expiration}\n\
+            "name='s'\nduration='3s'\n[cluster]\ndefaults='short'\nfault_atlas=true\n[cluster.settings]\n'producer.id.expiration.ms'={expiration}\n\
              'producer.id.expiration.check.interval.ms'=100\n[[topic]]\nname='t'\npartitions=1\n\
              [[workload]]\nkind='producer'\ntopic='t'\nrate='1/s'\nidempotent=true\nretry_backoff='1s'\n\
              [[fault]]\nat='0s'\nrequest={{api='Produce',nth=2,error='REQUEST_TIMED_OUT',applied=true}}"

@@ -40,7 +40,7 @@ async fn foreign(ctx: Context) -> std::io::Result<()> {
 fn a_foreign_client_speaks_to_simulated_brokers_in_bytes() {
     let done = Arc::new(AtomicU32::new(0));
     let count = done.clone();
-    let text = "name = \"bytes\"\nseeds = \"0..2\"\nduration = \"2s\"\n[[topic]]\nname = \"other\"\nreplication = 3\n";
+    let text = "name = \"bytes\"\ncluster = { defaults = 'short', fault_atlas = true }\nseeds = \"0..2\"\nduration = \"2s\"\n[[topic]]\nname = \"other\"\nreplication = 3\n";
     let app = move |ctx: Context| {
         let count = count.clone();
         async move {

@@ -8,6 +8,7 @@ use tribunal_app::{Consumer, Context, Error, GroupConfig, GroupProtocol, NewTopi
 
 const SCENARIO: &str = r#"
 name = "members"
+cluster = { defaults = "short", fault_atlas = true }
 seeds = "0..2"
 duration = "40s"
 

@@ -1,7 +1,7 @@
 //! What releases have stored of programs and of Apache Kafka in simulated time.
 
 use super::{RELEASES, exits, read, stored};
-use crate::support::out;
+use crate::support::{out, own_broker};
 
 /// The fault and the harm of each release's finding. That of fef26c1a has episodes.
 const FINDINGS: [(&str, &str); RELEASES.len() - 4] = [
@@ -52,7 +52,7 @@ fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
         // The relay reads only partition 0, which 29bac800 could not find.
         let scenario =
             read(super::fixture("relay", "relay.toml")).replace("command =", "never = ['more-partitions'], command =");
-        std::fs::write(folder.join("relay.toml"), scenario).unwrap();
+        std::fs::write(folder.join("relay.toml"), own_broker(scenario)).unwrap();
         let hunt = "hunt --deterministic --scenario relay.toml --single-faults --accept accept.toml -j 1 --budget 10m";
         assert!(out(&exits(&folder, hunt, &[0])).contains("The relay may lose records."));
     }

@@ -3,6 +3,7 @@
 use twox_hash::XxHash3_64;
 
 use super::*;
+use crate::support::own_broker;
 
 const REPLAY: &str = "replay recording --message-format json";
 
@@ -76,7 +77,7 @@ fn format_6_is_checked_whole_though_effects_differ() {
 fn stored_outputs_give_the_history_and_violations_of_a_replay() {
     let folder = scratch("stored-outputs");
     let scenario = "name = \"loss\"\n[[topic]]\nname = \"t\"\nreplication = 3\n[expect]\nnever = [\"lost-write\"]\n";
-    fs::write(folder.join("live.toml"), scenario).unwrap();
+    fs::write(folder.join("live.toml"), own_broker(scenario)).unwrap();
     let (served, ready) = serve(&folder, "--scenario live.toml --console 127.0.0.1:0 --record recording");
     at_last(&brokers(&ready), |broker| produce(broker, "kept"));
     at_last(&brokers(&ready), values);

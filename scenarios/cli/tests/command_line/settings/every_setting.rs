@@ -9,7 +9,7 @@ use tribunal_language::{Plan, Scenario, Source};
 
 use super::described;
 use crate::serve_scenario::{Served, brokers};
-use crate::support::{TRIBUNAL, out, scratch, tribunal};
+use crate::support::{TRIBUNAL, out, own_broker, scratch, tribunal};
 
 type Values = BTreeMap<&'static str, String>;
 
@@ -84,7 +84,7 @@ fn brokers_and_topics_describe_what_was_given() {
             inline(settings),
             inline(&reset)
         );
-        fs::write(folder.join("s.toml"), scenario).unwrap();
+        fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
         let mut command = Command::new(TRIBUNAL);
         command
             .args(["serve", "--listen=127.0.0.1:0", "--scenario=s.toml", "--config-file=f", "--no-report"])
@@ -130,7 +130,7 @@ fn the_simulator_applies_or_names_every_setting() {
         inline(&values(TOPIC, default))
     );
     let folder = scratch("every-simulated-setting");
-    fs::write(folder.join("s.toml"), &text).unwrap();
+    fs::write(folder.join("s.toml"), own_broker(&text)).unwrap();
     let output = tribunal(&folder, &["run", "s.toml", "--seed=0", "--no-report"]);
     assert!(output.status.success(), "{output:?}");
     let is_named = |name: &str| out(&output).split([' ', ',', '\n']).any(|word| word == name);

@@ -23,8 +23,9 @@ use crate::runner::Runner;
 use crate::template::{ClusterFlags, Simulated, Template};
 use crate::trial::Starts;
 
-const COMMAND: &str = "name = 'x'\nserve.command = ['true']";
+const COMMAND: &str = "name = 'x'\ncluster = { defaults = 'short', fault_atlas = true }\nserve.command = ['true']";
 const SERVICE: &str = "name = 'x'
+cluster = { defaults = 'short', fault_atlas = true }
 topic = [{ name = 'in' }, { name = 'out' }]
 app = [{ name = 'db', server = 'redis' }, { name = 'api', command = ['true'] }, { name = 'sink', command = ['true'] }]
 workload = [{ kind = 'producer', topic = 'in', serializer = 'json', rate = '5/s', for = '1s' }]
@@ -210,7 +211,7 @@ fn a_service_and_a_command_get_these_kinds_of_faults_in_valid_scenarios() {
 
 #[test]
 fn every_fault_at_a_request_is_valid_after_the_scenarios_own() {
-    let own = "name = 'x'\nfault = [{ at = '1s', request = { api = 'Fetch', close = true } }]\n[[app]]\nname = 'a'\ncommand = ['true']";
+    let own = "name = 'x'\ncluster = { defaults = 'short', fault_atlas = true }\nfault = [{ at = '1s', request = { api = 'Fetch', close = true } }]\n[[app]]\nname = 'a'\ncommand = ['true']";
     with_queue(&options(own, false), Observed::default(), |queue| {
         for api in ApiKey::ALL.map(ApiKey::name).into_iter().chain([REGISTRY]) {
             let request = Request {

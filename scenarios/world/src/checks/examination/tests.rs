@@ -242,6 +242,7 @@ fn a_partition_is_described_once_and_as_it_was_committed() {
 fn settings_and_voters_are_those_of_the_plan() {
     let text = r#"
         name = "altered"
+        cluster = { defaults = "short", fault_atlas = true }
         topic = [{ name = "orders", retention_ms = 5000 }]
         workload = [{ kind = "producer", topic = "orders" }]
         fault = [{ at = "1s", alter_topic = { topic = "orders", retention_ms = 7000 } }]

@@ -22,8 +22,10 @@ pub(crate) fn violated(happens: impl FnOnce(&mut ExternalChecks)) -> Vec<Propert
 
 /// The same, and the excuses that were used.
 fn outcome(happens: impl FnOnce(&mut ExternalChecks)) -> (Vec<Property>, Vec<Excuse>) {
-    let source =
-        Source::new("s.toml", "name='s'\n[[topic]]\nname='t'\n[[workload]]\nkind='producer'\ntopic='t'\nrate='1/s'");
+    let source = Source::new(
+        "s.toml",
+        "name='s'\ncluster = { defaults = 'short', fault_atlas = true }\n[[topic]]\nname='t'\n[[workload]]\nkind='producer'\ntopic='t'\nrate='1/s'",
+    );
     let plan = Plan::generate(&Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}")), 0);
     let mut checks = ExternalChecks::new(&plan, &["producer.id.expiration.ms=1000".into()]);
     checks.names.topic(ID.topic, "t");
