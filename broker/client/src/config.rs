@@ -105,6 +105,9 @@ pub struct ProducerConfig {
     pub delivery_timeout: Span,
     /// `max.block.ms`: the time that a record waits for its topic's metadata, or for `buffer.memory`.
     pub max_block: Span,
+    /// Whether a refused sequence number begins a new epoch at once, as in Java, which can duplicate a batch. Otherwise the
+    /// producer first looks for a newer leader.
+    pub renumbers_at_once: bool,
 }
 
 impl ProducerConfig {
@@ -131,6 +134,7 @@ impl ProducerConfig {
             retries: i32::MAX as u32,
             delivery_timeout: Span::from_secs(120),
             max_block: Span::from_secs(60),
+            renumbers_at_once: false,
         }
     }
 }

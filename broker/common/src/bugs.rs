@@ -4,7 +4,7 @@
 //! They measure the test bed: a hunt without any hint must find each of them. Without the cargo feature `planted-bugs`,
 //! every [`planted!`] is the constant `false`.
 
-use crate::Guard;
+use crate::{Guard, SaferPath};
 
 crate::named! {
     /// A bug that can be planted. Its id is the first name of its row in the zoo.
@@ -98,17 +98,19 @@ impl Bug {
 
 const _: () = assert!(Bug::ALL.len() <= u64::BITS as usize, "`Bugs` needs a bit for each bug");
 
-/// The bugs planted in one broker, and the guards that are switched off. They are part of its configuration, so that two
-/// runs in one process do not share them.
+/// The bugs planted in one broker, the guards that are switched off, and the weaknesses that it shares with Kafka. They are
+/// part of its configuration, so that two runs in one process do not share them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Bugs {
     planted: u64,
     off: u64,
+    /// The safer paths in place of which the broker takes Kafka's.
+    skipped: u32,
 }
 
 impl Bugs {
     /// No bug: the correct broker.
-    pub const NONE: Bugs = Bugs { planted: 0, off: 0 };
+    pub const NONE: Bugs = Bugs { planted: 0, off: 0, skipped: 0 };
 
     /// These bugs and one more.
     pub const fn with(self, bug: Bug) -> Bugs {
@@ -118,6 +120,17 @@ impl Bugs {
     /// These bugs, and one guard less.
     pub const fn without(self, guard: Guard) -> Bugs {
         Bugs { off: self.off | guard.bit(), ..self }
+    }
+
+    /// These bugs, and Kafka's weakness in place of a safer path.
+    pub const fn skipping(self, path: SaferPath) -> Bugs {
+        Bugs { skipped: self.skipped | path.bit(), ..self }
+    }
+
+    /// Whether the broker takes this safer path. Otherwise it does what Kafka does, with or without the feature `planted-bugs`.
+    #[inline(always)]
+    pub const fn takes(self, path: SaferPath) -> bool {
+        self.skipped & path.bit() == 0
     }
 
     /// Whether `guard` is on. Always true without the feature `planted-bugs`.

@@ -3,7 +3,7 @@
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::{Str, Uuid};
 
-use crate::Bugs;
+use crate::{Bugs, SaferPath};
 
 /// The way in which a follower finds the offset at which its log diverges from the leader's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -471,6 +471,11 @@ impl BrokerConfig {
     pub fn give(&mut self, name: &str, value: &str) {
         self.given.retain(|(given, _)| *given != name);
         self.given.push((Str::from(name), Str::from(value)));
+    }
+
+    /// Whether this voter takes an empty log for one that it may have lost. Kafka's static voters take it for a new one.
+    pub fn distrusts_empty_log(&self) -> bool {
+        self.may_have_lost_disk && self.bugs.takes(SaferPath::EmptyVoter)
     }
 
     /// This broker as a node of the world.

@@ -1,6 +1,7 @@
 //! The paths on which this broker is safer than Kafka, as `docs/reference/kafka-compatibility.md` lists them.
 //!
-//! A broker tells its world when it takes one ([`tribunal_contract::Effects::mark`]), and the run gets a note.
+//! A broker that predicts Kafka skips those that are optional ([`crate::Bugs::takes`]). A broker tells its world when it takes a
+//! path ([`tribunal_contract::Effects::mark`]). A run that predicts Kafka is then inconclusive, and another run gets a note.
 //!
 //! Some paths are reported in only a part of their situation:
 //!
@@ -64,6 +65,26 @@ crate::named! {
 const _: () = assert!(SaferPath::ALL.len() <= u32::BITS as usize);
 
 impl SaferPath {
+    /// The paths that a broker can skip, because it also has Kafka's.
+    pub const OPTIONAL: [SaferPath; 12] = [
+        SaferPath::RetryAfterRestart,
+        SaferPath::CrashAfterDeletion,
+        SaferPath::MarkerKept,
+        SaferPath::EmptyVoter,
+        SaferPath::JoinAtDeposed,
+        SaferPath::FencedByDeposed,
+        SaferPath::FetchDuringCommit,
+        SaferPath::ReplacedBetweenRounds,
+        SaferPath::RepeatedStaticJoin,
+        SaferPath::LateJoin,
+        SaferPath::LateMarker,
+        SaferPath::StalledTransactionLog,
+    ];
+
+    pub(crate) const fn bit(self) -> u32 {
+        1 << self as u8
+    }
+
     /// The path that a broker has reported by this number.
     pub fn from_site(site: u8) -> Option<SaferPath> {
         SaferPath::ALL.get(usize::from(site)).copied()

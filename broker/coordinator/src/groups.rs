@@ -1,6 +1,6 @@
 //! Groups as a tenant of the coordinator runtime.
 
-use tribunal_common::{BrokerConfig, DynIo, Fx, Io, Obs, Ticket, TopicIdPartition, erase, timers};
+use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, SaferPath, Ticket, TopicIdPartition, erase, timers};
 use tribunal_contract::{Caller, ConnId, Disk, SortedMap, Span};
 use tribunal_groups::{Alarm, Context, Groups, NO_TIMINGS, Out, Reply, Then, Timings, Topics, Write};
 use tribunal_protocol::{Bytes, ErrorCode, GroupRecord, ResponseBody, Str, Uuid};
@@ -212,7 +212,7 @@ impl Tenant for Groups {
     fn unload(&mut self, error: ErrorCode, _: At, _: &mut GroupsShared) -> Steps<Groups> {
         let mut out = Out::default();
         Groups::unload(self, error, &mut out);
-        steps(out, 0)
+        steps(out, 0, Bugs::NONE)
     }
 
     fn deliver<D: Disk, F: Fx>(
@@ -258,7 +258,7 @@ fn step<'a, D: Disk, F: Fx>(
 ) -> Steps<Groups> {
     let mut out = Out::default();
     act(context(io, timings), &mut out);
-    steps(out, io.now.as_millis())
+    steps(out, io.now.as_millis(), io.cfg.bugs)
 }
 
 /// The input of every step of the machine.
@@ -268,7 +268,10 @@ pub(crate) fn context<'a, D: Disk, F: Fx>(io: &Io<'a, D, F>, timings: &'a Timing
 }
 
 /// The outputs of a step of the machine, with its records as batches.
-pub(crate) fn steps(out: Out, now_ms: i64) -> Steps<Groups> {
+pub(crate) fn steps(mut out: Out, now_ms: i64, bugs: Bugs) -> Steps<Groups> {
+    if !bugs.takes(SaferPath::FencedByDeposed) {
+        out.fence_at_once();
+    }
     let writes = out.writes.into_iter().map(|write| (batch(&write, now_ms), write.then));
     Steps { observed: out.observed, alarms: out.alarms, replies: out.replies, writes: writes.collect() }
 }

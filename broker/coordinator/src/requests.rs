@@ -128,7 +128,7 @@ impl Coordinator {
             }
             _ => return Answer::Close,
         }
-        self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
+        self.perform(partition, steps(out, io.now.as_millis(), io.cfg.bugs), replicas, io);
         Answer::Later
     }
 
@@ -147,7 +147,7 @@ impl Coordinator {
         }
         let mut out = Out::default();
         shard.state.end_empty_consumer_group(group, &Known(replicas), context(io, &self.shared.timings), &mut out);
-        self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
+        self.perform(partition, steps(out, io.now.as_millis(), io.cfg.bugs), replicas, io);
         match self.shards.get(&partition) {
             Some(shard) if !shard.state.is_empty_consumer_group(group) => Ok(()),
             _ => Err(ErrorCode::CoordinatorNotAvailable),
@@ -243,7 +243,7 @@ impl Coordinator {
                     if let Some(shard) = self.shards.get_mut(&partition) {
                         shard.state.delete(ticket, group, &mut out);
                     }
-                    self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
+                    self.perform(partition, steps(out, io.now.as_millis(), io.cfg.bugs), replicas, io);
                 }
             }
         }
@@ -285,10 +285,10 @@ impl Coordinator {
                     if let Some(shard) = self.shards.get_mut(&partition) {
                         shard.state.fetch(ticket, group, require_stable, &Known(replicas), &mut out);
                         if !require_stable && !out.writes.is_empty() {
-                            shard.note_fetch(group, io);
+                            shard.fetch_during_write(group, &mut out, io);
                         }
                     }
-                    self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
+                    self.perform(partition, steps(out, io.now.as_millis(), io.cfg.bugs), replicas, io);
                 }
             }
         }

@@ -269,7 +269,8 @@ impl<T: Tenant> Runtime<T> {
         if shard.parked.is_empty() {
             arm_write::<T>(partition, io);
         }
-        shard.parked.push_back(Parked { required, then, waited: false });
+        let periods_left = T::periods(&then, io.cfg);
+        shard.parked.push_back(Parked { required, then, periods_left });
     }
 
     /// Handles timers of the tenant's classes.
@@ -303,20 +304,20 @@ impl<T: Tenant> Runtime<T> {
         }
     }
 
-    /// Handles slow writes: a client that has waited for a whole period gets an error.
+    /// Handles slow writes: a client that has waited for all its periods gets an error.
     fn write_waited(&mut self, partition: i32, replicas: &Replicas, io: &mut DynIo<'_>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
         let mut late = Vec::new();
         for parked in &mut shard.parked {
-            match parked.waited {
-                true => late.extend(T::too_late(&mut parked.then, ErrorCode::CoordinatorNotAvailable)),
-                false => parked.waited = true,
+            match parked.periods_left {
+                0 => late.extend(T::too_late(&mut parked.then, ErrorCode::CoordinatorNotAvailable)),
+                _ => parked.periods_left -= 1,
             }
         }
         if !shard.parked.is_empty() {
             arm_write::<T>(partition, io);
         }
-        if let Some(path) = T::SAFER_TIMEOUT.filter(|_| !late.is_empty()) {
+        if let Some(path) = T::SAFER_TIMEOUT.filter(|path| !late.is_empty() && io.cfg.bugs.takes(*path)) {
             path.report(io.fx);
         }
         for (ticket, reply) in late {

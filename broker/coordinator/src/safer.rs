@@ -21,9 +21,26 @@ impl Shard<Groups> {
         }
     }
 
+    /// Handles an OffsetFetch without `require_stable` whose answer in `out` waits for uncommitted writes.
+    pub(crate) fn fetch_during_write(&self, request: &OffsetFetchRequestGroup, out: &mut Out, io: &mut DynIo<'_>) {
+        if io.cfg.bugs.takes(SaferPath::FetchDuringCommit) {
+            return self.note_fetch(request, io);
+        }
+        let uncommitted = self.parked.iter().map(|parked| &parked.then);
+        // A removal and the end of a transaction do not keep the offsets that they replace, so the answer still waits for them.
+        let hides_offsets = |then: &Then| match then {
+            Then::Remove { group, .. } => *group == request.group_id,
+            Then::Ended { counts } => counts.iter().any(|(group, ..)| *group == request.group_id),
+            _ => false,
+        };
+        if !uncommitted.clone().any(hides_offsets) {
+            out.fetch_at_once(uncommitted);
+        }
+    }
+
     /// Reports an OffsetFetch that names a partition whose commit is being replicated. Monitoring tools, ours too, name
     /// none, and an older offset does them no harm.
-    pub(crate) fn note_fetch(&self, request: &OffsetFetchRequestGroup, io: &mut DynIo<'_>) {
+    fn note_fetch(&self, request: &OffsetFetchRequestGroup, io: &mut DynIo<'_>) {
         let names = |name: &Str, index: &i32| {
             request.topics.iter().flatten().any(|topic| topic.name == *name && topic.partition_indexes.contains(index))
         };

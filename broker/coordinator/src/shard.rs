@@ -29,8 +29,8 @@ pub(crate) struct Parked<T: Tenant> {
     /// The high watermark that commits it.
     pub(crate) required: i64,
     pub(crate) then: T::Then,
-    /// Whether the write timer has fired since the append.
-    pub(crate) waited: bool,
+    /// How often the write timer may still fire before the request of this write gets an error.
+    pub(crate) periods_left: u64,
 }
 
 /// One partition of the internal topic in one leader epoch.

@@ -44,6 +44,10 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     fn class(alarm: &Self::Alarm) -> u8;
     /// The time that a request waits for its write: at least this, and less than twice this.
     fn patience(cfg: &BrokerConfig) -> Span;
+    /// How many periods of [`Tenant::patience`] the request of this write waits.
+    fn periods(_then: &Self::Then, _cfg: &BrokerConfig) -> u64 {
+        1
+    }
     /// The interval between two searches for expired entries.
     fn expiry_period(cfg: &BrokerConfig) -> Span;
     /// Applies a record of the log, from a batch with this header. Returns `None` if the record is not understood, and

@@ -75,8 +75,17 @@ impl Tenant for Transactions {
     }
 
     fn patience(cfg: &BrokerConfig) -> Span {
-        // Kafka waits for the transaction's timeout, which is a minute by default: longer than clients wait.
         cfg.groups.commit_timeout
+    }
+
+    fn periods(then: &Then, cfg: &BrokerConfig) -> u64 {
+        let Then::Move { to, .. } = then else { return 1 };
+        if cfg.bugs.takes(SaferPath::StalledTransactionLog) {
+            return 1;
+        }
+        // Kafka waits for the transaction's timeout, which is a minute by default: longer than clients wait.
+        let timeout_ms = to.timeout_ms.max(1) as u64;
+        timeout_ms.div_ceil(Self::patience(cfg).as_millis().max(1))
     }
 
     fn expiry_period(cfg: &BrokerConfig) -> Span {

@@ -7,7 +7,7 @@ use tribunal_common::Ticket;
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
-use crate::out::{Reply, Then, Write};
+use crate::out::{Out, Reply, Then, Write};
 
 /// Whether an answer tells a member that it is fenced.
 pub(crate) fn fences(reply: &Reply) -> bool {
@@ -32,4 +32,16 @@ pub(crate) fn fences(reply: &Reply) -> bool {
 pub(crate) fn proof(ticket: Ticket, reply: Reply) -> Write {
     let key = OffsetCommitKey { group: Str::new(), topic: Str::new(), partition: -1 };
     Write { records: vec![GroupRecord::Offset(key, None)], then: Then::Reply { ticket, reply } }
+}
+
+impl Out {
+    /// Sends the answers that fence a member without a write, as Kafka does.
+    pub fn fence_at_once(&mut self) {
+        let is_proof = |write: &mut Write| matches!(&write.then, Then::Reply { reply, .. } if fences(reply));
+        for proof in self.writes.extract_if(.., is_proof) {
+            if let Then::Reply { ticket, reply } = proof.then {
+                self.replies.push((ticket, reply));
+            }
+        }
+    }
 }

@@ -188,7 +188,7 @@ impl Groups {
         self.uncommitted -= 1;
         self.safer_if_deposed = SaferPaths::default();
         match then {
-            Then::Commit { ticket, group, generation, member, offsets, response } => {
+            Then::Commit { ticket, group, generation, member, offsets, response, .. } => {
                 self.commit_done(ticket, (group, generation, member), offsets, response, out);
             }
             Then::TransactionalCommit { ticket, group, producer: (producer_id, _), offsets, response } => {

@@ -183,9 +183,10 @@ impl Groups {
         if let Some(member) = group.members.get(&new_id) {
             heard_of(&id, member, out);
         }
+        // Kafka does not ask whether the old member still owed a JoinGroup, and its partition then stays without an owner.
+        let owes_join = cx.bugs.takes(SaferPath::ReplacedBetweenRounds) && group.awaits_join_of(&old);
         match group.state {
-            // Kafka does not ask whether the old member still owed a JoinGroup, and its partition then stays without an owner.
-            State::Stable if group.select_protocol() == group.protocol && !group.awaits_join_of(&old) => {
+            State::Stable if group.select_protocol() == group.protocol && !owes_join => {
                 let assignment = group.members.values().map(|m| (m.id.clone(), m.assignment.clone())).collect();
                 let record = group.to_record(&assignment);
                 let record = GroupRecord::Group(GroupMetadataKey { group: id.clone() }, Some(record));

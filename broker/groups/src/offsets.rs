@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{Obs, Ticket, planted};
+use tribunal_common::{Obs, SaferPath, Ticket, planted};
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::messages::offset_commit_request::OffsetCommitRequest;
 use tribunal_protocol::messages::offset_commit_response::{
@@ -133,12 +133,18 @@ impl Groups {
         let records = records.collect();
         let generation = request.generation_id_or_member_epoch;
         let known = self.consumers.get(&id).filter(|group| group.is_current(&request.member_id, generation));
+        let mut replaced = Vec::new();
+        if !cx.bugs.takes(SaferPath::FetchDuringCommit) {
+            let stored = |topic: &Str, partition: &i32| self.groups.get(&id)?.offsets.get(topic)?.get(partition);
+            replaced.extend(offsets.iter().map(|(topic, partition, _)| stored(topic, partition).cloned()));
+        }
         let then = Then::Commit {
             ticket: Some(ticket),
             group: id,
             generation: known.map_or(generation, |group| group.target_epoch),
             member: request.member_id.clone(),
             offsets,
+            replaced,
             response,
         };
         out.writes.push(Write { records, then });
@@ -297,6 +303,37 @@ impl Groups {
             return out.reply(ticket, reply);
         }
         out.writes.push(Write { records: Vec::new(), then: Then::Reply { ticket, reply } });
+    }
+}
+
+impl Out {
+    /// Answers a waiting OffsetFetch at once, with the offsets from before the `uncommitted` writes, as Kafka does without
+    /// `require_stable`. The writes are given oldest first.
+    pub fn fetch_at_once<'a>(&mut self, uncommitted: impl DoubleEndedIterator<Item = &'a Then>) {
+        let is_fetch = |write: &mut Write| matches!(write.then, Then::Reply { reply: Reply::Fetch(_), .. });
+        let Some(Write { then: Then::Reply { ticket, reply: Reply::Fetch(mut response) }, .. }) =
+            self.writes.pop_if(is_fetch)
+        else {
+            return;
+        };
+        for then in uncommitted.rev() {
+            undo_commit(&mut response, then);
+        }
+        self.reply(ticket, Reply::Fetch(response));
+    }
+}
+
+/// Puts back the offsets that a write replaces, if it is a commit of the response's group.
+fn undo_commit(response: &mut OffsetFetchResponseGroup, then: &Then) {
+    let Then::Commit { group, offsets, replaced, .. } = then else { return };
+    if *group != response.group_id {
+        return;
+    }
+    for ((name, index, _), previous) in offsets.iter().zip(replaced) {
+        let topics = response.topics.iter_mut().filter(|topic| topic.name == *name);
+        for told in topics.flat_map(|topic| &mut topic.partitions).filter(|told| told.partition_index == *index) {
+            *told = fetched(*index, previous.as_ref());
+        }
     }
 }
 

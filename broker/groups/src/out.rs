@@ -97,6 +97,8 @@ pub enum Then {
         member: Str,
         /// The topic, the partition and the offset.
         offsets: Vec<(Str, i32, Offset)>,
+        /// For each of `offsets`, the one that it replaces. Empty if OffsetFetch waits for the commit.
+        replaced: Vec<Option<Offset>>,
         /// The answer after the commit.
         response: OffsetCommitResponse,
     },

@@ -44,7 +44,7 @@ impl Quorum {
         };
         let (election, role) = role_after_restart(election, voters, io.cfg.node_id);
         let is_new = || newest == 0 && log.end().offset == 0;
-        let lost_disk = io.cfg.may_have_lost_disk
+        let lost_disk = io.cfg.distrusts_empty_log()
             && io.cfg.is_voter()
             && promises.map_or_else(is_new, |promises| promises.lost_disk);
         Ok(Quorum {

@@ -163,7 +163,7 @@ impl Quorum {
     /// if no voter has anything.
     pub(crate) fn needed_votes(&self, cfg: &BrokerConfig) -> usize {
         let voters = cfg.voters.len();
-        if cfg.may_have_lost_disk && self.log.end().offset == 0 { voters } else { majority(voters) }
+        if cfg.distrusts_empty_log() && self.log.end().offset == 0 { voters } else { majority(voters) }
     }
 
     /// The position of a voter in `controller.quorum.voters`. `None` for other ids.

@@ -4,7 +4,7 @@
 //! pays nothing. Each time it does one bounded step of the cleaning under way, or begins one with the log that has the
 //! largest dirty share, as Kafka's `LogCleanerManager`.
 
-use tribunal_common::{DynIo, Obs, planted, timers};
+use tribunal_common::{DynIo, Obs, SaferPath, planted, timers};
 use tribunal_contract::{Effects, Span, TimerId};
 use tribunal_log::{CleanBy, Cleaned, LogError};
 
@@ -50,7 +50,8 @@ impl Replicas {
                     };
                     let (bound, memory) = (bound(partition, io), io.cfg.cleaner.dedupe_buffer_bytes);
                     let forgets_transactions = planted!(io.cfg.bugs, Kafka8351);
-                    let keeps_markers = partition.isr.len() < partition.replicas.len();
+                    let lacks_replica = partition.isr.len() < partition.replicas.len();
+                    let keeps_markers = lacks_replica && io.cfg.bugs.takes(SaferPath::MarkerKept);
                     let by = CleanBy {
                         bound,
                         now: io.now,

@@ -1,5 +1,6 @@
 //! DeleteRecords (KIP-107). The leader's log start offset moves at once. The answer waits until the ISR has it on disk,
-//! so no crash and no clean election brings the records back. Kafka waits until live replicas have it in memory.
+//! so no crash and no clean election brings the records back. Kafka waits until live replicas have it in memory,
+//! and a broker that predicts Kafka until the ISR has.
 
 use tribunal_common::{Answer, Bugs, DynIo, Fx, Io, Obs, erase, lanes, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
@@ -159,8 +160,8 @@ impl Partition {
     fn end_deletion(&mut self, offset: i64, is_late: bool, io: &mut DynIo<'_>) -> Option<(ErrorCode, i64)> {
         let start = self.low_watermark(io.cfg.bugs);
         // Replicas that have left a smaller ISR may still be elected (KIP-966), and they know nothing of the deletion.
-        let is_safe = self.isr.len() >= self.effective_min_isr();
-        let awaits_disk = (self.durable_start() + 1..=self.log.start_offset()).contains(&offset);
+        let is_safe = self.writes_start_later || self.isr.len() >= self.effective_min_isr();
+        let awaits_disk = (self.reported_start() + 1..=self.log.start_offset()).contains(&offset);
         let Role::Leader(leading) = &mut self.role else { return Some((ErrorCode::NotLeaderOrFollower, -1)) };
         if start < offset || !is_safe {
             return (is_late && !awaits_disk).then_some((ErrorCode::RequestTimedOut, start));
@@ -170,11 +171,11 @@ impl Partition {
         Some((ErrorCode::None, start))
     }
 
-    /// The lowest durable log start offset in the maximal ISR.
+    /// The lowest reported log start offset in the maximal ISR.
     fn low_watermark(&self, bugs: Bugs) -> i64 {
         let followers = self.leading().into_iter().flat_map(|leading| &leading.followers);
         let members = followers.filter(|follower| self.in_maximal_isr(follower.broker, bugs));
-        members.map(|member| member.start).fold(self.durable_start(), i64::min)
+        members.map(|member| member.start).fold(self.reported_start(), i64::min)
     }
 }
 

@@ -314,7 +314,7 @@ impl Replicas {
             }
         }
         let Some(partition) = self.partitions[at as usize].as_mut() else { return Ok(()) };
-        if data.log_start_offset > partition.durable_start() {
+        if data.log_start_offset > partition.reported_start() {
             self.follow_log_start(at, data.log_start_offset, io);
         }
         if let Some(partition) = self.partitions[at as usize].as_mut() {

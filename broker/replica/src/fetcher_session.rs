@@ -154,7 +154,7 @@ impl Partition {
             current_leader_epoch: self.leader_epoch,
             fetch_offset: end,
             last_fetched_epoch,
-            log_start_offset: self.durable_start(),
+            log_start_offset: self.reported_start(),
             partition_max_bytes: cfg.replica_fetch_bytes as i32,
             ..Default::default()
         };

@@ -3,6 +3,7 @@
 //! DeleteRecords raises a log start offset without changing files, on the leader and then on its followers. The offset
 //! is durable once this file has it and a sync round of the log confirms it (`tribunal_log::LogStart`). Both begin at
 //! once. Nobody waits for an offset that retention has raised, so a timer writes it, as Kafka writes all of them.
+//! So does a broker that predicts Kafka.
 
 use tribunal_common::{DynIo, Obs, SaferPath, TopicIdPartition, timers};
 use tribunal_contract::{Effects, TimerId};
@@ -13,9 +14,12 @@ use crate::partition::Partition;
 use crate::replicas::{Replicas, start_sync};
 
 impl Partition {
-    /// The log start offset that survives a power loss.
+    /// The log start offset that DeleteRecords waits for: the one that survives a power loss, unless it is written later.
     #[inline]
-    pub(crate) fn durable_start(&self) -> i64 {
+    pub(crate) fn reported_start(&self) -> i64 {
+        if self.writes_start_later {
+            return self.log.start_offset();
+        }
         let synced = self.log.synced_start();
         synced.offset.min(self.written_start).max(synced.segment)
     }
@@ -26,6 +30,10 @@ impl Replicas {
     pub(crate) fn keep_log_start(&mut self, at: u32, io: &mut DynIo<'_>) {
         let is_stopped = self.is_stopped();
         let Some(partition) = self.partitions[at as usize].as_mut().filter(|_| !is_stopped) else { return };
+        if partition.writes_start_later {
+            self.write_log_starts_later(io);
+            return self.log_start_kept(at, io);
+        }
         let (start, synced) = (partition.log.start_offset(), partition.log.synced_start());
         if synced.offset < start
             && let Err(error) = start_sync(partition, at, io)
@@ -37,7 +45,7 @@ impl Replicas {
         }
     }
 
-    /// Notes that retention has raised a log start offset while the segments below it stay.
+    /// Notes that a log start offset has risen while the segments below it stay.
     pub(crate) fn write_log_starts_later(&mut self, io: &mut DynIo<'_>) {
         if !self.checkpoints.starts_due {
             self.checkpoints.starts_due = true;
@@ -65,7 +73,24 @@ impl Replicas {
     /// Handles `LOG_STARTS`.
     pub(crate) fn log_starts_due(&mut self, io: &mut DynIo<'_>) {
         self.checkpoints.starts_due = false;
+        if let Err(error) = self.confirm_late_starts(io) {
+            return self.fail(&error, io);
+        }
         self.write_log_starts(io);
+    }
+
+    /// Begins the sync rounds that confirm the log start offsets which are written later.
+    fn confirm_late_starts(&mut self, io: &mut DynIo<'_>) -> Result<(), LogError> {
+        if self.is_stopped() {
+            return Ok(());
+        }
+        for (at, partition) in (0..).zip(&mut self.partitions) {
+            let Some(partition) = partition.as_mut().filter(|partition| partition.writes_start_later) else { continue };
+            if partition.log.synced_start().offset < partition.log.start_offset() {
+                start_sync(partition, at, io)?;
+            }
+        }
+        Ok(())
     }
 
     /// Writes the log start offsets if they have changed: now, or after the replacement that is under way.
@@ -123,7 +148,9 @@ pub(crate) fn restore_start(
 ) -> Result<(), LogError> {
     let end = log.end_offset();
     if log.restore_start(start, first, io.disk)? {
-        SaferPath::CrashAfterDeletion.report(io.fx);
+        if io.cfg.bugs.takes(SaferPath::CrashAfterDeletion) {
+            SaferPath::CrashAfterDeletion.report(io.fx);
+        }
         let start = log.start_offset();
         io.fx.observe(Obs::LogStart { log: id, start, emptied: start > end });
     }

@@ -132,7 +132,8 @@ impl Replicas {
         let forgets = planted!(io.cfg.bugs, Kafka9144);
         if let Some(known) = known.filter(|known| !forgets || known.last_sequence().is_some()) {
             // Records in the marker's own epoch belong to the next transaction, so this is a late copy (KAFKA-19446).
-            let is_late = marker.ends_epoch
+            let is_late = io.cfg.bugs.takes(SaferPath::LateMarker)
+                && marker.ends_epoch
                 && marker.producer_epoch == known.epoch
                 && known.first_offset_of_transaction.is_some();
             if is_late && marker.coordinator_epoch >= known.coordinator_epoch {

@@ -1,6 +1,8 @@
 //! Applies the committed metadata: topics and partitions are created, led, followed and deleted.
 
-use tribunal_common::{DynIo, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, erase, guard, planted};
+use tribunal_common::{
+    DynIo, Fx, Io, Obs, PartitionState, SaferPath, TopicIdPartition, TruncationMode, erase, guard, planted,
+};
 use tribunal_contract::{ConnId, Disk, Effects, SortedMap, SortedSet, Span};
 use tribunal_log::LogConfig;
 use tribunal_protocol::Uuid;
@@ -184,6 +186,7 @@ impl Replicas {
             log,
             high_watermark,
             written_start,
+            writes_start_later: !io.cfg.bugs.takes(SaferPath::CrashAfterDeletion),
             replicas: Vec::new(),
             isr: Vec::new(),
             leader: -1,

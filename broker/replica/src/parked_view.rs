@@ -61,7 +61,7 @@ impl Replicas {
         }
         for (conn, parked) in self.parked_deletions.iter() {
             for (at, offset) in parked.offsets() {
-                let awaited = Awaited::LowWatermark(replica(at).map_or(0, Partition::durable_start));
+                let awaited = Awaited::LowWatermark(replica(at).map_or(0, Partition::reported_start));
                 all.push(part(conn, ApiKey::DeleteRecords, replica(at), awaited, offset));
             }
         }

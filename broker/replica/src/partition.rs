@@ -99,6 +99,8 @@ pub struct Partition {
     pub high_watermark: i64,
     /// The offset that the log-start checkpoint is known to have durably for this partition, or 0.
     pub(crate) written_start: i64,
+    /// Whether a new log start offset counts as soon as it is in memory, as in Kafka.
+    pub(crate) writes_start_later: bool,
     /// The broker ids of the assigned replicas, the preferred leader first.
     pub replicas: Vec<i32>,
     /// The committed ISR.

@@ -218,8 +218,10 @@ impl Replicas {
         let batch = check_batch(batch, index, settings, io.now, work)
             .inspect_err(|refusal| refusal.safer.into_iter().for_each(|path| path.report(io.fx)))?;
         if let Some(duplicate) = check_sequence(partition, &batch, io.cfg.bugs)? {
+            if !crate::safer::recognises(&partition.log, &batch, duplicate, io) {
+                return Err(SequenceError::OutOfOrder.into());
+            }
             io.fx.observe(Obs::DuplicateBatch { partition: partition.id, base: duplicate.first_offset });
-            crate::safer::note_duplicate(&partition.log, &batch, duplicate, io);
             let required = duplicate.last_offset + 1;
             let wait = Wait { topic: 0, partition: 0, at, leader_epoch: partition.leader_epoch, required };
             return Ok(AppendedBatch {

@@ -13,10 +13,17 @@ pub(crate) fn read_checkpoint(path: &str, io: &mut DynIo<'_>) -> OffsetCheckpoin
     read.unwrap_or_default()
 }
 
-/// Reports a duplicate that Kafka's producer snapshot would not have held.
-pub(crate) fn note_duplicate(log: &Log, batch: &[u8], duplicate: Duplicate, io: &mut DynIo<'_>) {
+/// Whether the leader recognises a duplicate. Kafka's producer snapshot holds only the last batch (KAFKA-12207).
+pub(crate) fn recognises(log: &Log, batch: &[u8], duplicate: Duplicate, io: &mut DynIo<'_>) -> bool {
     let producer = BatchHeader::parse(batch).ok().and_then(|header| log.producers().get(header.producer_id));
-    if producer.is_some_and(|producer| duplicate.last_offset < producer.last_offset_in_snapshot()) {
+    let kafka_has_forgotten =
+        producer.is_some_and(|producer| duplicate.last_offset < producer.last_offset_in_snapshot());
+    if !kafka_has_forgotten {
+        return true;
+    }
+    let remembers_all = io.cfg.bugs.takes(SaferPath::RetryAfterRestart);
+    if remembers_all {
         SaferPath::RetryAfterRestart.report(io.fx);
     }
+    remembers_all
 }

@@ -1,6 +1,6 @@
 //! What a specification may see of a broker.
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{SaferPath, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::Broker;
 use tribunal_model::{Case, Entity, Property, Truth};
@@ -36,6 +36,11 @@ pub struct View<'a> {
 }
 
 impl<'a> View<'a> {
+    /// Whether the broker takes a safer path, and not Kafka's.
+    pub(crate) fn takes(&self, path: SaferPath) -> bool {
+        self.broker.config().bugs.takes(path)
+    }
+
     pub(crate) fn replica(&self, id: TopicIdPartition) -> Option<&'a Partition> {
         self.broker.replicas().filter(|all| !all.is_offline() && !all.is_closing())?.get(id)
     }

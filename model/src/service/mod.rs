@@ -84,6 +84,8 @@ pub struct Limits {
     pub lag: Span,
     /// A log start that has moved is durable.
     pub log_start: Span,
+    /// Whether an acknowledged DeleteRecords promises a durable log start. Kafka's does not.
+    pub has_durable_deletions: bool,
     /// A quorum leader that hears no majority resigns.
     pub resign: Span,
     /// Old segments are deleted once they may be.
@@ -232,7 +234,7 @@ impl Service {
             | Obs::LogDeleted { log }
             | Obs::LogCleaned { log, .. } => self.retention.truncated(node, *log),
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),
-            Obs::DeletionAcknowledged { partition, epoch, start } => {
+            Obs::DeletionAcknowledged { partition, epoch, start } if self.limits.has_durable_deletions => {
                 for member in self.deletions.acknowledged(at, *partition, (*start, *epoch), truth) {
                     self.log_starts.written(member, *partition, *start);
                 }

@@ -67,6 +67,7 @@ impl Cluster {
             high_watermark: bound,
             in_sync: bound,
             log_start: bound,
+            has_durable_deletions: true,
             resign: bound,
             retention: bound,
             settle: Span::from_millis(5),

@@ -128,7 +128,7 @@ impl Drill {
 
     /// The release of Kafka that the user's cluster runs.
     pub fn release(&self) -> Option<&str> {
-        self.base.scenario.cluster.deployment.as_ref()?.release.as_deref()
+        self.base.scenario.cluster.stated_release()
     }
 
     /// Keeps only these kinds of failures.

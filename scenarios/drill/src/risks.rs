@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
+use tribunal_language::Release;
 use tribunal_language::settings::Scope;
 use tribunal_language::{Aspect, Cluster, From, Protocol, Topic};
 use tribunal_reports::words::{count, list};
@@ -258,7 +259,7 @@ pub(crate) fn not_simulated(drill: &Drill) -> Vec<String> {
     let mut all =
         Vec::from_iter(drill.base.has_zookeeper().then(|| format!("ZooKeeper ({servers}, replaced by KRaft)")));
     if !drill.has_real_brokers {
-        let release = drill.release().filter(|release| release.split('.').take(2).ne(["4", "1"]));
+        let release = drill.release().filter(|release| Release::parse(release) != Some(Release::DEFAULT));
         all.extend(release.map(|release| format!("how Kafka {release} differs from 4.1")));
         let topics = drill.base.all_topics.iter().map(|topic| (Scope::Topic, &topic.settings));
         for (scope, settings) in topics.chain([(Scope::Broker, &cluster.settings)]) {

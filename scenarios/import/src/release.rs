@@ -1,13 +1,14 @@
 //! Finds the release of Kafka that a cluster runs, and says how it differs from the simulated one.
 
 use tribunal_contract::SortedSet;
+use tribunal_language::{Release, ReleaseChange};
 
 use crate::images::Image;
 use crate::model::{Cluster, Deployment, Node};
 use crate::remarks::Remarks;
 use crate::version::Version;
 
-pub(crate) const SIMULATED: Version = Version::of(4, 1);
+pub(crate) const SIMULATED: Version = Version::of(Release::DEFAULT.major, Release::DEFAULT.minor);
 
 /// The release that an image's tag names. Other projects, such as Debezium, tag their images with their own versions.
 pub(crate) fn of_image(reference: &str) -> Option<Version> {
@@ -48,13 +49,12 @@ pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<V
     }
     for release in releases.iter().copied().filter(|release| Version { patch: None, ..*release } != SIMULATED) {
         let mut sentence = format!(
-            "the files imply Kafka {release}, but Tribunal's brokers have the behaviour and defaults of {SIMULATED}"
+            "the files imply Kafka {release}. Tribunal's brokers follow it in eligible leader replicas and transactions, and \
+             otherwise have the behaviour and defaults of {SIMULATED}"
         );
-        if !release.is_at_least(4, 1) {
-            sentence += ". `check` and a drill's `zone-search` run them without eligible leader replicas (KIP-966), as in that \
-                release. Other runs can miss a loss when the last in-sync replica loses power";
-        }
-        sentence.extend(world(release).map(|world| format!(". To run on that release, add --world {world}")));
+        sentence.extend(
+            Release::world(&release.to_string()).map(|world| format!(". To run on that release, add --world {world}")),
+        );
         deployment.remarks.say(sentence);
     }
     releases.first().copied()
@@ -63,26 +63,22 @@ pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<V
 /// Whether a release that has eligible leader replicas by default runs without them, since its metadata version is older.
 pub(crate) fn lacks_eligible_leaders(cluster: &Cluster, release: Option<Version>, remarks: &mut Remarks) -> bool {
     let stated = cluster.nodes.iter().filter_map(|node| node.metadata_version).min();
-    let older = stated.filter(|stated| !stated.is_at_least(4, 1) && release.unwrap_or(SIMULATED).is_at_least(4, 1));
+    let older = stated.filter(|stated| {
+        !stated.has(ReleaseChange::EligibleLeaders) && release.unwrap_or(SIMULATED).has(ReleaseChange::EligibleLeaders)
+    });
     let said = |older: &Version| {
         remarks.say(format!("the metadata version is {older}, so eligible leader replicas are off (KIP-966)"))
     };
     older.inspect(said).is_some()
 }
 
-/// The world that runs a release. Before 3.3, Kafka needs ZooKeeper.
-fn world(release: Version) -> Option<String> {
-    let exact = Version { patch: release.patch.or(Some(0)), ..release };
-    (release.minor.is_some() && release.is_at_least(3, 3)).then(|| format!("kafka:{exact}"))
-}
-
 /// Says how to drill on a release, unless the drill has run on it.
 pub fn drill_advice(release: &str, used_world: &str) -> String {
     let version = Version::parse(release);
-    let how = match version.and_then(world) {
+    let how = match Release::world(release) {
         Some(world) if world == used_world => return format!("your cluster runs Kafka {release}, as this drill did"),
         Some(world) => format!("to drill on that release, add --world {world}"),
-        None if version.is_some_and(|version| !version.is_at_least(3, 3)) => {
+        None if version.is_some_and(|version| !version.has(ReleaseChange::Kraft)) => {
             "to drill on the oldest release without ZooKeeper, add --world kafka:3.3.2".to_owned()
         }
         None => "to drill on its exact release, add --world kafka:VERSION".to_owned(),

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::Args;
+use tribunal_language::{Release, ReleaseChange};
 
 /// The versions that the user gives, because the files may not show them.
 #[derive(Args, Clone, Copy, Debug, Default)]
@@ -44,6 +45,12 @@ impl Version {
         let numbers = text.trim().trim_start_matches('v').split(['-', '_', '+']).next()?;
         let mut numbers = numbers.split('.').map_while(|number| number.parse().ok()).fuse();
         Some(Version { major: numbers.next()?, minor: numbers.next(), patch: numbers.next() })
+    }
+
+    /// Whether the release of Kafka with this version has a change.
+    pub(crate) fn has(self, change: ReleaseChange) -> bool {
+        let Release { major, minor } = change.since();
+        self.is_at_least(major, minor)
     }
 
     pub(crate) fn is_at_least(self, major: u32, minor: u32) -> bool {

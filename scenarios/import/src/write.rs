@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_language::settings::Scope;
-use tribunal_language::{self, Aspect, MAX_BROKERS, Scenario, Source};
+use tribunal_language::{self, Aspect, MAX_BROKERS, ReleaseChange, Scenario, Source};
 
 use crate::assignment::Assignment;
 use crate::librdkafka;
@@ -63,7 +63,11 @@ pub(crate) fn scenario(
     let topology = Topology::of(&cluster, replication, &assigned.collect(), &mut deployment);
     let release = crate::release::remark(&cluster, &mut deployment);
     if topology.has_zookeeper {
-        let default = if release.is_some_and(|release| !release.is_at_least(2, 5)) { "6000" } else { "18000" };
+        let default = if release.is_some_and(|release| !release.has(ReleaseChange::LongZooKeeperSession)) {
+            "6000"
+        } else {
+            "18000"
+        };
         let default = Entry { value: default.to_owned(), place: "Kafka's default".to_owned() };
         let session = of_brokers.0.remove("zookeeper.session.timeout.ms").unwrap_or(default);
         of_brokers.0.insert("broker.session.timeout.ms".to_owned(), session);
@@ -238,7 +242,10 @@ impl Writer {
         if least > replicas {
             let heading =
                 "min.insync.replicas is capped at the number of replicas, where older brokers refuse acks=all";
-            match self.release.map_or(self.topology.has_zookeeper, |release| !release.is_at_least(3, 7)) {
+            match self
+                .release
+                .map_or(self.topology.has_zookeeper, |release| !release.has(ReleaseChange::CappedMinInsync))
+            {
                 true => self.filter.remarks.risk(heading, name),
                 false => self.filter.remarks.list(heading, name),
             }

@@ -208,11 +208,6 @@ impl Cluster {
         settings
     }
 
-    /// Whether its feature levels leave eligible leader replicas (KIP-966) on, as a new cluster of Kafka 4.1 has them.
-    pub fn has_eligible_leaders(&self) -> bool {
-        self.features.as_ref().is_none_or(crate::Features::has_eligible_leaders)
-    }
-
     /// Whether any client fuzzes the APIs.
     pub fn is_fuzzed(&self) -> bool {
         self.fuzz_clients.is_some_and(|clients| clients > 0)

@@ -7,7 +7,7 @@ use crate::action::tables;
 use crate::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
 use crate::units::{quote, read_str, word_value};
 
-/// What drills and remedies need to know about the real cluster that a scenario describes.
+/// What runs, drills and remedies need to know about the real cluster that a scenario describes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Deployment {
     /// Its release of Kafka.
@@ -54,7 +54,7 @@ word_value! {
 
 tables! {
     Deployment, "a table such as { release = \"3.9.1\", ephemeral_brokers = [1, 2, 3] }", |this, v| {
-        v.key("release", "Its release of Kafka, which a drill names.", &mut this.release);
+        v.key("release", "Its release of Kafka. It decides on eligible leader replicas, the transaction protocol and the weaknesses of the brokers.", &mut this.release);
         v.key("ephemeral_brokers", "Ids of the brokers whose storage does not outlive their pod. A drill wipes their disks when it replaces the pod.", &mut this.ephemeral_brokers);
         v.key("assumed", "What an import has guessed: \"brokers\", \"broker-session\", \"controllers\", \"producers\", \"racks\" or \"topics\". A drill says which results depend on it.", &mut this.assumed);
         v.key("unchangeable", "Those of the same that no remedy may change, as in a managed service. With \"racks\", a remedy adds equally many brokers to each rack.", &mut this.unchangeable);

@@ -14,6 +14,7 @@
 //! | the tables of live clusters | `live_tables.rs` |
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
+//! | the behaviour of each release of Kafka | `releases.rs` |
 //! | Java's properties files | `properties.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |
@@ -60,6 +61,7 @@ mod records;
 mod recovery;
 mod reference;
 mod registry;
+mod releases;
 mod request_action;
 mod retries;
 mod scenario;
@@ -114,6 +116,7 @@ pub use records::{Columns, FileRecord, MAX_RECORDS, StartDate, checksum, parse_r
 pub use recovery::{ErrorHandler, Recovery, RetryTopics};
 pub use reference::{faults, reference};
 pub use registry::{Registries, SCHEMAS};
+pub use releases::{Release, ReleaseChange};
 pub use request_action::{RequestEvent, RequestFault};
 pub use retries::Retries;
 pub use scenario::{Places, Scenario, is_world_name};

@@ -178,6 +178,7 @@ pub(crate) fn resolve(
 ) {
     crate::assignment::complete(cx, cluster, topics);
     cluster.complete_purpose(cx);
+    cluster.complete_release(cx);
     let is_kafka = cluster.has_kafka_timeouts();
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
     let mut resolver =

@@ -81,7 +81,7 @@ impl LiveScenario {
     /// A scenario without topics and faults, for a cluster of this size that only a console breaks. What was in the logs before
     /// the start is unknown, so only a cluster that `is_empty` is checked.
     pub fn blank(brokers: u32, is_empty: bool) -> LiveScenario {
-        let text = "name = \"console\"\n[cluster]\nbrokers = 1\n";
+        let text = "name = \"console\"\n[cluster]\nbrokers = 1\nbehaviour = \"safe\"\n";
         let mut blank = LiveScenario::read(Source::new("console", text), None).expect("the text is sound");
         // Every broker of `serve` votes, whatever their number.
         (blank.plan.cluster.brokers, blank.plan.cluster.controllers) = (brokers, brokers);

@@ -147,7 +147,7 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
         cfg.start_without_eligible_leaders();
     }
     cfg.short_listings = true;
-    cfg.bugs = planted(bugs);
+    cfg.bugs = cluster.with_weaknesses(planted(bugs));
     cfg
 }
 

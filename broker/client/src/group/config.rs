@@ -47,6 +47,8 @@ pub struct GroupConfig {
     pub auto_commit: Option<Span>,
     /// The time for which a member that closes tries to commit and to leave. It is the default of Java's `close`.
     pub close_timeout: Span,
+    /// Whether OffsetFetch sets `require_stable` at every isolation level, as Java's does. Otherwise only `read_committed` sets it.
+    pub always_requires_stable: bool,
 }
 
 impl GroupConfig {
@@ -66,6 +68,7 @@ impl GroupConfig {
             max_poll_interval: Span::from_secs(300),
             auto_commit: Some(Span::from_secs(5)),
             close_timeout: Span::from_secs(30),
+            always_requires_stable: false,
         }
     }
 

@@ -98,7 +98,8 @@ impl GroupConsumer {
             topics: Some(topics),
         };
         // Offsets of an open transaction may still become committed (KIP-447).
-        let require_stable = self.config.consumer.isolation == Isolation::ReadCommitted;
+        let require_stable =
+            self.config.always_requires_stable || self.config.consumer.isolation == Isolation::ReadCommitted;
         let request = OffsetFetchRequest { groups: vec![group], require_stable, ..OffsetFetchRequest::default() };
         self.placing = true;
         let call = GroupCall::Offsets { generation: self.generation, partitions };

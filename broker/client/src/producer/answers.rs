@@ -186,7 +186,8 @@ impl Producer {
         let error = ErrorCode::from_code(answer.error_code);
         batch.maybe_appended |= !verdict::proves_absence(error);
         if verdict::is_of_number(error) && batch.sequence.is_some() {
-            let may_be_in_log = batch.maybe_appended && self.transactor.is_none();
+            let avoids_copies = self.transactor.is_none() && !self.config.renumbers_at_once;
+            let may_be_in_log = batch.maybe_appended && avoids_copies;
             let is_doubtful = may_be_in_log && !self.has_longest_backoff(&batch);
             // A leader whose log began behind the batch refuses it too, and has the later ones. New numbers would repeat them.
             let may_be_deleted = may_be_in_log && answer.log_start_offset > 0;

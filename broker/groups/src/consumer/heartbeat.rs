@@ -100,17 +100,18 @@ impl Groups {
         // A join of a member that is there may be a late copy of the one that it gave up. Its empty list of partitions would
         // count as a revocation. So it gets the same answer, and the next heartbeat takes the next step.
         // Only that list ends an unknown state.
-        if !joins || before.epoch <= JOINS || before.progress == Progress::Unknown {
-            draft.reconcile(&id, owned.as_ref(), out)?;
-        } else {
+        let may_be_late = joins && before.epoch > JOINS && before.progress != Progress::Unknown;
+        if may_be_late && cx.bugs.takes(SaferPath::LateJoin) {
             draft.note_repeated_join(&id, &before);
+        } else {
+            draft.reconcile(&id, owned.as_ref(), out)?;
         }
         let timing = cx.timing(&draft.id);
         out.set(Alarm::Session { group: draft.id.clone(), member: id.clone() }, timing.session_timeout_ms);
         let member = draft.next.members.get(&id).cloned().unwrap_or_default();
         // A member that joins goes on to ask for its offsets. An answer waits only for what was written, so a coordinator
         // that was deposed and does not know it could take the member in and give it old offsets. Kafka writes nothing.
-        if joins && draft.records.is_empty() {
+        if joins && draft.records.is_empty() && cx.bugs.takes(SaferPath::JoinAtDeposed) {
             self.safer_if_deposed.add_if(SaferPath::JoinAtDeposed, self.uncommitted == 0);
             draft.write(member.place(&draft.id, &id));
         }
@@ -184,11 +185,12 @@ impl Draft<'_> {
     ) -> Result<Arc<ConsumerMember>, Refusal> {
         let known = self.next.by_instance(instance).cloned();
         let known = known.and_then(|known| Some((Arc::clone(self.next.members.get(&known)?), known)));
+        let accepts_repeats = is_classic || self.cx.bugs.takes(SaferPath::RepeatedStaticJoin);
         match known {
             None if creates => self.dynamic_member(id, true),
             None => Err(Refusal::new(ErrorCode::UnknownMemberId, "The instance id is unknown")),
             // It repeats its request, because it has missed the answer. Kafka refuses that.
-            Some((member, old)) if creates && old == *id && member.epoch != AWAY => {
+            Some((member, old)) if creates && accepts_repeats && old == *id && member.epoch != AWAY => {
                 self.safer.add_if(SaferPath::RepeatedStaticJoin, !is_classic);
                 Ok(member)
             }

@@ -5,7 +5,7 @@
 use bytes::{Bytes, BytesMut};
 use tribunal_common::{
     Bug, Bugs, CleanerDefaults, CleanupPolicy, ConsumerGroupDefaults, FlushPolicy, GroupDefaults, Guard, LogDefaults,
-    MigrationPolicy, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,
+    MigrationPolicy, SaferPath, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,
 };
 use tribunal_contract::Span;
 use tribunal_core::BrokerConfig;
@@ -35,9 +35,14 @@ const FORMAT_5: &str = "\
     transactions.id_expiration_ms transactions.expiration_interval transactions.abort_interval transactions.verify \
     transactions.version unstable_versions bugs";
 
+/// The setting with the names of the safer paths that the broker skips. It follows `bugs`, whose value it completes.
+const SKIPPED_PATHS: &str = "skipped_paths";
+
 pub(super) fn put(config: &BrokerConfig, out: &mut BytesMut) {
     let mut named = Vec::new();
     config.list("", &mut named);
+    let skipped = SaferPath::ALL.iter().filter(|path| !config.bugs.takes(**path));
+    Vec::from_iter(skipped.map(|path| format!("{path:?}"))).list(SKIPPED_PATHS, &mut named);
     named.put(out);
 }
 
@@ -52,6 +57,12 @@ pub(super) fn take(format: u32, from: &mut Bytes) -> Option<BrokerConfig> {
         FORMAT_5.split(' ').try_for_each(|path| config.set(path, from))?;
     } else {
         for (path, mut value) in <Vec<(String, Bytes)>>::take(from)? {
+            if path == SKIPPED_PATHS {
+                let names = <Vec<String>>::take(&mut value)?;
+                let skipped = SaferPath::ALL.iter().filter(|path| names.contains(&format!("{path:?}")));
+                config.bugs = skipped.fold(config.bugs, |bugs, path| bugs.skipping(*path));
+                continue;
+            }
             // If a setting that this build does not know matters, the replay notices other effects.
             let _ = config.set(&path, &mut value);
         }
@@ -176,6 +187,7 @@ mod tests {
             // Only builds with planted bugs have any.
             config.bugs = bugs;
         }
+        config.bugs = config.bugs.skipping(SaferPath::LateMarker);
         let mut out = BytesMut::new();
         put(&config, &mut out);
         assert_eq!(take(6, &mut out.freeze()), Some(config));

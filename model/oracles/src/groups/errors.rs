@@ -1,5 +1,6 @@
 //! The error that a group's coordinator owes each request.
 
+use tribunal_common::SaferPath;
 use tribunal_groups::{ConsumerGroup, Group, State as Phase};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
@@ -246,7 +247,7 @@ fn heartbeat(view: &View<'_>, state: &State, request: &ConsumerGroupHeartbeatReq
     unless(epoch < 0 || group.members.len() < cfg.max_size as usize || state.has(id), E::GroupMaxSizeReached)?;
     match request.instance_id.as_ref().and_then(|instance| state.holder(instance)) {
         Some(holder) if epoch == 0 && group.members[holder].epoch == -2 => return Ok(()),
-        Some(holder) if epoch == 0 && holder != id => {
+        Some(holder) if epoch == 0 && (holder != id || !view.takes(SaferPath::RepeatedStaticJoin)) => {
             return unless(group.members[holder].classic.is_some(), E::UnreleasedInstanceId);
         }
         _ if epoch == 0 => {}

@@ -1,5 +1,6 @@
 //! Committed offsets: the newest write counts, a transaction's only once it commits, and none goes without a cause.
 
+use tribunal_common::SaferPath;
 use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_groups::{Offset, State as Phase};
 use tribunal_protocol::Uuid;
@@ -72,6 +73,12 @@ impl State {
 
 pub(super) fn predict(view: &View<'_>, state: &State, exchange: &mut Exchange) {
     let (R::OffsetFetch(request), true) = (&exchange.request, exchange.is_exact) else { return };
+    // Kafka answers such a request from the committed log, and `state` is ahead of that while a write is uncommitted.
+    let reads_committed_log = !request.require_stable && !view.takes(SaferPath::FetchDuringCommit);
+    let log = exchange.entity.as_ref().and_then(|entity| view.led(view.log_of(entity)));
+    if reads_committed_log && log.is_some_and(|led| led.high_watermark < led.log.end_offset()) {
+        return;
+    }
     // An offset belongs to one topic id, not to a later topic of the same name. As for commits, a coordinator knows a topic
     // once its broker has applied the partitions, which can be later than the metadata.
     let current = |place: &Place| {

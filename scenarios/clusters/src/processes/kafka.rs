@@ -336,6 +336,9 @@ impl Release {
             (self.number.0 >= 4)
                 .then(|| ("transaction.version".to_owned(), Some(plan.cluster.transaction_version as i16))),
         );
+        if !plan.cluster.release().has(ReleaseChange::EligibleLeaders) {
+            levels.entry(Features::ELIGIBLE_LEADERS.to_owned()).or_insert(Some(0));
+        }
         if self.number.0 < 4 && !plan.cluster.has_eligible_leaders() {
             // These releases do not know the feature's name, and behave as at its level 0.
             levels.remove(Features::ELIGIBLE_LEADERS);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_language::{Acks, Cluster, Scenario, Topic};
+use tribunal_language::{Acks, Cluster, Release, ReleaseChange, Scenario, Topic};
 use tribunal_reports::words::count;
 
 use super::changes::Whose;
@@ -13,8 +13,6 @@ use crate::chosen::Chosen;
 use crate::placement::Internal;
 
 const MIN_INSYNC: &str = "min.insync.replicas";
-/// From this release on, a partition needs no more in-sync replicas than it has replicas.
-const CAPS_MINIMUM: (u32, u32) = (3, 7);
 
 /// A stop that needs no fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +24,7 @@ pub struct Stop {
 }
 
 /// Those of the internal topics.
-pub(super) fn of_cluster(scenario: &Scenario, release: Option<(u32, u32)>) -> Vec<Stop> {
+pub(super) fn of_cluster(scenario: &Scenario, release: Option<Release>) -> Vec<Stop> {
     let (cluster, chosen) = (&scenario.cluster, Chosen::of(scenario, Origin::Written));
     let of_offsets = minimum_of_offsets(cluster);
     let of_transactions = cluster.settings.get("transaction.state.log.min.isr").unwrap_or(1);
@@ -53,7 +51,7 @@ pub(super) fn of_topic(
     cluster: &Cluster,
     topic: &Topic,
     writers: &BTreeSet<Writer>,
-    release: Option<(u32, u32)>,
+    release: Option<Release>,
 ) -> Option<Stop> {
     writers.iter().find(|writer| writer.acks == Acks::All)?;
     let lists = cluster.replicas_of(&topic.name).into_iter().flatten().enumerate();
@@ -75,8 +73,8 @@ pub(super) fn minimum_of_offsets(cluster: &Cluster) -> u32 {
     cluster.settings.get(MIN_INSYNC).filter(|_| is_lowered).unwrap_or(0).max(cluster.offsets_min_insync)
 }
 
-fn refusal(partition: &str, [replicas, minimum]: [u32; 2], release: Option<(u32, u32)>) -> Option<String> {
-    let (major, minor) = release.filter(|release| *release < CAPS_MINIMUM && minimum > replicas)?;
+fn refusal(partition: &str, [replicas, minimum]: [u32; 2], release: Option<Release>) -> Option<String> {
+    let release = release.filter(|release| !release.has(ReleaseChange::CappedMinInsync) && minimum > replicas)?;
     let replicas = count(replicas.into(), "replica");
-    Some(format!("Kafka {major}.{minor} refuses writes to {partition} with {replicas} and {MIN_INSYNC}={minimum}"))
+    Some(format!("Kafka {release} refuses writes to {partition} with {replicas} and {MIN_INSYNC}={minimum}"))
 }

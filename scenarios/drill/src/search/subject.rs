@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::{FlushPolicy, TruncationMode};
 use tribunal_contract::Span;
 use tribunal_language::{
-    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Features, Group, Isolation, Producer, Protocol, Scenario,
-    Workload,
+    self, Acks, Aspect, Assignment, Client, Cluster, Commit, Group, Isolation, Producer, Protocol, Release,
+    ReleaseChange, Scenario, Workload,
 };
 
 use super::harm::Harm;
@@ -26,7 +26,7 @@ pub struct Subject {
     /// The topics, in the order of their names.
     pub topics: Vec<Topic>,
     /// The major and minor number of the user's release of Kafka, if it is known.
-    pub release: Option<(u32, u32)>,
+    pub release: Option<Release>,
     /// What was assumed, a sentence each.
     pub notes: Vec<String>,
 }
@@ -290,14 +290,13 @@ impl Layout {
         }
     }
 
-    fn of(cluster: &Cluster, release: Option<(u32, u32)>, notes: &mut Vec<String>) -> Layout {
+    fn of(cluster: &Cluster, release: Option<Release>, notes: &mut Vec<String>) -> Layout {
         let known = cluster.deployment.as_ref();
         let is_assumed = |aspect| known.is_some_and(|known| known.assumed.contains(&aspect));
         let (voters, first) = (Vec::from_iter(cluster.first_voters()), cluster.first_brokers());
         let dedicated = Vec::from_iter(voters.iter().copied().filter(|id| *id > cluster.brokers));
         let has_zookeeper = known.is_some_and(|known| known.zookeeper == Some(true));
-        let is_stated = cluster.features.iter().any(|features| features.0.contains_key(Features::ELIGIBLE_LEADERS));
-        let is_new = !has_zookeeper && release.is_none_or(|release| release >= (4, 1));
+        let release = release.unwrap_or(cluster.unstated_release());
         let zone = |id: u32| cluster.rack_of(id).map(str::to_owned);
         let mut layout = Layout {
             brokers: first,
@@ -307,13 +306,13 @@ impl Layout {
             ephemeral: cluster.ephemeral_brokers().iter().copied().filter(|id| *id <= first).collect(),
             voters_fail: true,
             has_zookeeper,
-            eligible_leaders: cluster.has_eligible_leaders() && (is_stated || is_new),
+            eligible_leaders: cluster.has_eligible_leaders_in(release),
             short_sessions: short_sessions(cluster).filter(|_| !has_zookeeper),
             truncates_by_lookup: cluster.truncation == TruncationMode::Lookup,
-            transaction_version: if release.is_some_and(|release| release < (4, 0)) {
-                0
-            } else {
+            transaction_version: if release.has(ReleaseChange::EpochPerTransaction) {
                 cluster.transaction_version
+            } else {
+                0
             },
             verifies_transactions: cluster.verify_transactions,
         };
@@ -372,8 +371,7 @@ impl Subject {
     /// `world` is the name of the world that the user has chosen. Its release counts unless the scenario states one.
     pub fn of(scenario: &Scenario, world: Option<&str>) -> Subject {
         let (cluster, mut notes) = (&scenario.cluster, Vec::new());
-        let stated = cluster.deployment.iter().find_map(|known| known.release.as_deref());
-        let release = stated.or_else(|| world?.strip_prefix("kafka:")).and_then(major_and_minor);
+        let release = cluster.stated_release().or_else(|| world?.strip_prefix("kafka:")).and_then(Release::parse);
         let layout = Layout::of(cluster, release, &mut notes);
         let flushes = cluster.flush == FlushPolicy::EveryWrite;
         let unclean: Option<String> = cluster.settings.get("unclean.leader.election.enable");
@@ -448,7 +446,7 @@ impl<T: Ord> Clients<T> {
 
 /// A topic without a producer gets each producer of the file, because a deployment's files do not say which one writes to it. The
 /// same holds for groups.
-fn topics(scenario: &Scenario, release: Option<(u32, u32)>, notes: &mut Vec<String>) -> Vec<Topic> {
+fn topics(scenario: &Scenario, release: Option<Release>, notes: &mut Vec<String>) -> Vec<Topic> {
     let (mut writers, mut readers) =
         (BTreeMap::<&str, Clients<Writer>>::new(), BTreeMap::<&str, Clients<Reader>>::new());
     let (mut all_writers, mut all_groups, mut has_consumers) = (Clients::default(), Clients::default(), false);

@@ -117,6 +117,7 @@ pub(super) fn producer_app(
     client.transactional_id = producer.transactional_ids().get(share as usize).map(|id| Str::from(id.as_str()));
     client.transaction_timeout = producer.transaction_timeout;
     client.retries = producer.retries;
+    client.renumbers_at_once = plan.cluster.predicts_kafka();
     client.delivery_timeout = producer.delivery_timeout;
     client.max_block = producer.delivery_timeout;
     client.net.retry_backoff = producer.retry_backoff;
@@ -256,6 +257,7 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
 fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> MemberAppConfig {
     let name = Str::from(group.group.as_str());
     let mut client = GroupConfig::new(brokers.to_vec(), name);
+    client.always_requires_stable = plan.cluster.predicts_kafka();
     client.consumer.sessions_from = plan.cluster.consumer_sessions_from;
     let instance = number % group.instances.unwrap_or(group.members).max(1);
     client.instance = group.fixed.then(|| Str::from(format!("{}-{instance}", group.group)));

@@ -22,6 +22,7 @@ pub(super) fn listener_app(plan: &Plan, group: &Group, listener: &Listener, memb
     };
     let mut producer = ProducerConfig::new(member.client.consumer.net.bootstrap.clone());
     producer.lane = lanes::CLIENT_PRODUCER;
+    producer.renumbers_at_once = plan.cluster.predicts_kafka();
     producer.net.request_timeout = group.request_timeout;
     producer.delivery_timeout = group.max_poll_interval.max(group.request_timeout.times(2));
     producer.max_block = producer.delivery_timeout;

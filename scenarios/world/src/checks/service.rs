@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{SaferPath, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::{
     Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Plan, Producer, Topic, Workload,
@@ -145,6 +145,7 @@ pub(crate) fn limits(plan: &Plan) -> Limits {
         lag: replica_lag + messages,
         // A broker waits once more if a sync is under way.
         log_start: brokers.log_start_interval.times(2) + messages,
+        has_durable_deletions: brokers.bugs.takes(SaferPath::CrashAfterDeletion),
         resign: fetch_timeout.times(2) + messages,
         retention: plan.cluster.retention_check.times(2) + plan.cluster.clock_skew.times(2) + messages.times(2),
         // Heartbeats are answered after a commit, which may wait for a voter whose fetch was lost.

@@ -170,7 +170,12 @@ impl Run<'_> {
             self.kernel.saturations().filter(|one| one.link.contains(&self.nodes.auditor)).map(|one| one.since).min();
         let saturations = self.kernel.saturations().filter(|one| final_reads.is_none_or(|at| one.since < at));
         notes.extend(saturation_note(self.plan, saturations, &self.names));
-        notes.extend(self.kernel.observer().tallies.safer.notes(self.real().as_deref()));
+        let safer_notes = self.kernel.observer().tallies.safer.notes(self.plan, self.real().as_deref());
+        let unlike_kafka = crate::checks::safer::limit(self.plan, &safer_notes, self.serving().is_some());
+        // A failed run does not show its limit.
+        if unlike_kafka.is_none() || !violations.is_empty() {
+            notes.extend(safer_notes);
+        }
         notes.extend(self.last_known_leader_note(&violations));
         let mut measures = Measures::default();
         for one in &violations {
@@ -283,7 +288,7 @@ impl Run<'_> {
             struck: self.faults.log.struck(self.zero),
             trace_hash,
             reached: observer.tallies.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
-            limit: self.limit.or(self.served.limit).or(refused).or(unmeasured),
+            limit: self.limit.or(self.served.limit).or(unlike_kafka).or(refused).or(unmeasured),
             notes,
             outcomes: if is_hunted { outcomes } else { Vec::new() },
             excused,

@@ -5,11 +5,23 @@
 use std::ops::Range;
 
 use tribunal_drill::search::{Harm, Subject, Topic, Writer};
-use tribunal_language::{Client, Commit, Library};
+use tribunal_language::{Client, Commit, Library, Release, ReleaseChange};
 
 type Version = (u32, u32);
 
 const ANY: Range<Version> = (0, 0)..(u32::MAX, 0);
+
+const fn version_of(release: Release) -> Version {
+    (release.major, release.minor)
+}
+
+const fn since(change: ReleaseChange) -> Range<Version> {
+    version_of(change.since())..ANY.end
+}
+
+const fn before(change: ReleaseChange) -> Range<Version> {
+    ANY.start..version_of(change.since())
+}
 
 /// A listed defect.
 pub(super) struct Defect {
@@ -46,17 +58,17 @@ fn has_transactions(_: &Subject, topic: &Topic) -> bool {
 #[rustfmt::skip]
 static DEFECTS: [Defect; 17] = [
     Defect {
-        name: "Kafka defect 14, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
+        name: "Kafka defect 14, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: since(ReleaseChange::RecoveryDefects),
         how: "a power loss just after a segment has rolled leaves a gap in a replica, which later leads",
         applies: |_, topic| !topic.stored.durability.flushes,
     },
     Defect {
-        name: "Kafka defect 2, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
+        name: "Kafka defect 2, seen in 4.4.0", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: since(ReleaseChange::RecoveryDefects),
         how: "with flush.messages=1, a power loss just after a segment has rolled lets retention delete new records",
         applies: |_, topic| topic.stored.durability.flushes,
     },
     Defect {
-        name: "Kafka defect 3, seen in 4.4.0", harms: &[Harm::WritesStop], faults: 1, whose: Whose::Kafka, versions: (4, 0)..ANY.end,
+        name: "Kafka defect 3, seen in 4.4.0", harms: &[Harm::WritesStop], faults: 1, whose: Whose::Kafka, versions: since(ReleaseChange::RecoveryDefects),
         how: "the only controller loses power and committed metadata, and the brokers exit",
         applies: |Subject { layout, .. }, _| layout.voters() == 1 && layout.voters_fail && !layout.has_zookeeper,
     },
@@ -71,7 +83,7 @@ static DEFECTS: [Defect; 17] = [
         applies: |subject, topic| has_batches_in_flight(subject, topic) && !topic.stored.sizes().contains(&1),
     },
     Defect {
-        name: "KAFKA-14561", harms: &[Harm::ConsumersStop], faults: 1, whose: Whose::Kafka, versions: (0, 0)..(3, 6),
+        name: "KAFKA-14561", harms: &[Harm::ConsumersStop], faults: 1, whose: Whose::Kafka, versions: before(ReleaseChange::VerifiedTransactions),
         how: "a late Produce request begins a transaction that never ends", applies: has_transactions,
     },
     Defect {
@@ -80,7 +92,7 @@ static DEFECTS: [Defect; 17] = [
         applies: |subject, topic| topic.has_transactions() && subject.layout.has_old_transactions(),
     },
     Defect {
-        name: "KAFKA-19446", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: (0, 0)..(4, 4),
+        name: "KAFKA-19446", harms: &[Harm::Lost], faults: 1, whose: Whose::Kafka, versions: before(ReleaseChange::RejectedLateMarkers),
         how: "a late transaction marker ends the next transaction", applies: has_transactions,
     },
     Defect {
@@ -138,7 +150,7 @@ pub(super) fn lowering(subject: &Subject, topic: &Topic, harm: Harm, needs: u8) 
         // An unknown version may be any.
         let may_have = |version: Option<Version>| version.is_none_or(|version| defect.versions.contains(&version));
         let (library, mut clients) = match defect.whose {
-            Whose::Kafka => return may_have(subject.release.or(Some((4, 1)))),
+            Whose::Kafka => return may_have(Some(version_of(subject.release.unwrap_or(Release::DEFAULT)))),
             Whose::Producers(library) => (library, topic.writing_clients.iter()),
             Whose::Consumers(library) => (library, topic.reading_clients.iter()),
         };

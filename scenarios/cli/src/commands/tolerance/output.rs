@@ -59,7 +59,9 @@ impl Context<'_> {
         let Subject { layout, release, topics, .. } = self.subject;
         let why = match release {
             _ if layout.has_zookeeper => "a cluster with ZooKeeper has none".to_owned(),
-            Some((major, minor)) if (*major, *minor) < (4, 1) => format!("Kafka {major}.{minor} has none by default"),
+            Some(release) if !release.has(ReleaseChange::EligibleLeaders) => {
+                format!("Kafka {release} has none by default")
+            }
             _ => "the feature levels turn them off".to_owned(),
         };
         let mut notes = vec![match (layout.eligible_leaders, release) {
