@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
-use tribunal_language::Release;
 use tribunal_language::settings::Scope;
-use tribunal_language::{Aspect, Cluster, From, Protocol, Topic};
+use tribunal_language::{Aspect, Cluster, From, Protocol, Release, Topic};
 use tribunal_reports::words::{count, list};
 
 use crate::Drill;

@@ -49,8 +49,8 @@ pub(crate) fn remark(cluster: &Cluster, deployment: &mut Deployment) -> Option<V
     }
     for release in releases.iter().copied().filter(|release| Version { patch: None, ..*release } != SIMULATED) {
         let mut sentence = format!(
-            "the files imply Kafka {release}. Tribunal's brokers follow it in eligible leader replicas and transactions, and \
-             otherwise have the behaviour and defaults of {SIMULATED}"
+            "the files imply Kafka {release}, but apart from eligible leader replicas and transactions, Tribunal's brokers \
+             have the behaviour and defaults of {SIMULATED}"
         );
         sentence.extend(
             Release::world(&release.to_string()).map(|world| format!(". To run on that release, add --world {world}")),

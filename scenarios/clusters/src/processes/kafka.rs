@@ -9,7 +9,7 @@ use tribunal_contract::{NodeId, SortedSet};
 use tribunal_hosts::cache::{Maven, publish};
 use tribunal_hosts::files::copy_tree;
 use tribunal_hosts::{Launch, Role, at, cache};
-use tribunal_language::Features;
+use tribunal_language::{Features, ReleaseChange};
 use tribunal_process::Processes;
 use tribunal_sim::stable_hash;
 

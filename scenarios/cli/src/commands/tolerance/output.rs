@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use tribunal_drill::search::{Harm, Probe, Subject, Unit, Witness, Writer};
-use tribunal_language::Aspect;
 use tribunal_language::command::CommandLine;
+use tribunal_language::{Aspect, ReleaseChange};
 use tribunal_reports::words::{count, list};
 
 use super::answers::{Cell, Checked, Example, Line, faults};
