@@ -25,6 +25,7 @@ from measured import cpu_seconds, run_command
 
 HERE = Path(__file__).resolve().parent
 IDLE = f"""name = "idle"
+cluster = {{ defaults = "short", fault_atlas = true }}
 topic = [{{ name = "orders", partitions = 3, replication = 3 }}, {{ name = "copies", replication = 3 }}]
 app = [{{ name = "relay", command = ["python3", "{HERE}/hunts/relay.py"] }}]
 workload = [{{ kind = "producer", topic = "orders", serializer = "json", rate = "10/s", for = "1s" }}]

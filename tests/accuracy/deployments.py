@@ -76,7 +76,7 @@ def generate(seed: int) -> Deployment:
     sessions = {"session_timeout": draw.choice(["6s"] * 5 + ["2100ms"])} if pace == 1 else {}
     cluster = {
         **sessions,
-        "defaults": "kafka" if pace > 1 else None, "fault_atlas": False, "brokers": brokers, "controllers": combined,
+        "defaults": "kafka" if pace > 1 else "short", "behaviour": "safe", "fault_atlas": False, "brokers": brokers, "controllers": combined,
         "dedicated_controllers": dedicated or None, "racks": racks or None, "controller_racks": controller_racks or None,
         "offsets_min_insync": min(offsets, draw.choice([1, 2, 2])), "settings": settings, "assignment": assignment or None,
         "features": {"eligible.leader.replicas.version": 0} if draw.random() < 0.25 else None,

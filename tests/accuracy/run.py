@@ -27,8 +27,6 @@ workload = [
 ]
 
 [cluster]
-defaults = "kafka"
-fault_atlas = false
 {cluster}
 {calibration}
 """

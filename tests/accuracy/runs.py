@@ -35,7 +35,7 @@ class Scenario:
 
     def text(self) -> str:
         replicas = [[(first + n) % self.brokers + 1 for n in range(self.brokers)] for first in range(self.partitions)]
-        cluster = {"defaults": "kafka", "fault_atlas": False, "brokers": self.brokers, "dedicated_controllers": 1, "offsets_partitions": 1}
+        cluster = {"brokers": self.brokers, "dedicated_controllers": 1, "offsets_partitions": 1}
         tables = {
             "name": "generated",
             "duration": f"{self.seconds}s",

@@ -86,7 +86,7 @@ def stacks(args):
             is_killed = f"""app = [{{ name = 'a', command = {command}, ready = ['true'] }}]
 serve = {{ command = ['sh', '-c', 'sleep 4; false'] }}
 fault = [{{ at = '500ms', place = {{ of = 'app:a', call = 'write', to = 'out', event = 'kill' }} }}]"""
-            said = run(args, "name = 's'\n" + (is_killed if mode == "write" else hangs), codes=[VIOLATED])
+            said = run(args, "name = 's'\ncluster = { defaults = 'short', fault_atlas = true }\n" + (is_killed if mode == "write" else hangs), codes=[VIOLATED])
             print(said, flush=True)
             function, other = ("store", "reserve") if mode == "write" else ("reserve", "store")
             assert function in said and other not in said
@@ -95,7 +95,7 @@ fault = [{{ at = '500ms', place = {{ of = 'app:a', call = 'write', to = 'out', e
 def files(args):
     """Kafka's dump tool and PostgreSQL read the state of the chosen time, and every host has its threads listed."""
     script = "psql -c 'create table t as select 41 as n'; sleep 3; psql -c 'update t set n = 42'; : </dev/tcp/b1/9092"
-    run(args, f"""name = 's'\nduration = '4s'\ncluster = {{ brokers = 1 }}\ntopic = [{{ name = 't', partitions = 1 }}]
+    run(args, f"""name = 's'\nduration = '4s'\ncluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}\ntopic = [{{ name = 't', partitions = 1 }}]
 workload = [{{ kind = 'producer', topic = 't', at = ['500ms', '3s'] }}]
 app = [{{ name = 'db', server = 'postgres' }}]\nserve = {{ command = {["bash", "-c", script]} }}""", *KAFKA)
     with tempfile.TemporaryDirectory() as state:

@@ -89,7 +89,7 @@ def acknowledgements(args, kind, seconds, cluster, listed, code=0):
     """The times at which the host's peer has got an answer."""
     host, peer, tables, flags, _ = HOSTS[kind]
     listed = ",\n".join(listed).replace("HOST", f'"{host}"').replace("PEER", f'"{peer}"')
-    cluster = f'cluster = {{ brokers = 1, fault_atlas = false, flush = "every-write", sync_latency = "500us"{cluster} }}'
+    cluster = f'cluster = {{ defaults = "short", behaviour = "safe", brokers = 1, fault_atlas = false, flush = "every-write", sync_latency = "500us"{cluster} }}'
     run(args, f'name = "s"\nduration = "{seconds}s"\n{cluster}\n{tables}\nfault = [{listed}]', world=flags, codes=[code])
     found = lines(args, "output.jsonl" if kind == "app" else "history.jsonl")
     return [line["time_s"] for line in found if line.get("event", line.get("text")).startswith("acknowledged")]
@@ -130,7 +130,7 @@ def backoff(args: argparse.Namespace) -> None:
     user = json.dumps(["sh", "-c", f'python3 -c "{ask}" && echo acknowledged && touch answered; sleep 999'])
     apps = STORE.replace('["python3", "store.py", "ask", "999"]', f'{user}, verify = ["test", "-e", "answered"]')
     cut = '{ at = "2s", partition = { groups = [["app:store"], ["app:user"]] }, heal_after = "30s" }'
-    run(args, f'name = "s"\nduration = "5s"\ncluster = {{ brokers = 1 }}\n{PRODUCER}\n{apps}\nfault = [{cut}]')
+    run(args, f'name = "s"\nduration = "5s"\ncluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}\n{PRODUCER}\n{apps}\nfault = [{cut}]')
     [answer] = lines(args, "output.jsonl")
     assert 54 < answer["time_s"] < 55, answer
 
@@ -153,7 +153,7 @@ def databases(args):
         for config in [safe, unsafe]:
             scenario = f"""name = "s"
                 duration = "9s"
-                cluster = {{ brokers = 1 }}
+                cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
                 app = [{{ name = "db", server = "{server}", init = "init", config = {json.dumps(config)} }},
                        {{ name = "user", command = ["sh", "-c", {json.dumps(script)}] }}]
                 fault = [{{ at = "1520ms", crash = {{ broker = "app:db", power = "lost" }}, restart_after = "1s" }}]"""
@@ -169,7 +169,7 @@ def checkpoints(args):
         init, add, count, safe, _ = SERVERS[server]
         (args.work / "init").write_text(init + "\n")
         (args.work / "s.toml").write_text(f"""name = "s"
-            cluster = {{ brokers = 1 }}
+            cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
             app = [{{ name = "db", server = "{server}", init = "init", config = {json.dumps(safe)} }},
                    {{ name = "user", command = ["sh", "-c", {json.dumps(f"for n in 1 2 3 4 5; do {add}; {count}; sleep 0.9; done")}], ready = ["true"] }}]
             fault = [{{ at = "1500ms", crash = {{ broker = "app:db", power = "lost" }}, restart_after = "1s" }}]""")
@@ -182,7 +182,7 @@ def parallel(args):
     free = ["parallel_setup_cost=0", "parallel_tuple_cost=0", "min_parallel_table_scan_size=0"]
     query = ["psql", "-XAtc", "EXPLAIN ANALYZE SELECT * FROM t a JOIN t b USING (id) ORDER BY id"]
     apps = f'{{ name = "db", server = "postgres", init = "init", config = {json.dumps(free)} }}, {{ name = "user", command = {json.dumps(query)} }}'
-    said = run(args, f'name = "s"\nduration = "1s"\ncluster = {{ brokers = 1 }}\napp = [{apps}]', "--check-determinism")
+    said = run(args, f'name = "s"\nduration = "1s"\ncluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}\napp = [{apps}]', "--check-determinism")
     assert "has computed" not in said and any("Workers Launched: 2" in line["text"] for line in lines(args, "output.jsonl")), said
 
 
@@ -218,7 +218,7 @@ def schemas(args):
     def scenario(file, more, least=10):
         is_avro, has_registry = file.endswith(".avsc"), "registry" in more
         return f"""name = "s"
-            cluster = {{ brokers = 1 }}
+            cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
             topic = [{{ name = "in", partitions = 1 }}, {{ name = "out" }}]
             app = [{{ name = "relay", command = ["{INSTALLED}/registry/python/bin/python", "typed_relay.py", "{file}"] }}]
             workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "5/s", {'file = "orders.csv"' if is_avro else 'for = "1s"'} }}]

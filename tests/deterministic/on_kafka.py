@@ -56,7 +56,7 @@ def repeats(args: argparse.Namespace) -> Iterator[str]:
     for release, name in todays((release, name) for name in args.names or FAULTS for release in args.releases):
         file = args.work / f"{name}.toml"
         file.write_text(
-            f'name = "{name}"\nduration = "7s"\ncluster = {{ fault_atlas = false }}\n'
+            f'name = "{name}"\nduration = "7s"\ncluster = {{ defaults = "short", behaviour = "safe", fault_atlas = false }}\n'
             'topic = [{ name = "orders", partitions = 2, replication = 3, min_insync = 2 }]\n'
             'workload = [{ kind = "producer", topic = "orders", rate = "5/s" }]\n'
             f'fault = [{{ at = "1s", {FAULTS[name]} }}]\n'
@@ -146,7 +146,7 @@ def share_consumer(args: argparse.Namespace) -> Iterator[str]:
         command = ["java", "-cp", f"{cache}/kafka-4.4.0/libs/*", str(HERE / "ShareWorker.java"), accepts]
         file = args.work / f"{accepts}.toml"
         file.write_text(
-            'name = "jobs"\ncluster = { brokers = 1 }\ntopic = [{ name = "jobs" }, { name = "done" }]\n'
+            'name = "jobs"\ncluster = { defaults = "short", fault_atlas = true, brokers = 1 }\ntopic = [{ name = "jobs" }, { name = "done" }]\n'
             f'app = [{{ name = "worker", command = {json.dumps(command)} }}]\n'
             'workload = [{ kind = "producer", topic = "jobs", serializer = "json", rate = "5/s", for = "8s" }]\n'
             'delivery = [{ from = "jobs", to = "done", guarantee = "at-least-once", match = "json:id", within = "40s" }]\n'

@@ -72,7 +72,7 @@ def mistakes(args):
         app, fault, mark, remedy = MISTAKES[name]
         worker = '{ name = "worker", command = ["python3", "sink.py", "worker"], ready = ["true"], starts_after = ["store"] },' * (name == "queue")
         scenario = f"""name = "s"
-cluster = {{ brokers = 1 }}
+cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
 topic = [{{ name = "in", partitions = 1 }}]
 app = [{{ name = "store", command = ["python3", "store.py"], ready = ["bash", "-c", ": </dev/tcp/store/6379"] }}, {worker}
     {{ name = "sink", command = ["python3", "sink.py", "{name}"] }}]
@@ -144,7 +144,7 @@ def positions(args: argparse.Namespace) -> None:
         # The app's start takes up to 3 s, which must not decide whether any input comes after its deletion.
         start = 5 if name == "purges" else 0
         scenario = f"""name = "s"
-cluster = {{ brokers = 1 }}
+cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
 topic = [{{ name = "in" }}, {{ name = "stage" }}, {{ name = "out" }}, {{ name = "dead" }}]
 app = [{{ name = "relay", command = ["python3", "relay.py", "{name}"], ready = ["true"] }}]
 workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "2/s", start = "{start}s", for = "3s" }}]
@@ -210,7 +210,7 @@ def databases(args: argparse.Namespace) -> None:
         (args.work / "held.json").unlink(missing_ok=True)
         # Only the first record counts as delivered, so each other one gets a path.
         scenario = f"""name = "s"
-cluster = {{ brokers = 1 }}
+cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
 topic = [{{ name = "in", partitions = 1 }}]
 app = [{{ name = "db", server = "{server}", init = "schema" }},
     {{ name = "sink", command = {json.dumps([str(python), str(HERE / "statements.py"), server, str(seed)])} }}]

@@ -168,7 +168,7 @@ def scenario(trial: Trial, client: str) -> str:
     seconds = 14 if trial.disturbances else max(8, trial.mistake[2] // 2 if trial.mistake else 0)
     text = f"""name = "rule"
 duration = "{seconds}s"
-cluster = {{ brokers = {3 if trial.disturbances else 1} }}
+cluster = {{ defaults = "short", fault_atlas = true, brokers = {3 if trial.disturbances else 1} }}
 topic = [{{ name = "orders", partitions = {6 if "members" in trial.keys else 1} }}, {{ name = "bills", partitions = 1 }}]
 workload = [{", ".join(map(table, workloads))}]
 """

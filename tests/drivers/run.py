@@ -20,7 +20,7 @@ CLIENTS = sys.argv[4:] or ["aiokafka", "franz-go", "java", "kafkajs", "librdkafk
 
 SMALL = """name = "small"
 duration = "2s"
-cluster = { brokers = 1, offsets_min_insync = 1 }
+cluster = { defaults = "short", fault_atlas = true, brokers = 1, offsets_min_insync = 1 }
 topic = [{ name = "orders", partitions = 1, replication = 1, min_insync = 1 }]
 workload = [
     { kind = "producer", topic = "orders", rate = "10/s", headers = 1 },
@@ -59,7 +59,7 @@ KNOWN_BUGS = [
 ]
 REBALANCE = """name = "rebalance"
 duration = "4s"
-cluster = { brokers = 1 }
+cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
 topic = [{ name = "orders" }]
 workload = [
     { kind = "producer", topic = "orders", rate = "10/s" },
@@ -73,7 +73,7 @@ request = { api = "OffsetCommit", client_id = "member 0 of billing", error = "RE
 """
 PIPELINE = """name = "pipeline"
 duration = "2s"
-cluster = { brokers = 1 }
+cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
 topic = [{ name = "orders", partitions = 1 }, { name = "bills", partitions = 1 }]
 workload = [
     { kind = "producer", topic = "orders", rate = "10/s" },
@@ -82,11 +82,12 @@ workload = [
 """
 TRANSACTIONS = """name = "transactions"
 duration = "25s"
-cluster = { brokers = 1 }
+cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
 topic = [{ name = "orders", partitions = 1 }]
 workload = [{ kind = "producer", topic = "orders", rate = "1/s", transactional_id = "shop", transaction_records = 1 }]
 """
 MANY_IN_FLIGHT = """name = "in-flight"
+cluster = { defaults = "short", fault_atlas = true }
 duration = "2s"
 topic = [{ name = "orders", partitions = 1, replication = 3 }]
 workload = [{ kind = "producer", topic = "orders", rate = "100/s", acks = "all", idempotent = false }]
@@ -94,7 +95,7 @@ fault = [{ at = "500ms", pause = { broker = "follower:orders/0" }, for = "1s" }]
 """
 HANGING_CONNECTS = """name = "connects"
 duration = "40s"
-cluster = { brokers = 1 }
+cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
 topic = [{ name = "orders", partitions = 1 }]
 workload = [{ kind = "producer", topic = "orders", rate = "1/s", request_timeout = "1s", delivery_timeout = "2s" }]
 fault = [

@@ -45,7 +45,7 @@ def fault_in_simulator(kind: str, seed: int) -> str:
 def simulated(kind: str, seeds: range) -> list[str]:
     results = WORK / f"{kind}-{seeds[0]}.simulated"
     command = ["sh", "-c", shlex.join([*CALLER, kind, str(results), *map(str, seeds)]) + "; sleep 999"]
-    text = f'name = "calls"\nduration = "{len(seeds) * ROUND}s"\ncluster = {{ brokers = 1, defaults = "kafka" }}\n'
+    text = f'name = "calls"\nduration = "{len(seeds) * ROUND}s"\ncluster = {{ brokers = 1 }}\n'
     text += f'[[app]]\nname = "a"\ncommand = {json.dumps(command)}\nready = ["true"]\n'
     for index, seed in enumerate(seeds):
         text += f'[[fault]]\nat = "{index * ROUND + FAULT_AT}s"\nfor = "3s"\n{fault_in_simulator(kind, seed)}\n'

@@ -91,7 +91,7 @@ def write(server):
 
 def scenario(server, seed):
     draws, target = random.Random(seed), 'broker = "app:writer"' if server == "sqlite" else 'broker = "app:db"'
-    text = f'name = "{server}"\nduration = "{LAST_FAULT + 10}s"\ncluster = {{ brokers = 1 }}\n'
+    text = f'name = "{server}"\nduration = "{LAST_FAULT + 10}s"\ncluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}\n'
     if SERVERS[server] is not None:
         text += f'[[app]]\nname = "db"\nserver = "{server}"\nconfig = {json.dumps(SERVERS[server])}\n'
     text += f'[[app]]\nname = "writer"\ncommand = {json.dumps([sys.executable, str(Path(__file__).resolve()), server])}\nready = ["true"]\n'

@@ -1,4 +1,4 @@
-"""With `defaults = "kafka"`, each setting that a broker reports has Kafka's default or is named in a note: settings.py TRIBUNAL WORK.
+"""Each setting that a broker reports has Kafka's default, unless the manual lists it: settings.py TRIBUNAL WORK.
 
 The defaults come from Kafka's own ConfigDef. Without arguments, this is the program that asks the broker.
 """
@@ -14,8 +14,9 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 
 # These say where a broker is and what it is called.
 OF_THE_DEPLOYMENT = r".*listener.*|(broker|node)\.id|process\.roles|log\.dirs?|controller\.quorum\.voters"
+# A workload may have shorter sessions than Kafka allows.
+LISTED = {"group.min.session.timeout.ms"}
 SCENARIO = """name = "settings"
-cluster = { defaults = "kafka", brokers = 3 }
 topic = [{ name = "orders" }]
 """
 WORKLOAD = 'workload = [{ kind = "producer", topic = "orders", rate = "1/s", for = "1s" }]\n'
@@ -44,11 +45,11 @@ def main(tribunal, work):
         for workload in ("", WORKLOAD):
             (work / "s.toml").write_text(SCENARIO + workload)
             command = [tribunal, "serve", "--deterministic", "--scenario", "s.toml", *world, "--", sys.executable, Path(__file__).resolve()]
-            said = subprocess.run(command, cwd=work, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
+            subprocess.run(command, cwd=work, stdout=subprocess.DEVNULL, check=True)
             reported = json.loads((work / "reported.json").read_text())
             assert len(reported.keys() & kafkas.keys()) > 50
             for name, value in reported.items():
-                if value not in (None, kafkas.get(name)) and f"{name}={value}" not in said and not re.fullmatch(OF_THE_DEPLOYMENT, name):
+                if value not in (None, kafkas.get(name)) and name not in LISTED and not re.fullmatch(OF_THE_DEPLOYMENT, name):
                     wrong.append(f"{world} {'with' if workload else 'without'} a workload: {name}={value}, not {kafkas.get(name)}")
     return "\n".join(wrong) or None
 

@@ -101,7 +101,7 @@ def simulated(folder, sides, faults, limit):
         "kill": f'crash = {{ broker = "app:{peer}" }}',
         "power": f'crash = {{ broker = "app:{peer}", power = "lost" }}',
     }
-    text = f'name = "tcp"\nduration = "{limit + 1}s"\ncluster = {{ brokers = 1 }}\n'
+    text = f'name = "tcp"\nduration = "{limit + 1}s"\ncluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}\n'
     for side, behaviour in sides.items():
         text += f'[[app]]\nname = "{side}"\ncommand = {json.dumps([*PEER, side, behaviour, "server"])}\nready = ["true"]\n'
     for kind, start, end in faults:

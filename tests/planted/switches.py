@@ -68,7 +68,8 @@ def lossy_plan(dice: random.Random, story: str, python: str | None) -> tuple[Tab
     plan: Table = {
         "name": "switches",
         "duration": "22s",
-        "cluster": {"brokers": 2, "dedicated_controllers": 1, "fault_atlas": False, "settings": {SETTING: by_default}},
+        "cluster": {"defaults": "short", "behaviour": "safe", "fault_atlas": False,
+                    "brokers": 2, "dedicated_controllers": 1, "settings": {SETTING: by_default}},
         "topic": [{"name": one.name, "partitions": 1, "replication": 2, "min_insync": 1} for one in topics],
         "workload": [{"kind": "producer", "topic": one.name, "rate": "4/s", "start": "2s", "for": "3500ms"} for one in topics],
         "fault": [{"at": "0s", "elect": {"partition": f"{one.name}/0", "broker": "broker 1"}} for one in topics] + STORIES[story],

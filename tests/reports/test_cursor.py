@@ -55,6 +55,7 @@ def test_each_step_shows_what_a_replay_ends_with(chromium: WebDriver, folders: d
 
 def test_the_page_of_skipped_records_opens_at_the_crash_of_their_member(chromium: WebDriver, tmp_path: Path) -> None:
     (tmp_path / "s.toml").write_text("""name = "s"
+cluster = { defaults = "short", fault_atlas = true }
 duration = "12s"
 topic = [{ name = "t", partitions = 2, replication = 3, min_insync = 2 }]
 workload = [{ kind = "producer", topic = "t", rate = "60/s", for = "10s" },
@@ -66,6 +67,7 @@ expect = { also_never = ["group-skipped"] }""")
 
 def test_a_broker_that_shuts_down_is_stopping_before_it_has_stopped(chromium: WebDriver, tmp_path: Path) -> None:
     (tmp_path / "s.toml").write_text("""name = "s"
+cluster = { defaults = "short", fault_atlas = true }
 topic = [{ name = "t", partitions = 3, replication = 3, min_insync = 2 }]
 workload = [{ kind = "producer", topic = "t", rate = "50/s", for = "15s" }]
 fault = [{ at = "2s", rolling_restart = { every = "4s", down = "2s" } }]""")

@@ -31,6 +31,7 @@ def scenario(number):
         for at in (3000, 15000)
     ]
     return f"""name = "generated"
+cluster = {{ defaults = "short", fault_atlas = true }}
 duration = "45s"
 topic = [{{ name = "orders", partitions = {draw.randint(3, 5)}, replication = 3, min_insync = 2 }}]
 workload = [

@@ -25,6 +25,7 @@ after("fillText", (g, text, x, y) => {
 """
 TOPIC = "payments.settlement-requests.v2"
 LONG_NAMES = f"""name = "long-names"
+cluster = {{ defaults = "short", fault_atlas = true }}
 topic = [{{ name = "{TOPIC}", partitions = 3, replication = 3, min_insync = 2 }}]
 workload = [
   {{ kind = "producer", topic = "{TOPIC}", rate = "20/s", for = "10s" }},
@@ -43,7 +44,7 @@ def pages(tmp_path_factory, held, failed):
     tribunal("run", out / "s.toml", "--seed", 0, "--out", out, code=100)
     tribunal("sweep", out / "s.toml", "--seeds", "0..2", "--out", out, code=100)
     tribunal("hunt", out / "s.toml", "--seeds", "0x6b3500000000..0x6b3500000003", "--no-shrink", "--out", out / "hunt", code=100)
-    (out / "t.toml").write_text('name = "t"\ntopic = [{ name = "orders", replication = 2 }]\n')
+    (out / "t.toml").write_text('name = "t"\ncluster = { defaults = "short", fault_atlas = true }\ntopic = [{ name = "orders", replication = 2 }]\n')
     tribunal("check", out / "t.toml", "--out", out)
     return {"steps": out / "t/lost.html", "held": held / "report.html", "failed": failed / "report.html", "groups": out / "long-names/0x0/report.html",
             "sweep": out / "long-names/compare.html", "hunt": out / "hunt/hunt.html"}

@@ -29,7 +29,7 @@ CASES = [
 
 # The pause follows the second record of the episode, so the group has committed offsets and uncommitted input.
 SCENARIO = """name = "{case.name}"
-cluster = {{ brokers = 1 }}
+cluster = {{ defaults = "short", fault_atlas = true, brokers = 1 }}
 topic = [{{ name = "orders" }}, {{ name = "invoices" }}]
 workload = [{{ kind = "producer", topic = "orders", rate = "5/s", for = "1s" }}]
 app = [{{ name = "billing", command = ['{python}', '{program}', "7", "{case.pause_s}"] }}]
