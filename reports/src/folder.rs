@@ -14,6 +14,7 @@ use crate::export::Format;
 use crate::lines::JsonLines;
 use crate::output::{self, OutputLine};
 use crate::run::{RUN_FORMAT, RunRecord};
+use crate::secrets::{mask_document, without_passwords};
 use crate::tables::{OperationRow, SeriesRow, Table};
 use crate::verdict::{FORMAT, VerdictRecord};
 use crate::{Answer, Conditions, stored};
@@ -169,8 +170,8 @@ impl RunFolder {
     /// # Errors
     /// If it cannot be written.
     pub fn write_text(&self, name: &str, text: &str) -> Result<(), ReportError> {
-        // A replay needs the plan as it is. That has the names of `${secret:…}`, and not their values.
-        let text = if name.ends_with(".toml") { text.into() } else { crate::secrets::mask_document(text) };
+        // A replay needs the passwords of a plan, so they become references and are not masked.
+        let text = if name.ends_with(".toml") { without_passwords(text).into() } else { mask_document(text) };
         self.write_bytes(name, text.as_bytes())
     }
 
@@ -396,14 +397,14 @@ impl RunFolder {
         serde_json::from_str(&text).map_err(corrupt)
     }
 
-    /// Makes `<out>/latest` point at this folder, which must be in `out`. A real folder of that name is left alone.
+    /// Makes `<out>/latest` point at this folder, which must be in `out`. A real file or folder of that name is left alone.
     ///
     /// # Errors
     /// If the link cannot be made.
     #[cfg(unix)]
     pub fn link_latest(&self, out: &Path) -> Result<(), ReportError> {
         let latest = out.join("latest");
-        if latest.is_dir() && !latest.is_symlink() {
+        if latest.exists() && !latest.is_symlink() {
             return Ok(());
         }
         let target = self.path.strip_prefix(out).unwrap_or(&self.path);

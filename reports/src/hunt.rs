@@ -401,7 +401,8 @@ pub(crate) fn write_record(record: &impl Serialize, path: &Path) -> Result<(), R
     let text = serde_json::to_string_pretty(record)
         .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
     std::fs::create_dir_all(path.parent().unwrap_or(Path::new(""))).map_err(ReportError::io(path))?;
-    crate::whole_file::write(path, text + "\n").map_err(ReportError::io(path))
+    crate::own_file::check(path, "\"tribunal\":").map_err(ReportError::io(path))?;
+    crate::whole_file::write(path, format!("{}\n", crate::secrets::mask_document(&text))).map_err(ReportError::io(path))
 }
 
 impl ShardRecord {

@@ -22,7 +22,8 @@
 //! | the cluster at any moment: lanes, the cursor, `replay --until` | `cluster/mod.rs`, `page/cursor.rs` |
 //! | the output of programs | `output.rs`, `page/output.rs` |
 //! | the steps of the model checker's counterexamples | `steps.rs`, `page/steps.rs` |
-//! | masking secrets | `secrets.rs` |
+//! | masking secrets; references in place of passwords | `secrets.rs`, `secrets/scenario.rs` |
+//! | writing a file whole, and not over a user's | `whole_file.rs`, `own_file.rs` |
 //! | the causes of a violation | `causal/graph.rs`, `causal/story.rs`, `page/cycle.rs` |
 //! | several runs side by side; the record of a hunt | `compare/mod.rs`, `hunt.rs` |
 //! | the table of a whole command; JUnit and GitHub | `overview.rs`, `page/overview.rs`, `cases.rs` |
@@ -53,6 +54,7 @@ mod observations;
 pub mod operations;
 mod output;
 pub mod overview;
+pub mod own_file;
 pub mod page;
 pub mod program_hunt;
 mod properties;

@@ -3,11 +3,17 @@
 //! [`mask`] is for the text of a user's program, where it enters Tribunal and before it is shortened or escaped. [`mask_document`]
 //! is for whole messages and files, where they leave. It finds what has come by another way, such as in a record's key.
 
+mod scenario;
+
 use std::borrow::Cow;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use maud::ToHtml;
 use tribunal_contract::StableSort;
+
+pub use self::scenario::{
+    Secrets, learn_command, learn_environment, learn_variable, redis_password, secrets_in, without_passwords,
+};
 
 /// Kafka's placeholder for a password.
 pub const HIDDEN: &str = "[hidden]";
@@ -69,6 +75,10 @@ struct Forms(Vec<(String, bool)>);
 
 impl Forms {
     fn add(&mut self, secret: &str) {
+        // Each run of a program learns the same secrets again.
+        if self.0.iter().any(|(form, _)| form == secret) {
+            return;
+        }
         // A logger may put a prefix before each line of a key.
         let lines = secret.lines().map(str::trim).filter(|line| line.len() >= SHORT);
         for value in lines.chain([secret.trim()]).filter(|value| !value.is_empty()) {

@@ -5,7 +5,7 @@ from selenium.webdriver.common.by import By
 
 
 def test_rows_fit_the_window_and_lead_to_their_reports(chromium, tmp_path):
-    tribunal("drill", "tests/accuracy/clusters/two-zones.toml", "--only", "zone-loss", "--seeds", "0..1", "--out", tmp_path)
+    tribunal("drill", "tests/accuracy/clusters/two-zones.toml", "--only", "zone-loss", "--seeds", "0..1", "--out", tmp_path, code=100)
     chromium.get((tmp_path / "drill.html").as_uri())
     for width in (400, 1400):
         chromium.execute_cdp_cmd(

@@ -98,7 +98,7 @@ impl Comparison {
         }
         write_overlaid(&drawn.panels, (&drawn.scene, &drawn.overlay), &folder.join("charts"), options.png)?;
         self.write_csv(&folder.join("compare.csv"))?;
-        let page = folder.join("compare.html");
+        let page = crate::own_file::page_place(&folder.join("compare.html"));
         crate::whole_file::write(&page, self.page(&drawn)).map_err(ReportError::io(&page))?;
         Ok(page)
     }

@@ -50,24 +50,25 @@ impl Format {
 /// If the run cannot be read or the file cannot be written.
 pub fn export(folder: &RunFolder, format: Format, out: Option<&Path>) -> Result<PathBuf, ReportError> {
     let out = out.map_or_else(|| folder.path().join(format.file()), Path::to_owned);
-    let text = match format {
+    let (text, mark) = match format {
         Format::Csv => {
             let reading = Reading::of(folder)?;
-            reading.series.write(&reading.data, &out)?;
+            reading.series.export(&reading.data, &out)?;
             return Ok(out);
         }
         Format::Plain => return crate::stored::unpack(folder.path(), &out).map(|()| out),
-        Format::Edn => edn::history(folder)?,
-        Format::Jsonl => json_lines::lines(&Reading::of(folder)?),
+        Format::Edn => (edn::history(folder)?, "{:index "),
+        Format::Jsonl => (json_lines::lines(&Reading::of(folder)?), "\"trace_hash\":"),
         Format::Perfetto => {
             let (reading, trace) = traced(folder)?;
-            perfetto::trace_events(&reading, &trace, &CausalGraph::new(&trace))
+            (perfetto::trace_events(&reading, &trace, &CausalGraph::new(&trace)), "\"traceEvents\":")
         }
         Format::Shiviz => {
             let (reading, trace) = traced(folder)?;
-            shiviz::log(&reading, &trace)
+            (shiviz::log(&reading, &trace), "\":1}\n")
         }
     };
+    crate::own_file::check(&out, mark).map_err(ReportError::io(&out))?;
     crate::whole_file::write(&out, text).map_err(ReportError::io(&out))?;
     Ok(out)
 }

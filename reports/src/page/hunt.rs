@@ -61,6 +61,7 @@ impl HuntPage<'_> {
             page if page == record => record.with_added_extension("html"),
             page => page,
         };
+        let page = crate::own_file::page_place(&page);
         let findings = html! {
             @if self.findings.is_empty() { (none()) }
             @for (nth, found) in self.findings.iter().enumerate() { (finding(nth, found, &page)) }

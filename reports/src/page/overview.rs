@@ -29,7 +29,7 @@ impl Overview {
             Section { id: "findings", title: "Findings", body: findings },
             Section { id: "notes", title: "Notes", body: paragraphs("text", &self.notes) },
         ];
-        let page = folder.join(self.command).with_extension("html");
+        let page = crate::own_file::page_place(&folder.join(self.command).with_extension("html"));
         crate::whole_file::write(&page, page_of_charts(&title, &head, &sections, &[], None))
             .map_err(ReportError::io(&page))?;
         Ok(page)

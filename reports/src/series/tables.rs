@@ -23,7 +23,20 @@ impl Series {
     /// If a file cannot be written.
     pub fn write(&self, data: &Data, folder: &Path) -> Result<(), ReportError> {
         std::fs::create_dir_all(folder).map_err(ReportError::io(folder))?;
-        let sheets = [
+        self.sheets(data).iter().try_for_each(|sheet| sheet.write(folder))
+    }
+
+    /// Writes the CSV files into a folder that may have a user's files of the same names.
+    pub(crate) fn export(&self, data: &Data, folder: &Path) -> Result<(), ReportError> {
+        for sheet in self.sheets(data) {
+            let path = folder.join(sheet.name);
+            crate::own_file::check(&path, &sheet.header[..2].join(",")).map_err(ReportError::io(&path))?;
+        }
+        self.write(data, folder)
+    }
+
+    fn sheets(&self, data: &Data) -> Vec<Sheet> {
+        vec![
             self.latency_sheet(data),
             self.distribution_sheet(),
             self.rate_sheet(data),
@@ -41,8 +54,7 @@ impl Series {
             self.group_lag_sheet(data),
             self.disk_sheet(data),
             self.links_sheet(data),
-        ];
-        sheets.iter().try_for_each(|sheet| sheet.write(folder))
+        ]
     }
 
     fn latency_sheet(&self, data: &Data) -> Sheet {

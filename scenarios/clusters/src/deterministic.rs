@@ -334,6 +334,7 @@ impl DeterministicWorld {
         self.refusal(plan)?.or(unsupported.map(|(_, why)| why)).map_or(Ok(()), Err)?;
         self.install()?;
         let _turn = plan.live.serve.setup.as_ref().map(|_| lock(&self.shared.set_up));
+        tribunal_hosts::secrets::recall_secrets(plan);
         let mut fixture = Fixture::new(plan.live.clone())?;
         let own = fixture.folder().is_none().then(scratch).transpose()?;
         let temporary = fixture.folder().or(own.as_ref().map(|(folder, _)| folder.path())).map(Path::to_owned);

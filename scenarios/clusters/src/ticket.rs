@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use regex_lite::{Captures, Regex};
 use tribunal_contract::SortedSet;
-use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
+use tribunal_reports::secrets::Secrets;
 use tribunal_reports::words::describe_world;
 use tribunal_reports::{Finding, LogLevel, OutputLine, ReportError, RunFolder};
 use tribunal_world::hosted::WORLD_FILE;
@@ -111,7 +111,8 @@ pub fn ticket(folder: &RunFolder) -> Result<String, ReportError> {
     let plan = read("plan.toml")
         .map_err(|error| error.to_string())
         .and_then(|text| text.parse::<toml_edit::DocumentMut>().map_err(|error| error.message().to_owned()));
-    let (plan, secrets) = Secrets::remove(&plan.map_err(|why| wrong(format!("plan.toml: {why}")))?.to_string(), &[]);
+    let plan = plan.map_err(|why| wrong(format!("plan.toml: {why}")))?.to_string();
+    let (plan, secrets) = Secrets::remove_with(&plan, &tribunal_server::settings::may_be_secret);
 
     let world = read(WORLD_FILE).unwrap_or_default();
     let (is_deterministic, brokers) = (
@@ -168,7 +169,8 @@ pub fn ticket(folder: &RunFolder) -> Result<String, ReportError> {
     let sections = String::from_iter(
         sections.iter().filter(|(_, body)| !body.is_empty()).map(|(name, body)| format!("\n## {name}\n\n{body}")),
     );
-    let (command, plan) = (block("sh", [secrets.assignments() + &replay.finish()]), block("toml", plan.lines()));
+    let variables = String::from_iter(secrets.names().map(|name| format!("{name}=… ")));
+    let (command, plan) = (block("sh", [variables + &replay.finish()]), block("toml", plan.lines()));
     Ok(without_local_paths(&format!(
         "# {title}\n{}\n## Reproduce it\n\nThe plan has all settings of topics and clients. Save it as `plan.toml`, complete any path that begins with `…`, \
          and run:\n\n{command}\n<details><summary>plan.toml</summary>\n\n{plan}\n</details>\n",

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use tribunal_language::Seeds;
+use tribunal_reports::own_file::page_place;
 use tribunal_reports::page::DrillPage;
-use tribunal_reports::{ReportError, RunFolder};
+use tribunal_reports::{ReportError, RunFolder, whole_file};
 use tribunal_world::run::{GRACE, RunError, unless_interrupted, with_grace};
 
 use crate::changes::Set;
@@ -19,6 +20,8 @@ impl Report<'_> {
     pub fn write(&self) -> Result<(), RunError> {
         let (runner, rows) =
             (&self.runner, Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| row.not_run.is_none())));
+        let out = runner.options.out;
+        std::fs::create_dir_all(out).map_err(|source| ReportError::Io { path: out.to_owned(), source })?;
         runner.each(&rows, |number, (at, row)| {
             runner.begin(format!("writing report {number} of {}", rows.len()));
             with_grace(GRACE, || self.write_row(*at, row))
@@ -33,7 +36,8 @@ impl Report<'_> {
                 .take(1)
                 .try_for_each(|(at, _)| self.save(&remedy.name, &self.rows.all[*at], &remedy.changes))?;
         }
-        save(&self.page_path(), &self.page()?)
+        let (path, page) = (self.page_path(), self.page()?);
+        Ok(whole_file::write(&path, page).map_err(|source| ReportError::Io { path, source })?)
     }
 
     fn write_row(&self, at: usize, row: &Row) -> Result<(), RunError> {
@@ -67,7 +71,7 @@ impl Report<'_> {
     }
 
     pub(crate) fn page_path(&self) -> PathBuf {
-        self.runner.options.out.join("drill.html")
+        page_place(&self.runner.options.out.join("drill.html"))
     }
 
     pub(crate) fn folder(&self, row: &Row, seed: u64) -> PathBuf {

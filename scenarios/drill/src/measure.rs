@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_language::{Plan, Scenario};
-use tribunal_reports::{KeyFigures, RunFolder, TopicFigures};
+use tribunal_reports::{KeyFigures, RunFolder, TopicFigures, own_file};
 use tribunal_world::run::{
     How, Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, World, execute, run_caught,
 };
@@ -45,11 +45,7 @@ pub fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path
     Ok(Measured { run: kept.runs.remove(0), figures: answer.figures.unwrap_or_default(), topics: answer.topics })
 }
 
-/// Writes a file and the folders above it.
+/// Writes a generated scenario, as [`own_file::write_scenario`] does.
 pub fn save(path: &Path, text: &str) -> Result<(), RunError> {
-    let written = path
-        .parent()
-        .map_or(Ok(()), std::fs::create_dir_all)
-        .and_then(|()| tribunal_reports::whole_file::write(path, text));
-    written.map_err(|error| RunError::new(format!("{}: {error}", path.display())))
+    own_file::write_scenario(path, text).map_err(|error| RunError::new(format!("{}: {error}", path.display())))
 }

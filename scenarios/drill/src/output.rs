@@ -28,10 +28,12 @@ pub enum Stops {
 /// How a drill or a row ends, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
-    /// Nothing fails it, although there may be risks.
+    /// No run has shown a harm that the sound cluster lacks.
     Held,
     /// A run has no result.
     Inconclusive,
+    /// A run has shown a risk that loses no record, such as a stop.
+    AtRisk,
     /// A record is lost, a property is violated, or a stop counts as a failure.
     Violated,
 }
@@ -101,7 +103,8 @@ impl Report<'_> {
             (Harm::Loss | Harm::Violation | Harm::Objective, _) => Outcome::Violated,
             (_, Some(stops)) if harm.is_stop() && (stops == Stops::Any || !is_by_design) => Outcome::Violated,
             (Harm::Unknown, _) => Outcome::Inconclusive,
-            _ => Outcome::Held,
+            _ if is_by_design => Outcome::Held,
+            _ => Outcome::AtRisk,
         }
     }
 
@@ -129,6 +132,7 @@ impl Report<'_> {
             Outcome::Held if !self.risks.is_empty() => "AT RISK",
             Outcome::Held if !self.by_design.is_empty() => "AS DESIGNED",
             Outcome::Held => "PASS",
+            Outcome::AtRisk => "AT RISK",
             Outcome::Inconclusive => "INCONCLUSIVE",
             Outcome::Violated => "FAIL",
         }

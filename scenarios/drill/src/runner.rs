@@ -149,7 +149,7 @@ impl<'r> Runner<'r> {
 
     /// The scenario file of this name.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.options.out.join(name).with_extension("toml")
+        tribunal_reports::own_file::scenario_place(&self.options.out.join(name).with_extension("toml"))
     }
 
     /// Works on several items at a time. `work` also gets the item's number, from 1.

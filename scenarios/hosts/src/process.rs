@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use std::{fs, io};
 
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
@@ -17,6 +17,21 @@ use crate::{Launch, Programs, Role, SimulatedProcess, clock};
 /// The time between two looks at a process that somebody waits for.
 const POLL: Duration = Duration::from_millis(5);
 
+/// The variable by which a watchdog finds the descendants of a user's program.
+const TAG_VARIABLE: &str = "TRIBUNAL_PROCESS_TAG";
+
+/// Kills the process `$0`, those with the tag `$1`, and all their descendants. Each is stopped first, so that it starts no more.
+const KILL_PROGRAM: &str = r#"
+read _
+end() {
+    kill -s STOP "$1" || return
+    for child in $(pgrep -P "$1" || grep -ls "^PPid:.$1\$" /proc/[0-9]*/status | cut -d/ -f3); do end "$child"; done
+    kill -s KILL "$1"
+}
+end "$0"
+for orphan in $(grep -lsF "$1" /proc/[0-9]*/environ | cut -d/ -f3); do end "$orphan"; done
+"#;
+
 /// A supervised child: a broker, an app, a user's command, a trial or a server under measurement. Dropping it kills it.
 #[derive(Debug)]
 pub struct Process {
@@ -24,6 +39,8 @@ pub struct Process {
     /// The time by which it must end, once it was asked to.
     deadline: Option<Instant>,
     relay: Option<Relay>,
+    /// Ends a user's program if this process is killed.
+    watchdog: Option<Box<Watchdog>>,
 }
 
 #[derive(Debug)]
@@ -40,16 +57,28 @@ enum Kind {
 impl Process {
     /// Starts a user's command or a driver. If this thread has a simulated run, that gets it, with all its streams.
     pub fn start(launch: &mut Launch) -> io::Result<Process> {
-        let command = &mut launch.command;
-        match (Programs::current(), &launch.role) {
-            (Some(all), _) => all.spawn(launch, None).map(Process::of_simulated),
-            (None, Role::Command) => Process::spawn_in_foreground(command),
-            // Each process of PostgreSQL leads a group of its own.
-            (None, role) if matches!(role, Role::App(_)) || launch.container_host.is_some() => {
-                Ok(Process { kind: Kind::Tree(leader(command)?, Vec::new()), deadline: None, relay: None })
-            }
-            (None, _) => Process::spawn(command),
+        if let Some(all) = Programs::current() {
+            return all.spawn(launch, None).map(Process::of_simulated);
         }
+        let is_users = matches!(launch.role, Role::App(_) | Role::Check(_) | Role::Command);
+        let tag = is_users.then(Watchdog::new_tag);
+        let command = launch.command.envs(tag.iter().map(|tag| (TAG_VARIABLE, tag)));
+        let mut process = match &launch.role {
+            Role::Command => Process::spawn_in_foreground(command)?,
+            // Each process of PostgreSQL leads a group of its own.
+            role if matches!(role, Role::App(_)) || launch.container_host.is_some() => {
+                Process::of(Kind::Tree(leader(command)?, Vec::new()))
+            }
+            _ => Process::spawn(command)?,
+        };
+        if let Some(tag) = tag {
+            process.watchdog = Some(Box::new(Watchdog::of_program(&process, &tag)?));
+        }
+        Ok(process)
+    }
+
+    fn of(kind: Kind) -> Process {
+        Process { kind, deadline: None, relay: None, watchdog: None }
     }
 
     /// Like [`Process::start`], for a program whose output is ours. With `one_stream` all of it goes to standard output, which a
@@ -77,7 +106,7 @@ impl Process {
 
     /// Wraps a process that runs in simulated time.
     pub fn of_simulated(process: SimulatedProcess) -> Process {
-        Process { kind: Kind::Simulated(process), deadline: None, relay: None }
+        Process::of(Kind::Simulated(process))
     }
 
     /// The simulated process. `None` for one that runs in real time.
@@ -94,7 +123,7 @@ impl Process {
 
     /// Starts a child in a process group of its own.
     pub fn spawn(command: &mut Command) -> io::Result<Process> {
-        Ok(Process { kind: Kind::Group(leader(command)?), deadline: None, relay: None })
+        Ok(Process::of(Kind::Group(leader(command)?)))
     }
 
     /// Starts a child that shares the terminal, and so gets Ctrl-C too.
@@ -102,7 +131,7 @@ impl Process {
     /// # Errors
     /// If it cannot be started.
     pub fn spawn_in_foreground(command: &mut Command) -> io::Result<Process> {
-        Ok(Process { kind: Kind::Single(restore_file_limit(command).spawn()?), deadline: None, relay: None })
+        Ok(Process::of(Kind::Single(restore_file_limit(command).spawn()?)))
     }
 
     /// Its process id.
@@ -266,12 +295,23 @@ pub struct Watchdog {
 impl Watchdog {
     /// Kills a child's process group.
     pub fn of_process(process: &Process) -> io::Result<Watchdog> {
-        Watchdog::spawn("read _; kill -s KILL -- -\"$0\"", process.id().to_string().as_ref())
+        Watchdog::spawn("read _; kill -s KILL -- -\"$0\"", &[process.id().to_string().as_ref()])
     }
 
-    fn spawn(script: &str, argument: &OsStr) -> io::Result<Watchdog> {
+    /// Kills a user's program with all that it has started. A command has no process group of its own, and a daemon leaves it.
+    fn of_program(process: &Process, tag: &str) -> io::Result<Watchdog> {
+        Watchdog::spawn(KILL_PROGRAM, &[process.id().to_string().as_ref(), tag.as_ref()])
+    }
+
+    /// A text that no other program of this machine has in its environment.
+    fn new_tag() -> String {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        format!("tribunal-{}-{}", std::process::id(), now.as_nanos())
+    }
+
+    fn spawn(script: &str, arguments: &[&OsStr]) -> io::Result<Watchdog> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", script]).arg(argument).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell.args(["-c", script]).args(arguments).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Ok(Watchdog { _shell: Process::spawn(&mut shell)? })
     }
 }
@@ -287,7 +327,7 @@ pub fn scratch() -> Result<(TempDir, Watchdog), String> {
 /// If it cannot be made.
 pub fn scratch_in(parent: &std::path::Path) -> Result<(TempDir, Watchdog), String> {
     let made = tempfile::Builder::new().prefix("tribunal-").tempdir_in(parent).and_then(|folder| {
-        let watchdog = Watchdog::spawn("read _; sleep 1; rm -rf -- \"$0\"", folder.path().as_os_str())?;
+        let watchdog = Watchdog::spawn("read _; sleep 1; rm -rf -- \"$0\"", &[folder.path().as_os_str()])?;
         Ok((folder, watchdog))
     });
     made.map_err(|error| format!("cannot make a temporary folder: {error}; set TMPDIR"))

@@ -184,7 +184,7 @@ impl InstalledServer {
     fn words(&self, text: &str, name: &str) -> Vec<String> {
         let (user, database) = self.login().unwrap_or(self.recipe.login.map(String::from).into());
         // In the URL of Redis, a password without a user makes redis-cli log in as a user with an empty name.
-        let login = self.password().map(|own| format!("default:{}@", utf8_percent_encode(own, NON_ALPHANUMERIC)));
+        let login = self.password().map(|own| format!("default:{}@", utf8_percent_encode(&own, NON_ALPHANUMERIC)));
         let fill = |word: &str| {
             word.replace("{url}", self.recipe.url)
                 .replace("{login}", login.as_deref().unwrap_or_default())
@@ -252,9 +252,11 @@ impl InstalledServer {
     }
 
     /// The password that `config` gives to Redis.
-    fn password(&self) -> Option<&str> {
-        let all = self.app.config.iter().flatten().filter_map(|setting| setting.split_once('='));
-        all.rev().find(|(name, _)| name.trim() == "requirepass").map(|(_, password)| password.trim())
+    fn password(&self) -> Option<String> {
+        let mut settings = self.app.config.iter().flatten().rev();
+        settings
+            .find_map(|setting| tribunal_reports::secrets::redis_password(setting))
+            .map(crate::secrets::with_secrets)
     }
 
     /// Lets `redis-cli` log in.
@@ -324,7 +326,7 @@ impl InstalledServer {
             self.words(&format!("{own}_HOST={{host}} {own}_PORT={port} {own}_URL={{url}} {variables}"), self.name());
         all.iter()
             .filter_map(|one| one.split_once('='))
-            .chain(self.password().map(|password| ("REDISCLI_AUTH", password)))
+            .chain(self.password().as_deref().map(|password| ("REDISCLI_AUTH", password)))
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect()
     }

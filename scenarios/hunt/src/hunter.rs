@@ -33,6 +33,8 @@ pub struct Hunted {
     /// The seeds whose programs failed in a way that says nothing about a property, each with the reason. They count as
     /// inconclusive.
     pub errors: Vec<(u64, String)>,
+    /// Why the folder of a failure could not be written. The failure is reported all the same.
+    pub unwritten: Option<String>,
     /// The first seed that was not run; none if all were.
     pub go_on_at: Option<u64>,
 }
@@ -58,7 +60,7 @@ const FRESH_SEEDS_APART: u64 = 1 << 20;
 /// or the budget are used up, or when `stop` is set.
 ///
 /// # Errors
-/// If a folder cannot be written, or the space draws an invalid scenario.
+/// If a run cannot be made, or the space draws an invalid scenario.
 pub fn hunt(
     files: &[Arc<Scenario>],
     options: &HuntOptions,
@@ -97,6 +99,7 @@ fn hunt_in_rounds(
         failures: hunter.failures,
         not_deterministic: hunter.not_deterministic,
         errors: hunter.errors,
+        unwritten: hunter.unwritten,
         go_on_at,
     })
 }
@@ -115,6 +118,7 @@ struct Hunter<'h> {
     failures: Vec<Failure>,
     not_deterministic: Vec<u64>,
     errors: Vec<(u64, String)>,
+    unwritten: Option<String>,
 }
 
 /// The result of one seed.
@@ -225,6 +229,7 @@ impl<'h> Hunter<'h> {
             failures: Vec::new(),
             not_deterministic: Vec::new(),
             errors: Vec::new(),
+            unwritten: None,
         }
     }
 
@@ -384,7 +389,10 @@ impl<'h> Hunter<'h> {
         let new = earlier == 0;
         let keeps_several = self.files.is_empty() && self.world.starts_programs() && !self.world.runs_in_real_time();
         if new || keeps_several && earlier < HuntScope::KEPT_FAILURES {
-            failure.write(&self.options.bugs, &self.options.out, reporter.wants_reports(), self.world)?;
+            let written = failure.write(&self.options.bugs, &self.options.out, reporter.wants_reports(), self.world);
+            if let Err(error) = written {
+                self.unwritten.get_or_insert(error.to_string());
+            }
         }
         let record = failure.record(seed, &self.options.bugs);
         if new {

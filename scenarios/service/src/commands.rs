@@ -9,7 +9,7 @@ use std::time::Duration;
 use tempfile::NamedTempFile;
 use tribunal_hosts::excerpt::{excerpt_of, quoted};
 use tribunal_hosts::process::Process;
-use tribunal_hosts::secrets::secrets_in;
+use tribunal_hosts::secrets::with_secrets;
 use tribunal_hosts::{Launch, Role, clock};
 use tribunal_process::Output;
 
@@ -26,9 +26,9 @@ pub(crate) const FIXED: &str = "its fixed limit";
 /// A command with our variables and its own. `${NAME}` stands for one of ours, and `${secret:NAME}` for an inherited one.
 pub(crate) fn command(words: &[String], own: &BTreeMap<String, String>, ours: &Environment) -> Command {
     let expand = |text: &String| {
-        let secrets = secrets_in(text).filter_map(|name| Some((format!("secret:{name}"), std::env::var(name).ok()?)));
-        let all = ours.iter().map(|(name, value)| (name.to_string(), value.clone())).chain(secrets);
-        all.fold(text.clone(), |text, (name, value)| text.replace(&format!("${{{name}}}"), &value))
+        with_secrets(
+            &ours.iter().fold(text.clone(), |text, (name, value)| text.replace(&format!("${{{name}}}"), value)),
+        )
     };
     let mut command = Command::new(expand(&words[0]));
     command.args(words[1..].iter().map(expand)).stdin(Stdio::null()).envs(ours.clone());

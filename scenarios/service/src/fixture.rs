@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use tribunal_hosts::process::{Watchdog, scratch};
-use tribunal_hosts::secrets::secrets_in;
+use tribunal_hosts::secrets::missing_secret;
 use tribunal_language::Live;
 
 use crate::commands::{Environment, FIXED, Finished, Prints, command, run};
@@ -25,9 +25,7 @@ impl Fixture {
     /// # Errors
     /// If a secret that the scenario names is not set, or the folder cannot be made.
     pub fn new(live: Live) -> Result<Fixture, String> {
-        let words = live.commands().into_iter().flat_map(|(_, words)| words);
-        let texts = words.chain(live.apps.iter().flat_map(|app| app.env.values()));
-        if let Some(name) = texts.flat_map(|text| secrets_in(text)).find(|name| std::env::var(name).is_err()) {
+        if let Some(name) = missing_secret(&live) {
             return Err(format!("the scenario uses ${{secret:{name}}}; set the environment variable {name}"));
         }
         tribunal_hosts::secrets::learn_secrets(&live);

@@ -13,7 +13,7 @@
 //! | deliveries, verifiers, and why a record is missing | `checks/mod.rs`, `checks/verify.rs`, `checks/evidence.rs`, `diagnosis.rs` |
 //! | programs that hang or never connect | `waiting.rs`, `unconnected.rs` |
 //! | the verdict and the folder | `verdict.rs`, `conclusion.rs` |
-//! | saved findings, and their variations | `regression.rs` |
+//! | saved findings, and their variations | `regression.rs`, `regression/targets.rs` |
 //! | the stand-in for Docker | `containers/mod.rs` |
 //! | the path of a harmed record | `path/mod.rs` |
 //! | the remedies of a failed run | `remedies.rs` |

@@ -2,6 +2,8 @@
 //!
 //! After any change of the program or of Tribunal its exact run is gone. So it passes only if its variations pass too.
 
+mod targets;
+
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -46,12 +48,19 @@ pub struct Variations<'p> {
     plan: &'p Plan,
     /// The property that must fail. `None` for any.
     property: Option<String>,
+    /// Whether the plan is a shrunk run of workloads, whose faults are tried on other brokers too.
+    has_other_targets: bool,
 }
 
 impl<'p> Variations<'p> {
     /// Those of a plan in which this property has failed.
     pub fn new(plan: &'p Plan, property: Option<String>) -> Variations<'p> {
-        Variations { plan, property }
+        Variations { plan, property, has_other_targets: false }
+    }
+
+    /// Those of a shrunk run of workloads. Any edit of its cluster may move the replicas away from its faults.
+    pub fn with_other_targets(plan: &'p Plan, property: String) -> Variations<'p> {
+        Variations { plan, property: Some(property), has_other_targets: true }
     }
 
     /// `None` unless the plan is that of a saved finding, or asks for several runs.
@@ -63,7 +72,8 @@ impl<'p> Variations<'p> {
 
     /// Their number, with the plan itself.
     pub fn count(&self) -> u32 {
-        self.plan.live.serve.tries.unwrap_or(TRIES).max(1)
+        let usual = if self.has_other_targets { targets::TRIES } else { TRIES };
+        self.plan.live.serve.tries.unwrap_or(usual).max(1)
     }
 
     /// Number 0 is the plan itself. All others have another seed, and each second one also has its faults at nearby places.
@@ -103,7 +113,11 @@ impl<'p> Variations<'p> {
         how: &How<'_>,
     ) -> Result<Option<(u32, Plan)>, ReportError> {
         for number in from..self.count() {
-            let plan = self.get(number);
+            let mut plan = self.get(number);
+            if self.has_other_targets {
+                let Some(varied) = targets::vary(plan, number) else { continue };
+                plan = varied;
+            }
             let trial = run_caught(world, &plan, &How { is_probe: true, ..*how })?;
             let [violations, ..] = judge(&plan.expect, trial.violations);
             let mut names = violations.iter().map(|violation| violation.property.name());

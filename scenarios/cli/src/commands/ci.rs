@@ -38,6 +38,7 @@ impl MachineArgs {
             let text = mask_document(&suite.junit()?).into_owned();
             let folder = path.parent().unwrap_or(Path::new(""));
             fs::create_dir_all(folder)
+                .and_then(|()| tribunal_reports::own_file::check(path, "<testsuite"))
                 .and_then(|()| tribunal_reports::whole_file::write(path, text))
                 .map_err(|error| wrong(path, error))?;
         }

@@ -47,7 +47,7 @@ pub(crate) struct DrillArgs {
     /// Find the risks and their causes, but try no remedy
     #[arg(long, help_heading = "Running")]
     no_remedies: bool,
-    /// Exit with 100 if writes or consumers stop because of a risk; with `=any`, also if they stop by Kafka's design
+    /// With `=any`, exit with 100 also if writes or consumers stop by Kafka's design; a risk always gives 100
     #[arg(long, value_enum, value_name = "STOPS", num_args = 0..=1, require_equals = true, default_missing_value = "risk", help_heading = "Running")]
     fail_on_stop: Option<Stops>,
     /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]
@@ -129,7 +129,8 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
     let mut report = drill.run(&options)?;
     report.advice = drill.release().map(|release| tribunal_import::drill_advice(release, chosen.name()));
     report.imported = remarks.lines().map(str::to_owned).collect();
-    report.write()?;
+    // A full disk must not lose the answer.
+    let written = report.write();
     bar.finish_and_clear();
     let text = Vec::from_iter(report.lines().iter().map(one_line)).join("\n");
     match args.output.message_format {
@@ -138,8 +139,14 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
     }
     let summary = report.step_summary();
     let cases = report.cases().into_iter().map(case).collect();
-    args.machines.write(&Suite { name: "drill", cases }, &summary).map_err(RunError::new)?;
-    Ok(exit(report.outcome()))
+    let mut exit = exit(report.outcome());
+    if let Err(error) = written {
+        say_error(error, args.output);
+        if exit != Exit::Violation {
+            exit = Exit::Failed;
+        }
+    }
+    Ok(args.machines.finish_with(Suite { name: "drill", cases }, Some(summary), exit, args.output))
 }
 
 /// About how long a drill takes on brokers in child processes.
@@ -162,7 +169,7 @@ fn exit(outcome: Outcome) -> Exit {
     match outcome {
         Outcome::Held => Exit::AllHeld,
         Outcome::Inconclusive => Exit::Inconclusive,
-        _ => Exit::Violation,
+        Outcome::AtRisk | Outcome::Violated => Exit::Violation,
     }
 }
 

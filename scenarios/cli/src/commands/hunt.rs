@@ -21,7 +21,7 @@ use super::hunt_task::Task;
 use super::interrupt::{self, INTERRUPTED};
 use super::output::print_line;
 use super::select::{self, Selection, Wrong};
-use super::shrink::{explain, with_progress};
+use super::shrink::{explain, save, with_progress};
 use super::worlds::Chosen;
 use super::{Exit, complain, hunt_text, json, print, say_error};
 
@@ -73,8 +73,10 @@ fn done(
     let mut progress = Progress { task, ..Progress::new(output, &options, !args.how.no_report) };
     let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
+    // No file that cannot be written keeps a find from being reported.
+    let mut unwritten = Vec::from_iter(hunted.unwritten.take().map(RunError::new));
     // The record is saved before anything else is done with the finds.
-    hunted.record.write(file)?;
+    let mut saved = hunted.record.write(file);
     for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
         say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
     }
@@ -82,13 +84,15 @@ fn done(
         say_error(format!("in all, {} seeds have no verdict", hunted.errors.len()), output);
     }
     if !args.no_shrink && !hunted.failures.is_empty() {
-        shrink_all(&mut hunted, &options, args, world)?;
-        hunted.record.write(file)?;
+        unwritten.extend(shrink_all(&mut hunted, &options, args, world).err());
+        saved = hunted.record.write(file);
     }
-    report(&hunted.record, &args.machines, output)?;
+    unwritten.extend(report(&hunted.record, &args.machines, output).err());
     let write_page = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
-    let page = (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose()?;
-    if output.message_format == MessageFormat::Human {
+    let page =
+        saved.and_then(|()| (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose());
+    let page = page.map_err(|error| unwritten.push(error.into()));
+    if let (Ok(page), MessageFormat::Human) = (page, output.message_format) {
         print_line(
             page.map_or(format!("  record: {}", file.display()), |page| format!("  report: {}", page.display())),
         );
@@ -100,14 +104,30 @@ fn done(
             print_line(format!("then combine both: {merge}"));
         }
     }
+    unwritten.iter().for_each(|error| say_error(error, output));
+    if files.is_empty() {
+        print_unsaved_plans(&hunted);
+    }
     for seed in &hunted.not_deterministic {
         say_error(format!("not deterministic: seed {seed:#x} had two traces"), output);
     }
     Ok(match () {
         () if !hunted.not_deterministic.is_empty() => Exit::NotDeterministic,
         () if !hunted.errors.is_empty() && hunted.errors.len() as u64 == hunted.record.runs_done() => Exit::Failed,
+        () if !unwritten.is_empty() && hunted.failures.is_empty() => Exit::Failed,
         () => exit_of(&hunted.record),
     })
+}
+
+/// Prints the plan of each failure that no file has. A generated scenario depends on earlier seeds, so its seed is not enough.
+fn print_unsaved_plans(hunted: &Hunted) {
+    for failure in hunted.failures.iter().filter(|failure| failure.folder.is_none()) {
+        let known = hunted.record.failures.get(&failure.signature().to_string());
+        if known.is_none_or(|known| known.first.shrunk.is_none()) {
+            let (signature, plan) = (failure.signature(), failure.plan.to_toml());
+            super::output::note(format!("note: no file has the plan of {signature}; save it for `replay`:\n{plan}"));
+        }
+    }
 }
 
 /// The exit code of a hunt's record.
@@ -156,8 +176,7 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);
             continue;
         };
-        let cannot_save = |error| RunError::new(format!("cannot save into {}: {error}", regressions.display()));
-        let path = shrunk.save_with_notes(regressions, &replacements).map_err(cannot_save)?;
+        let path = save(&shrunk, regressions, &replacements)?;
         let record = shrunk.record(&path);
         match output.message_format {
             MessageFormat::Human => print(&(hunt_text::shrunk(&record) + &super::terminal::notes(&replacements))),

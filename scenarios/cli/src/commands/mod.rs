@@ -96,6 +96,8 @@ pub fn main(worlds: Worlds<'_>) -> ExitCode {
     tribunal_language::build::set_id(crate::BUILD);
     tribunal_server::build::set_id(crate::BUILD);
     let words = spellings::usual(std::env::args_os().collect());
+    let program = words.iter().skip_while(|word| *word != "--").skip(1);
+    tribunal_reports::secrets::learn_command(program.filter_map(|word| word.to_str()));
     let parsed = help::command()
         .try_get_matches_from(&words)
         .and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));

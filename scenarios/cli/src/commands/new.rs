@@ -3,9 +3,9 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
 use tribunal_language::template;
+use tribunal_reports::secrets::Secrets;
 
 use super::args::{MessageFormat, OutputArgs};
 use super::lookup_args::NewArgs;
@@ -64,7 +64,7 @@ pub(super) fn new(args: &NewArgs) -> Exit {
 /// Writes the scenario of a compose project's programs below that of its cluster, where the CI files of `init` look for it.
 fn write_service(of_cluster: &Path, text: &str, remarks: &str) {
     let folder = of_cluster.with_file_name("services");
-    let (path, (text, secrets)) = (folder.join(of_cluster.file_name().unwrap_or_default()), Secrets::remove(text, &[]));
+    let (path, (text, secrets)) = (folder.join(of_cluster.file_name().unwrap_or_default()), Secrets::remove(text));
     if let Err(error) = std::fs::create_dir_all(folder).and_then(|()| write_new(&path, &text)) {
         return print_line(format!("note: the servers and apps are not written to {}: {error}", path.display()));
     }

@@ -10,7 +10,7 @@ use tribunal_common::Bug;
 use tribunal_contract::{Span, Time};
 use tribunal_language::command::CommandLine;
 use tribunal_reports::causal::ChainStep;
-use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, own_file, write_report};
 use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
 use tribunal_service::broker_reports::Reports;
 use tribunal_service::run::recording::FAULTS;
@@ -54,10 +54,22 @@ pub(super) fn begin(folder: &Path, args: &ServeArgs) -> Result<Arc<Recording>, R
     };
     let recording = Recording::create(folder, args.record_limit, keep, values)?;
     if let Some(scenario) = &args.scenario {
-        let copied = fs::copy(scenario, folder.join(SCENARIO));
+        let copied = copy_scenario(scenario, &folder.join(SCENARIO));
         copied.map_err(|error| RecordingError::Folder { folder: folder.to_owned(), error })?;
     }
     Ok(recording)
+}
+
+/// Copies a scenario without its passwords. It may be in the recording's folder already.
+fn copy_scenario(scenario: &Path, copy: &Path) -> std::io::Result<()> {
+    let text = tribunal_text::read(scenario)?;
+    if tribunal_text::read(copy).is_ok_and(|there| there == text) {
+        return Ok(());
+    }
+    if own_file::scenario_place(copy) != copy {
+        return Err(std::io::Error::other(format!("it has another {SCENARIO}; move that, or choose another folder")));
+    }
+    own_file::write_scenario(copy, &text)
 }
 
 /// The faults of a recording. There are none without a scenario or a console.

@@ -72,7 +72,9 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         Some(format) => tribunal_reports::export(&folder, format, args.out.as_deref()),
         None => {
             let path = args.out.clone().unwrap_or_else(|| run.join("ticket.md"));
-            tribunal_reports::whole_file::write(&path, tribunal_clusters::ticket::ticket(&folder)?)
+            let ticket = tribunal_clusters::ticket::ticket(&folder)?;
+            tribunal_reports::own_file::check(&path, "<summary>plan.toml</summary>")
+                .and_then(|()| tribunal_reports::whole_file::write(&path, ticket))
                 .map(|()| path.clone())
                 .map_err(|source| ReportError::Io { path, source })
         }

@@ -18,11 +18,18 @@ pub(super) fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
         chosen.supported(runs.map(|run| args.client.applied_to(run)).collect(), args.paths.is_empty())
     };
     let corrected = |runs| regressions::with_settings(runs, args.settings_from.as_deref(), &options.out, output);
-    let select = || select::runs(&args.paths, &args.seeds).and_then(corrected).and_then(supported);
-    let requests = match interrupt::preparing(select) {
-        Ok(requests) => requests,
+    let select = || {
+        let (runs, saved) = select::runs(&args.paths, &args.seeds).and_then(corrected)?;
+        supported(runs).map(|runs| (runs, saved))
+    };
+    let (mut requests, saved) = match interrupt::preparing(select) {
+        Ok(selected) => selected,
         Err(wrong) => return args.machines.refuse("run", &wrong, output),
     };
+    if let Err(error) = regressions::vary(&mut requests, &saved, &options, world) {
+        say_error(error, output);
+        return args.machines.finish("run", Vec::new(), Exit::Failed, output);
+    }
     if args.paths.is_empty() && output.message_format == MessageFormat::Human {
         let runs = requests.len();
         print(&format!("no file is named, so the built-in regressions and scenarios run: {runs} runs\n"));

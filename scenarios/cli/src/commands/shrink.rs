@@ -1,7 +1,7 @@
 //! `tribunal shrink`.
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use tribunal_clusters::deterministic::{DeterministicWorld, ImageFolder};
@@ -9,6 +9,7 @@ use tribunal_common::Bug;
 use tribunal_hunt::shrink::{Shrunk, Size, headline_failure, shrink_failure};
 use tribunal_language::Plan;
 use tribunal_language::command::CommandLine;
+use tribunal_reports::secrets::{Secrets, without_passwords};
 use tribunal_reports::words::count;
 use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_service::regression::Variations;
@@ -48,6 +49,14 @@ pub(super) fn with_progress(
         let replacements = shrunk.replacements(plan);
         (shrunk, replacements)
     }))
+}
+
+/// Saves a regression. The error has the plan, so that a full disk does not lose it.
+pub(super) fn save(shrunk: &Shrunk, folder: &Path, notes: &[String]) -> Result<PathBuf, RunError> {
+    shrunk.save_with_notes(folder, notes).map_err(|error| {
+        let (folder, plan) = (folder.display(), without_passwords(&shrunk.plan.to_toml()));
+        RunError::new(format!("cannot save into {folder}: {error}; choose other --regressions. The plan is:\n{plan}"))
+    })
 }
 
 /// The findings of a shrunk plan.
@@ -132,10 +141,10 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         }
     };
     let out = regressions::folder(args.out.as_deref());
-    let path = match shrunk.save_with_notes(&out, &replacements) {
+    let path = match save(&shrunk, &out, &replacements) {
         Ok(path) => path,
         Err(error) => {
-            say_error(format!("{}: {error}", out.display()), output);
+            say_error(error, output);
             return Exit::Failed;
         }
     };
@@ -153,7 +162,8 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
             if !explained() {
                 print(&findings(&shrunk, &bugs, world));
             }
-            print_line(format!("  replay: {}", CommandLine::new("replay").path(&path).finish()));
+            let passwords = Secrets::remove(&shrunk.plan.to_toml()).1.assignments();
+            print_line(format!("  replay: {passwords}{}", CommandLine::new("replay").path(&path).finish()));
             if bugs.is_empty() && plan.found.is_none() && Path::new(&plan.path).is_file() {
                 let command = CommandLine::new("run").path(&path).word("--settings-from").path(Path::new(&plan.path));
                 print_line(format!("  after a fix: {}", command.finish()));

@@ -84,7 +84,8 @@ fn six_brokers_in_three_zones_recover_while_a_zone_is_away() {
 
 #[test]
 fn two_zones_stop_without_the_one_that_has_the_quorum() {
-    let (rows, _) = drill(&cluster("zones", "two-zones", ""), "c.toml --seeds 0..1 --only zone-loss --no-remedies", 0);
+    let (rows, _) =
+        drill(&cluster("zones", "two-zones", ""), "c.toml --seeds 0..1 --only zone-loss --no-remedies", 100);
     assert_eq!(stopped(&rows), ["zone-loss-1"]);
     assert!(rows["zone-loss-1"]["findings"].to_string().contains("2 of 3 controllers are in zone a"));
 }
@@ -137,7 +138,7 @@ fn a_large_cluster_keeps_one_topic_of_each_kind() {
         format!("Topic: t{n:03}\tPartitionCount: 12\tReplicationFactor: {}\tConfigs: \n", if n == 77 { 1 } else { 3 })
     };
     fs::write(folder.join("topics.txt"), String::from_iter((0..200).map(topic))).unwrap();
-    let (rows, notes) = drill(&folder, "--from topics.txt --seeds 0..1 --only broker-crash --no-remedies", 0);
+    let (rows, notes) = drill(&folder, "--from topics.txt --seeds 0..1 --only broker-crash --no-remedies", 100);
     assert!(notes.contains("200 topics with 2,400 partitions") && notes.contains("t000 and t077"), "{notes}");
     assert!(rows["broker-crash"]["findings"].to_string().contains("(t077): a partition has one replica"));
 }

@@ -79,19 +79,19 @@ fn each_misconfiguration_ranks_first_with_its_remedy_and_no_sound_cluster_is_bla
 }
 
 #[test]
-fn a_stop_is_no_pass_and_fails_with_the_flag() {
+fn a_stop_that_a_sound_cluster_lacks_fails() {
     let text = "name = 's'\ncluster = { offsets_partitions = 1 }\n\
                 topic = [{ name = 'a', replication = 2, min_insync = 2 }, { name = 'b', replication = 3, min_insync = 3 },\n\
                 { name = 'c', replication = 3, min_insync = 2 }]";
     let folder = folder_with("stop", "c.toml", text);
-    for (flag, verdict, exit) in [("", "AT RISK", 0), (" --fail-on-stop", "FAIL", 100)] {
+    for (flag, verdict) in [("", "AT RISK"), (" --fail-on-stop", "FAIL")] {
         let found = answer(&folder, &format!("c.toml --only broker-rolling-restart --no-remedies --junit j.xml{flag}"));
         assert_eq!(
             json!([found["verdict"], found["exit"], found["risks"][0]["topics"]]),
-            json!([verdict, exit, ["a", "b"]])
+            json!([verdict, 100, ["a", "b"]])
         );
         let [junit, page] = ["j.xml", "out/drill.html"].map(|file| fs::read_to_string(folder.join(file)).unwrap());
-        assert!(junit.contains("1. writes stop") && junit.contains("<failure") == (exit == 100), "{junit}");
+        assert!(junit.contains("1. writes stop") && junit.contains("<failure"), "{junit}");
         assert!(page.contains(&format!("class=\"badge bad\" id=\"verdict\">{verdict}")));
     }
     let folder = folder_with("any", "c.toml", &accuracy_file("clusters/sound.toml"));

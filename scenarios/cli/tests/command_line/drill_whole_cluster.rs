@@ -149,7 +149,7 @@ fn a_wait_that_outlasts_its_failure_is_no_stop() {
                 workload = [{ kind = 'producer', topic = 'o', rate = '3/s', \
                 settings = { 'reconnect.backoff.ms' = 30000, 'reconnect.backoff.max.ms' = 30000 } }]";
     let found = drill("wait", SMALL, rest, "--only broker-crash --no-remedies --fail-on-stop=any");
-    assert_eq!(json!([found["exit"], found["risks"][0]["harm"]]), json!([0, "long-wait"]), "{found}");
+    assert_eq!(json!([found["verdict"], found["risks"][0]["harm"]]), json!(["AT RISK", "long-wait"]), "{found}");
 }
 
 #[test]

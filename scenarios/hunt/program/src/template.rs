@@ -8,8 +8,8 @@ use toml_edit::visit_mut::VisitMut;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, KeyMut, table, value};
 use tribunal_contract::SortedSet;
 use tribunal_hosts::clock::duration;
-use tribunal_hosts::secrets::Secrets;
 use tribunal_language::{Containers, Diagnostics, Source, Workload};
+use tribunal_reports::secrets::Secrets;
 use tribunal_service::scenario::LiveScenario;
 use tribunal_world::capabilities::Capabilities;
 
@@ -177,7 +177,13 @@ impl Template {
 
     /// A trial's scenario as it is saved, and the passwords that it then lacks.
     pub(crate) fn without_secrets(&self, scenario: &str) -> (String, Secrets) {
-        Secrets::remove(scenario, &self.scenario.plan.cluster.ignored_settings)
+        let plan = &self.scenario.plan;
+        let may_be_secret = |name: &str, value: &str| {
+            let is_of_serve = plan.live.serve.config.iter().flatten().any(|line| line.trim_start().starts_with(name));
+            let is_ignored = plan.cluster.ignored_settings.iter().any(|ignored| ignored == name);
+            (is_of_serve || is_ignored) && tribunal_server::settings::may_be_secret(name, value)
+        };
+        Secrets::remove_with(scenario, &may_be_secret)
     }
 
     /// A text without this scenario's passwords, and without any that it marks itself.

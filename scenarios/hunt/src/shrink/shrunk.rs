@@ -9,6 +9,8 @@ use tribunal_contract::SortedSet;
 use tribunal_language::Plan;
 use tribunal_language::plan::Found;
 use tribunal_reports::hunt::ShrinkRecord;
+use tribunal_reports::secrets::without_passwords;
+use tribunal_reports::{own_file, whole_file};
 use tribunal_world::run::{EndsAt, How, RunError, Violation, World, judge, run_caught, unless_interrupted, with_grace};
 
 use super::{MOST_EVENTS, SEEDS, Search, Size, passes, real};
@@ -135,6 +137,12 @@ fn holds(plan: &Plan, world: &dyn World) -> Result<bool, RunError> {
     Ok(judge(&plan.expect, run_caught(world, plan, &How::default())?.violations)[0].is_empty())
 }
 
+/// The lines of a plan that say what its run does.
+fn keys(plan: &str) -> impl Iterator<Item = &str> {
+    let is_key = |line: &&str| !["#", "path = ", "tribunal = "].iter().any(|start| line.starts_with(start));
+    plan.lines().filter(|line| !line.is_empty()).filter(is_key)
+}
+
 impl Shrunk {
     /// A sentence for each fault or setting that the small plan has in place of faults of the original.
     pub fn replacements(&self, original: &Plan) -> Vec<String> {
@@ -149,20 +157,29 @@ impl Shrunk {
         self.save_with_notes(folder, &[])
     }
 
-    /// Saves the plan as a regression that ends with a comment for each note. Returns its path.
+    /// Saves the plan as a regression that ends with a comment for each note. Returns its path. No file is replaced: one
+    /// that has this very plan is kept with its comments, and otherwise the plan gets another name.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn save_with_notes(&self, folder: &Path, notes: &[String]) -> std::io::Result<PathBuf> {
         std::fs::create_dir_all(folder)?;
         let name = format!("{}-{:x}.toml", self.violation.property.name(), self.plan.seed);
-        // Scenarios share seeds and properties, and none may replace the regression of another.
-        let is_taken = Plan::load(&folder.join(&name)).is_ok_and(|other| other.scenario != self.plan.scenario);
-        let path = folder.join(if is_taken { format!("{}-{name}", self.plan.scenario) } else { name });
+        // Scenarios share seeds and properties, so the second choice has the scenario's name.
+        let second = folder.join(format!("{}-{name}", self.plan.scenario));
         let notes = String::from_iter(notes.iter().map(|one| format!("\n# {one}\n")));
-        let plan = Plan { path: path.display().to_string(), ..self.plan.clone() };
-        tribunal_reports::whole_file::write(&path, plan.to_toml() + &notes)?;
-        Ok(path)
+        for path in [folder.join(name)].into_iter().chain(own_file::numbered(&second)) {
+            let plan = Plan { path: path.display().to_string(), ..self.plan.clone() };
+            let text = without_passwords(&plan.to_toml()) + &notes;
+            match whole_file::write_new(&path, &text) {
+                Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
+                written => return written.map(|()| path),
+            }
+            if std::fs::read_to_string(&path).is_ok_and(|there| keys(&there).eq(keys(&text))) {
+                return Ok(path);
+            }
+        }
+        unreachable!("the numbers have no end")
     }
 
     /// The result as a hunt's record has it.

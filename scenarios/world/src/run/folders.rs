@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use tribunal_contract::SortedSet;
 use tribunal_language::Plan;
+use tribunal_reports::secrets::without_passwords;
 use tribunal_reports::{ReportError, RunFolder};
 
 use super::request::{RunRequest, Subject};
@@ -42,5 +43,5 @@ impl Folders {
 fn has_original_of(path: &Path, plan: &Plan) -> bool {
     let verdict = RunFolder::open(path).and_then(|folder| folder.read_verdict());
     verdict.is_ok_and(|verdict| verdict.replay.contains(" --seed "))
-        && fs::read_to_string(path.join("plan.toml")).is_ok_and(|stored| stored != plan.to_toml())
+        && fs::read_to_string(path.join("plan.toml")).is_ok_and(|stored| stored != without_passwords(&plan.to_toml()))
 }

@@ -208,9 +208,7 @@ fn search_brokers(config: &Configuration, whole: &brokers::Config, how: Search) 
 }
 
 fn write_plan(script: &Script, out: &Path) -> Result<PathBuf, String> {
-    let folder = out.join(&script.check);
-    let path = folder.join("plan.toml");
-    let written =
-        std::fs::create_dir_all(&folder).and_then(|()| tribunal_reports::whole_file::write(&path, script.to_toml()));
+    let path = tribunal_reports::own_file::scenario_place(&out.join(&script.check).join("plan.toml"));
+    let written = tribunal_reports::own_file::write_scenario(&path, &script.to_toml());
     written.map(|()| path.clone()).map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -8,6 +8,7 @@ use tribunal_drill::measure::{Measured, measure, record, save};
 use tribunal_hunt::shrink::shrink;
 use tribunal_language::command::CommandLine;
 use tribunal_language::{Plan, Scenario, Source};
+use tribunal_reports::own_file::scenario_place;
 use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration};
 use tribunal_world::run::{RunError, Verdict, World};
@@ -24,7 +25,7 @@ pub(super) fn show(seed: u64, world: &dyn World, out: &Path) -> Result<Exit, Run
     print(
         "1. Three of Tribunal's brokers run in simulated time. A producer writes with acks=1, and its leader is cut off\n",
     );
-    let scenario = saved(SCENARIO, &out.join("orders.toml"))?;
+    let scenario = saved(SCENARIO, &scenario_place(&out.join("orders.toml")))?;
     let first = record(&scenario, seed, world, out)?;
     print(&format!("   {}\n", loss(&first)));
 
@@ -44,7 +45,7 @@ pub(super) fn show(seed: u64, world: &dyn World, out: &Path) -> Result<Exit, Run
         .replacen("\"orders\"", "\"safe-orders\"", 1)
         .replace("goes on acknowledging writes", "acknowledges nothing")
         .replace("acks = 1", "acks = \"all\"");
-    let file = out.join("safe-orders.toml");
+    let file = scenario_place(&out.join("safe-orders.toml"));
     let safe = record(&saved(text.split("\n[expect]").next().unwrap_or(&text), &file)?, seed, world, out)?;
     let stall = safe.figures.write_outage.as_ref().map_or(0.0, |outage| outage.length_s);
     print(&format!("   {}; sends stall for {}\n", loss(&safe), duration(stall)));

@@ -7,6 +7,7 @@ use tribunal_checker::tolerance::{Counterexample, Settings};
 use tribunal_drill::measure::{Measured, measure, record, save};
 use tribunal_drill::search::{Action, Harm, Layout, Subject, Trial};
 use tribunal_language::{Scenario, Source};
+use tribunal_reports::own_file;
 use tribunal_reports::steps::{StepRecord, Steps};
 use tribunal_reports::words::describe_world;
 use tribunal_world::run::{World, unless_interrupted};
@@ -29,7 +30,9 @@ pub(super) fn run(
 ) -> Result<(), String> {
     // A counterexample of earlier settings would mislead.
     for name in Harm::ALL.into_iter().flat_map(|harm| [harm.name().to_owned(), format!("{}-zones", harm.name())]) {
-        ["html", "toml"].iter().for_each(|ending| _ = std::fs::remove_file(folder.join(&name).with_extension(ending)));
+        let file = own_file::scenario_place(&folder.join(name).with_extension("toml"));
+        own_file::remove_scenario(&file);
+        own_file::remove_page(&file.with_extension("html"));
     }
     let (topic, names, settings) =
         (&checked.topic.name, checked.names_in_words(), checked.settings(subject).join(", "));
@@ -38,7 +41,7 @@ pub(super) fn run(
             (line.harm, [Some((&mut line.brokers, "")), line.zones.as_mut().map(|cell| (cell, "-zones"))]);
         for (cell, suffix) in cells.into_iter().flatten() {
             let Some(example) = cell.example.clone() else { continue };
-            let file = folder.join(format!("{}{suffix}.toml", harm.name()));
+            let file = own_file::scenario_place(&folder.join(format!("{}{suffix}.toml", harm.name())));
             if unless_interrupted(cell.run(&example, (&subject.layout, topic, harm), chosen, &file))?.is_none() {
                 continue;
             }

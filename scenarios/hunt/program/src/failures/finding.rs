@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tempfile::TempPath;
 use tribunal_contract::SortedSet;
 use tribunal_hosts::process::{Process, Watchdog};
-use tribunal_hosts::secrets::Secrets;
 use tribunal_language::command::CommandLine;
 use tribunal_language::{Action, Circumstance};
 use tribunal_model::Property;
 use tribunal_reports::program_hunt::Finding;
+use tribunal_reports::secrets::Secrets;
 use tribunal_reports::{RecordPath, RunFolder, Stack};
 use tribunal_service::ending::Ending;
 use tribunal_service::regression::HEADING;
@@ -42,6 +42,8 @@ struct Saved {
     path: PathBuf,
     /// Whether the file was not there before.
     is_new: bool,
+    /// Why the file could not be written, with the scenario.
+    unwritten: Option<String>,
     secrets: Secrets,
     replay: String,
     /// `None` in real time, or if the replay was cancelled.
@@ -72,7 +74,8 @@ impl<'f> Findings<'f> {
         let save = || {
             let (folder, scenario) = (&options.regressions, options.template.without_secrets(&trial.scenario).0);
             let path = folder.join(format!("unshrunk-{:08x}.toml", stable_hash(&scenario) as u32));
-            fs::create_dir_all(folder).and_then(|()| tribunal_reports::whole_file::write(&path, scenario)).ok()?;
+            // A file of that name is from a hunt that was killed, and must outlast this one.
+            fs::create_dir_all(folder).and_then(|()| tribunal_reports::whole_file::write_new(&path, scenario)).ok()?;
             Some((
                 format!("{why}; until it is shrunk, it is in {}", path.display()),
                 TempPath::try_from_path(path).ok()?,
@@ -92,7 +95,7 @@ impl<'f> Findings<'f> {
         reproduced: (u32, u32),
     ) -> Result<(), Problem> {
         let is_cut_short = self.runner.shrinks() && self.runner.is_too_late() && faults.len() > 1;
-        let saved = match self.save_without_search(faults, trial)? {
+        let mut saved = match self.save_without_search(faults, trial)? {
             Some(saved) => saved,
             // It is only an example of its kind.
             None if trial.summary_line.is_some() => {
@@ -103,6 +106,7 @@ impl<'f> Findings<'f> {
                 self.save(scenario, faults, trial)?
             }
         };
+        let unwritten = saved.unwritten.take();
         let (finding, mut record) =
             (self.finding(mistake, faults, trial, saved, reproduced), self.runner.record.lock());
         record.warnings.extend(is_cut_short.then(|| {
@@ -113,7 +117,7 @@ impl<'f> Findings<'f> {
             Some(of_earlier_hunt) => *of_earlier_hunt = finding,
             None => record.findings.push(finding),
         }
-        Ok(())
+        unwritten.map_or(Ok(()), |why| Err(Problem::Tool(why)))
     }
 
     /// Most findings need nothing of this shell that their code does not name, and fail with any seed unless they are races. The replay
@@ -169,17 +173,19 @@ impl<'f> Findings<'f> {
         let head = format!("{HEADING} {}: {}\n# {}\n", tribunal_language::build::id(), line(&detail), line(&replay));
         // The name has a hash of the contents, so a file that exists is this finding, perhaps with the user's edits.
         let is_new = !path.exists();
+        let mut unwritten = None;
         if is_new {
             let written = fs::create_dir_all(&options.regressions)
                 .and_then(|()| tribunal_reports::whole_file::write(&path, head + &scenario));
-            written.map_err(|error| {
-                Problem::Tool(format!(
-                    "cannot save {}: {error}; choose other --regressions. It is:\n{scenario}",
-                    path.display()
-                ))
-            })?;
+            unwritten = written.err().map(|error| {
+                format!("cannot save {}: {error}; choose other --regressions. It is:\n{scenario}", path.display())
+            });
         }
-        let mut saved = Saved { path, is_new, secrets, replay, has_failed: None, faults: 0, explained: Vec::new() };
+        let mut saved =
+            Saved { path, is_new, unwritten, secrets, replay, has_failed: None, faults: 0, explained: Vec::new() };
+        if saved.unwritten.is_some() {
+            return Ok(saved);
+        }
         // A replay builds and starts the program again. Only a hang needs it, for its stacks.
         let is_costly = self.runner.baseline.has_slow_start && !matches!(trial.observed.ending, Ending::Hung(_));
         (trial.summary_line.is_none() && !is_costly).then(|| self.replay(&mut saved, seed)).transpose().map(|_| saved)
