@@ -184,6 +184,8 @@ pub struct MachineCosts {
     pub overhead: Option<Latency>,
     /// By node: the time that it needs for each message that it receives. Messages do not wait for each other.
     pub service: Vec<Option<Latency>>,
+    /// By node: the time after which it gives up an attempt to connect, if that is not the network's.
+    pub connect_timeouts: Vec<Option<Range>>,
     /// By node: its zone, if it has one.
     pub zones: Vec<Option<usize>>,
     /// The delay between different zones.

@@ -5,6 +5,11 @@ use tribunal_protocol::{Str, Uuid};
 
 use crate::Bugs;
 
+/// Kafka's default of `replica.fetch.response.max.bytes`.
+const REPLICA_RESPONSE_BYTES: i32 = 10 << 20;
+/// Kafka's default of a broker's `request.timeout.ms`.
+const REPLICA_REQUEST_TIMEOUT: Span = Span::from_secs(30);
+
 /// The way in which a follower finds the offset at which its log diverges from the leader's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TruncationMode {
@@ -310,6 +315,16 @@ pub struct BrokerConfig {
     pub replica_fetch_backoff: Span,
     /// `replica.fetch.max.bytes`, which applies to each partition.
     pub replica_fetch_bytes: u32,
+    /// `replica.fetch.min.bytes`: the bytes for which a follower's fetch waits, up to `replica_fetch_wait`.
+    pub replica_fetch_min_bytes: i32,
+    /// `replica.fetch.response.max.bytes`, which applies to all partitions of a follower's fetch together.
+    pub replica_response_bytes: i32,
+    /// `request.timeout.ms`: the time for which a follower waits for the response to a fetch.
+    pub replica_request_timeout: Span,
+    /// `fetch.max.bytes`: the limit of every fetch response, whatever its request asks for.
+    pub fetch_max_bytes: i32,
+    /// `controlled.shutdown.enable`. Without it a broker closes its logs, but its partitions move only when its session ends.
+    pub controlled_shutdown: bool,
     /// The number of partitions at one leader from which a follower uses a fetch session there (KIP-227). With fewer,
     /// its requests name all of them, which costs less. Kafka's followers always use sessions.
     pub fetch_sessions_from: u32,
@@ -380,6 +395,11 @@ impl BrokerConfig {
             replica_fetch_wait: Span::from_millis(500),
             replica_fetch_backoff: Span::from_millis(1_000),
             replica_fetch_bytes: 1 << 20,
+            replica_fetch_min_bytes: 1,
+            replica_response_bytes: REPLICA_RESPONSE_BYTES,
+            replica_request_timeout: REPLICA_REQUEST_TIMEOUT,
+            fetch_max_bytes: 55 << 20,
+            controlled_shutdown: true,
             fetch_sessions_from: 16,
             checkpoint_interval: Span::from_millis(5_000),
             log_start_interval: Span::from_millis(60_000),
@@ -478,8 +498,23 @@ impl BrokerConfig {
         NodeId(self.node_id as u32)
     }
 
-    /// How long a follower waits for a fetch response: `replica.socket.timeout.ms`, if that is given and exceeds the fetch's wait.
+    /// Whether a follower of so many partitions at one leader uses a fetch session there.
+    pub fn follows_in_session(&self, partitions: usize) -> bool {
+        // Only a fetch without a session can wait for more than one byte.
+        if self.replica_fetch_min_bytes > 1 {
+            return false;
+        }
+        // Only a session lets the partitions take turns in a response that is too small for all of them.
+        let is_response_small = self.replica_response_bytes.min(self.fetch_max_bytes) < REPLICA_RESPONSE_BYTES;
+        is_response_small || partitions >= self.fetch_sessions_from as usize
+    }
+
+    /// How long a follower waits for a fetch response: a changed `request.timeout.ms`, or else `replica.socket.timeout.ms`, if
+    /// that is given and exceeds the fetch's wait.
     pub fn replica_socket_timeout(&self) -> Span {
+        if self.replica_request_timeout != REPLICA_REQUEST_TIMEOUT {
+            return self.replica_request_timeout;
+        }
         let given =
             self.given("replica.socket.timeout.ms").and_then(|millis| millis.parse().ok()).map(Span::from_millis);
         given.filter(|given| *given > self.replica_fetch_wait).unwrap_or(self.request_timeout + self.replica_fetch_wait)

@@ -18,6 +18,10 @@ pub enum BrokerInput {
     /// Close the logs and end the process without moving leaders. For the last brokers of a cluster that stops, when no
     /// quorum is left.
     Close,
+    /// The disk is stalled or slow. Appends wait for it from now on, as Kafka's threads do in `write`.
+    HoldWrites,
+    /// The disk is well again, and the page cache takes appends at once.
+    ReleaseWrites,
     /// Controlled shutdown: move leaders away, close the logs, end the process.
     Shutdown,
 }

@@ -96,10 +96,11 @@ impl Lifecycle {
         std::mem::take(&mut self.new_epoch).then_some(self.epoch)
     }
 
-    /// Begins a controlled shutdown, which asks the controller for permission.
+    /// Begins a shutdown. A controlled one asks the controller for permission.
     pub(crate) fn shut_down(&mut self, io: &mut DynIo<'_>) {
         match self.phase {
             Phase::Registering => self.phase = Phase::Closing,
+            Phase::Registered if !io.cfg.controlled_shutdown => self.phase = Phase::Closing,
             Phase::Registered => {
                 self.phase = Phase::ShuttingDown;
                 soon(io);

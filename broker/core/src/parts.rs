@@ -163,6 +163,8 @@ impl Member for Parts {
         erase!(io);
         match input {
             BrokerInput::Close => self.lifecycle.close(io),
+            BrokerInput::HoldWrites => self.replicas.hold_writes(),
+            BrokerInput::ReleaseWrites => self.replicas.release_writes(io),
             BrokerInput::Shutdown => self.lifecycle.shut_down(io),
         }
     }

@@ -77,6 +77,8 @@ impl Replicas {
         if !matches!(request.isolation_level, READ_UNCOMMITTED | READ_COMMITTED) {
             return refuse_all(request, version, ErrorCode::UnknownServerError);
         }
+        request.max_bytes = request.max_bytes.min(io.cfg.fetch_max_bytes);
+        request.min_bytes = request.min_bytes.min(io.cfg.fetch_max_bytes);
         if version >= TOPIC_IDS_SINCE
             && matches!(Fetcher::of(&request, version), Fetcher::Follower { .. })
             && request.session_epoch != FINAL_EPOCH

@@ -15,8 +15,6 @@ use crate::replicas::{Replicas, start_sync};
 
 /// The Fetch version between brokers: topic ids, replica state, divergence.
 pub(crate) const FETCH_VERSION: i16 = 17;
-/// `replica.fetch.response.max.bytes`.
-const RESPONSE_BYTES: i32 = 10 << 20;
 
 /// The partitions followed at one leader, and the requests in flight to it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
@@ -44,7 +42,7 @@ impl Fetcher {
     }
 
     fn has_session(&self, cfg: &BrokerConfig) -> bool {
-        self.session.is_open() || self.partitions.len() >= cfg.fetch_sessions_from as usize
+        self.session.is_open() || cfg.follows_in_session(self.partitions.len())
     }
 }
 
@@ -161,8 +159,8 @@ impl Replicas {
         FetchRequest {
             replica_state: ReplicaState { replica_id: self.me, replica_epoch: self.broker_epoch },
             max_wait_ms: cfg.replica_fetch_wait.as_millis() as i32,
-            min_bytes: 1,
-            max_bytes: RESPONSE_BYTES,
+            min_bytes: cfg.replica_fetch_min_bytes,
+            max_bytes: cfg.replica_response_bytes,
             ..Default::default()
         }
     }

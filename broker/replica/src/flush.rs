@@ -2,6 +2,9 @@
 //!
 //! Kafka syncs within the append that reaches `flush.messages`, and holds the log's lock meanwhile. So nothing above the flushed
 //! offset counts until that sync is complete. A sync for `flush.ms` runs in the background.
+//!
+//! A stalled or slow disk blocks Kafka's appends too, while its heartbeats go on. This broker cannot block in one part only, so
+//! the appends of that time wait for a sync instead.
 
 use tribunal_common::{DynIo, FlushIntervals, FlushPolicy, Fx, Io, erase, timers};
 use tribunal_contract::{Disk, Effects, TimerId};
@@ -15,6 +18,12 @@ pub(crate) const FLUSH_SCHEDULER: TimerId = TimerId { class: timers::RETENTION, 
 impl Partition {
     /// Whether unsynced records must be synced before they count.
     pub(crate) fn must_flush(&self) -> bool {
+        let is_held = |from: i64| from.max(self.log.flushed_offset()) < self.log.end_offset();
+        self.has_reached_flush_messages() || self.held_from.is_some_and(is_held)
+    }
+
+    /// Whether `flush.messages` asks for a sync.
+    pub(crate) fn has_reached_flush_messages(&self) -> bool {
         self.flush == FlushPolicy::EveryWrite
             || self
                 .flush_intervals
@@ -48,6 +57,26 @@ impl Replicas {
             }
             // A produce may wait for a sync that it no longer needs.
             if partition.leading().is_some() {
+                self.after_isr_change(at, io);
+            }
+        }
+    }
+
+    /// Lets every further append wait for the disk.
+    pub fn hold_writes(&mut self) {
+        self.holds_writes = true;
+        for partition in self.partitions.iter_mut().flatten() {
+            partition.held_from.get_or_insert(partition.log.end_offset());
+        }
+    }
+
+    /// Ends [`Replicas::hold_writes`]. A follower that waits for a sync goes on when that is complete.
+    pub fn release_writes(&mut self, io: &mut DynIo<'_>) {
+        self.holds_writes = false;
+        for at in 0..self.partitions.len() as u32 {
+            let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
+            let was_held = partition.held_from.take().is_some();
+            if was_held && partition.leading().is_some() && !self.is_stopped() {
                 self.after_isr_change(at, io);
             }
         }

@@ -18,7 +18,7 @@
 //! | DeleteRecords, and the condition for its answer | `deletion.rs` |
 //! | parked requests, as checks see them | `parked_view.rs` |
 //! | DescribeProducers | `producers.rs` |
-//! | `flush.messages` and `flush.ms` | `flush.rs` |
+//! | `flush.messages` and `flush.ms`; appends that wait for a stalled or slow disk | `flush.rs` |
 //! | compaction | `cleaning.rs` |
 //! | folders, checkpoints, clean shutdown | `folders.rs`, `checkpoints.rs`, `log_starts.rs` |
 //!

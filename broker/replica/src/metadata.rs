@@ -193,6 +193,7 @@ impl Replicas {
             min_insync_replicas: settings.min_insync_replicas,
             flush: settings.flush,
             flush_intervals: self.flush_intervals.get(&id.topic).copied().unwrap_or_default(),
+            held_from: self.holds_writes.then_some(0),
             since_sync: Span::ZERO,
             append_watchers: Vec::new(),
             sessions: Vec::new(),

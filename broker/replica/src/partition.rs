@@ -116,6 +116,8 @@ pub struct Partition {
     /// The policy that decides when writes become durable.
     pub flush: FlushPolicy,
     pub(crate) flush_intervals: FlushIntervals,
+    /// The offset from which appends wait for a stalled or slow disk. `None` while the disk is well.
+    pub(crate) held_from: Option<i64>,
     /// The time since the last sync began, as the flush scheduler counts it.
     pub(crate) since_sync: Span,
     /// The connections of follower fetches that are parked until the log grows.
@@ -179,8 +181,12 @@ impl Partition {
     }
 
     /// The offset up to which this replica's own log counts: the log end offset, or the flushed offset once
-    /// `flush.messages` is reached.
+    /// `flush.messages` is reached. Appends that wait for a stalled or slow disk do not count.
     pub fn own_end(&self) -> i64 {
-        if self.must_flush() { self.log.flushed_offset() } else { self.log.end_offset() }
+        let (flushed, end) = (self.log.flushed_offset(), self.log.end_offset());
+        if self.has_reached_flush_messages() {
+            return flushed;
+        }
+        self.held_from.map_or(end, |from| from.max(flushed).min(end))
     }
 }

@@ -42,6 +42,8 @@ pub struct Replicas {
     pub(crate) topics: SortedMap<Uuid, TopicSettings>,
     /// Those of the topics that have had any.
     pub(crate) flush_intervals: SortedMap<Uuid, FlushIntervals>,
+    /// Whether appends wait for a stalled or slow disk.
+    pub(crate) holds_writes: bool,
     pub(crate) names: SortedMap<Str, Uuid>,
     /// The number of partitions of each topic, whether this broker has replicas of it or not.
     pub(crate) partition_counts: SortedMap<Uuid, i32>,
@@ -91,6 +93,7 @@ impl Replicas {
             index: SortedMap::new(),
             topics: SortedMap::new(),
             flush_intervals: SortedMap::new(),
+            holds_writes: false,
             names: SortedMap::new(),
             partition_counts: SortedMap::new(),
             topics_version: 1,
@@ -252,6 +255,7 @@ impl Replicas {
             {
                 self.after_isr_change(at, io)
             }
+            Role::Leader(_) if partition.held_from.is_some() => self.after_isr_change(at, io),
             Role::Leader(_) => {}
             Role::Follower(following) if following.phase == Phase::Flush && durable => {
                 following.phase = Phase::Fetch;
@@ -313,7 +317,7 @@ pub(crate) fn start_sync(partition: &mut Partition, at: u32, io: &mut DynIo<'_>)
     if !partition.log.is_syncing() && partition.log.unsynced() {
         partition.since_sync = Span::ZERO;
         partition.log.start_sync(SyncOp { class: syncs::PARTITION_LOG, index: at }, io.disk)?;
-        if partition.must_flush() && io.cfg.flushes_indexes() {
+        if partition.has_reached_flush_messages() && io.cfg.flushes_indexes() {
             partition.log.sync_indexes_in_turn();
         }
     }

@@ -409,6 +409,15 @@ impl Cluster {
         }
     }
 
+    /// Tells a broker whether its appends wait for its disk, which a fault has stalled or slowed.
+    pub fn hold_writes(&mut self, broker: i32, holds: bool) {
+        if let Some(seat) = self.seat_mut(broker)
+            && let Some(running) = &seat.running
+        {
+            running.tell(if holds { BrokerInput::HoldWrites } else { BrokerInput::ReleaseWrites });
+        }
+    }
+
     /// Starts the process of a broker again. One that is still leaving is killed first.
     ///
     /// # Errors

@@ -93,6 +93,7 @@ pub(crate) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
     let mut left_out = Vec::new();
     notes.extend(add_producers(base, is_whole, &mut left_out));
     notes.extend(add_groups(base, origin, is_whole, &mut left_out));
+    write_to_every_partition(&mut base.draft.workloads);
     base.notes.append(&mut left_out);
     match origin {
         Origin::Written => base.notes.append(&mut notes),
@@ -100,6 +101,17 @@ pub(crate) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
             "every topic gets a light load, with the settings of each imported client or else Kafka's defaults (acks=all)"
                 .to_owned(),
         ),
+    }
+}
+
+/// Under a light load, the partitioner of a client's settings may send nothing to the partition that a failure hits.
+fn write_to_every_partition(workloads: &mut [InlineTable]) {
+    for table in workloads {
+        let is_producer = table.get("kind").and_then(|kind| kind.as_str()) == Some("producer");
+        let has_settings = table.contains_key("settings") || table.contains_key("settings_file");
+        if is_producer && has_settings && !table.contains_key("partitioner") {
+            table.insert("partitioner", "round-robin".into());
+        }
     }
 }
 

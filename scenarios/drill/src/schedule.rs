@@ -163,8 +163,8 @@ impl Failure {
             "duration" => seconds(schedule.duration()),
         };
         let mut draft = Draft { head, faults: schedule.faults.clone(), ..cluster.clone() };
-        // Kafka's writes wait for a stalled disk. Those of Tribunal's brokers wait only for their syncs.
-        if self.kind == Kind::DiskStall {
+        // Kafka's writes wait for a stalled disk. Those of safe brokers wait only for their syncs.
+        if self.kind == Kind::DiskStall && !scenario.cluster.predicts_kafka() {
             flush_every_write(&mut draft);
         }
         if self.kind.hits_several() {

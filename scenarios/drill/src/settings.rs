@@ -22,7 +22,7 @@ pub(crate) const ZOOKEEPER_SESSION: &str = "zookeeper.session.timeout.ms";
 
 /// The sound cluster shares these, because they give the size of the cluster or say what the application wants to read.
 const SHARED: &str = "auto.offset.reset cleanup.policy enable.auto.commit isolation.level log.cleanup.policy num.partitions \
-    offsets.topic.num.partitions transaction.state.log.num.partitions transactional.id";
+    offsets.topic.num.partitions partitioner.class partitioner.ignore.keys transaction.state.log.num.partitions transactional.id";
 /// These change together with the number of brokers.
 const OF_REPLICAS: [&str; 4] =
     ["default.replication.factor", OFFSETS_REPLICAS, TRANSACTION_REPLICAS, TRANSACTION_MIN_INSYNC];
@@ -33,7 +33,8 @@ const OF_CLIENTS: &str = "acks=all auto.commit.interval.ms=5000 batch.size=16384
     group.protocol=classic heartbeat.interval.ms=3000 linger.ms=5 max.block.ms=60000 max.in.flight.requests.per.connection=5 \
     max.partition.fetch.bytes=1048576 max.poll.interval.ms=300000 max.poll.records=500 max.request.size=1048576 \
     metadata.max.age.ms=300000 reconnect.backoff.max.ms=1000 reconnect.backoff.ms=50 request.timeout.ms=30000 \
-    retries=2147483647 retry.backoff.max.ms=1000 retry.backoff.ms=100 session.timeout.ms=45000 transaction.timeout.ms=60000";
+    retries=2147483647 retry.backoff.max.ms=1000 retry.backoff.ms=100 session.timeout.ms=45000 \
+    socket.connection.setup.timeout.max.ms=30000 socket.connection.setup.timeout.ms=10000 transaction.timeout.ms=60000";
 
 /// A value that is not the sound one, in all tables of a kind that state it.
 #[derive(Clone)]
@@ -102,6 +103,15 @@ impl Stated {
             // A setting cannot be removed from a file, so the table takes the file's settings.
             let mut values = by_name(table, scope, passed);
             values.remove(&self.name);
+            if let Place::Workload(at) = *place
+                && table.contains_key("settings_file")
+            {
+                // An assignor of the brokers would not fit once the protocol is reset.
+                let defaults = scenario.workloads[at].defaults_of_file(&scenario.cluster);
+                for (name, value) in defaults.into_iter().filter(|(name, _)| *name != "group.remote.assignor") {
+                    values.entry(name.to_owned()).or_insert(value.to_owned());
+                }
+            }
             table.remove("settings_file");
             table.insert("settings", InlineTable::from_iter(values).into());
             keys(scope).filter(|(name, _)| *name == self.name).for_each(|(_, key)| _ = table.remove(key));

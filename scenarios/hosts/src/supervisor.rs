@@ -345,6 +345,7 @@ impl ProcessControl for Supervisor {
             (HostChange::NewAddress, _) => self.change(|hosts, processes| hosts.change_address(node, processes)),
             (HostChange::PowerLoss, Some(_)) => self.apply(Fault::PowerLoss { node }),
             (HostChange::StalledWrites, Some(host)) => self.programs.change(|processes| processes.stall_writes(host)),
+            (HostChange::SlowWrites, Some(host)) => self.programs.change(|processes| processes.slow_writes(host)),
             (_, None) => {}
         }
         host.is_some()

@@ -339,6 +339,11 @@ impl Writer {
                 self.filter.remarks.list("defaults of Kafka's consumer", format!("{name}={value}"));
             }
         }
+        // A scenario's producer takes the partitions in turn, whereas Kafka's hashes the keys.
+        const IGNORES_KEYS: &str = "partitioner.ignore.keys";
+        for producer in producers.iter_mut().filter(|own| !own.has_any(IGNORES_KEYS)) {
+            producer.set(IGNORES_KEYS, "false", IGNORES_KEYS);
+        }
         producers.resize(producers.len().max(1), Entries::default());
         for producer in producers.iter_mut().filter(|own| librdkafka::is_implied(own, &all_clients)) {
             librdkafka::complete_producer(producer, &mut self.filter.remarks);

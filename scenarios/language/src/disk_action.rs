@@ -111,7 +111,7 @@ pub struct SlowDisk {
 pub struct StallDisk {
     /// The broker.
     pub broker: Target,
-    /// Whether writes wait too. `None` if only those of simulated processes do.
+    /// Whether writes wait too. `None` if those of simulated processes do, and of brokers in a run that predicts Kafka.
     pub writes: Option<bool>,
 }
 
@@ -155,13 +155,13 @@ tables! {
     };
     SlowDisk, "a table such as { broker = \"broker 2\", factor = 20 }", |this, v| {
         v.required("broker", "The broker whose disk it is.", &mut this.broker);
-        v.key("factor", "Factor by which a sync takes longer.", &mut this.factor);
+        v.key("factor", "Factor by which a sync takes longer. Each append of a broker takes that long too, unless behaviour is \"safe\".", &mut this.factor);
     };
     StallDisk, "a table such as { broker = \"broker 2\" }", |this, v| {
         v.required("broker", "The broker or app whose disk completes no sync until the fault ends.", &mut this.broker);
         v.key(
             "writes",
-            "Whether writes wait too. That is the default for apps and for Kafka. Tribunal's broker has one thread, so it then stands still.",
+            "Whether writes wait too, which is the default. With behaviour \"safe\" it is not for Tribunal's broker, which then stands still.",
             &mut this.writes,
         );
     };

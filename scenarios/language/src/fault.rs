@@ -147,8 +147,8 @@ impl Keys for FaultKeys {
         );
         v.key("input", "A service gets further input.", &mut self.input);
         v.key("disk", "Operations of a disk fail.", &mut self.disk);
-        v.key("slow_disk", "Syncs of a disk take longer.", &mut self.slow_disk);
-        v.key("stall_disk", "Syncs of a disk do not complete.", &mut self.stall_disk);
+        v.key("slow_disk", "Syncs of a disk, and a broker's writes, take longer.", &mut self.slow_disk);
+        v.key("stall_disk", "Writes and syncs of a disk do not complete.", &mut self.stall_disk);
         v.key("full_disk", "A disk has little space left.", &mut self.full_disk);
         v.key("corrupt", "A bit of a log flips, or a write lands in another file.", &mut self.corrupt);
         v.key("clock", "A clock jumps or drifts.", &mut self.clock);

@@ -14,6 +14,7 @@
 //! | the tables of live clusters | `live_tables.rs` |
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
+//! | the defaults of a client's file; the settings that a world must have or refuse | `settings/client_files.rs`, `settings/unsimulated.rs` |
 //! | Java's properties files | `properties.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |

@@ -434,6 +434,9 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         Ok(records) => producer.records = records,
         Err(mut wrong) => return cx.diagnostics.0.append(&mut wrong.0),
     }
+    if !cx.has(&format!("{path}.partitioner")) {
+        producer.stick_without_keys();
+    }
     let count = producer.records.len() as u64;
     producer.lasts = Some(match producer.rate {
         Some(rate) => {

@@ -5,11 +5,13 @@
 //! all. Values of addresses, folders, security and plugins are dropped, so no secret reaches a plan.
 
 mod brokers;
+mod client_files;
 mod defaults;
 mod file;
 pub(crate) mod libraries;
 mod names;
 mod topics;
+mod unsimulated;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -24,11 +26,15 @@ pub use self::brokers::Overrides;
 use self::names::Meaning;
 pub use self::names::{Scope, is_name, of_topics};
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
-use crate::{Cluster, Commit, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload, key_by_name};
+use crate::{Cluster, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload, key_by_name};
 
 /// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
 pub(crate) const MAX_LENGTH: usize = 1 << 10;
 
+/// The time after which a broker or client gives up a first attempt to connect.
+pub const CONNECT_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
+/// The upper limit of that time.
+pub const LONGEST_CONNECT_TIMEOUT: &str = "socket.connection.setup.timeout.max.ms";
 pub(crate) const CLIENT_RACK: &str = "client.rack";
 const MIN_INSYNC: &str = "min.insync.replicas";
 
@@ -102,7 +108,9 @@ impl crate::Plan {
         let mut names = BTreeSet::from_iter(&self.cluster.ignored_settings);
         let topics = self.topics.iter().map(|topic| (Scope::Topic, &topic.settings));
         for (scope, settings) in topics.chain([(Scope::Broker, &self.cluster.settings)]) {
-            let unsimulated = settings.0.iter().filter(|(name, value)| scope.uses(name, value) == Ok(false));
+            let is_left_out = |name: &str| scope == Scope::Broker && !self.cluster.applies(name);
+            let unsimulated =
+                settings.0.iter().filter(|(name, value)| is_left_out(name) || scope.uses(name, value) == Ok(false));
             names.extend(unsimulated.map(|(name, _)| name).filter(|name| !scope.known(name).is_some_and(&has)));
         }
         let rack = CLIENT_RACK.to_owned();
@@ -110,7 +118,8 @@ impl crate::Plan {
         names.extend((!selects_replicas && self.workloads.iter().any(|one| one.rack().is_some())).then_some(&rack));
         let mut names = BTreeSet::from_iter(names.into_iter().cloned());
         for workload in self.workloads.iter().filter(|workload| workload.driver().is_none()) {
-            names.extend(workload.settings_of_library().0.into_keys());
+            let is_applied = |name: &str| unsimulated::is_connect_timeout(name) && self.cluster.applies(name);
+            names.extend(workload.settings_of_library().0.into_keys().filter(|name| !is_applied(name)));
         }
         names.into_iter().collect()
     }
@@ -159,6 +168,7 @@ type Givens = BTreeMap<String, Given>;
 struct Resolver<'c> {
     cx: &'c mut Context,
     is_kafka: bool,
+    predicts_kafka: bool,
     /// Whether the file has any setting by Kafka's name.
     has_settings: bool,
     /// Whether the table that is being resolved names a client, whose library may have settings of its own.
@@ -180,24 +190,32 @@ pub(crate) fn resolve(
     cluster.complete_purpose(cx);
     let is_kafka = cluster.has_kafka_timeouts();
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
-    let mut resolver =
-        Resolver { cx, is_kafka, has_settings: false, has_client: false, ignored, files: file::Files::new() };
+    let mut resolver = Resolver {
+        cx,
+        is_kafka,
+        predicts_kafka: cluster.predicts_kafka(),
+        has_settings: false,
+        has_client: false,
+        ignored,
+        files: file::Files::new(),
+    };
     let of_brokers = resolver.brokers(cluster, workloads, live);
     resolver.topics(topics, cluster, &of_brokers);
     for (index, workload) in workloads.iter_mut().enumerate() {
         let path = format!("workload[{index}]");
         resolver.has_client = resolver.cx.has(&format!("{path}.client"));
+        let (scope, has_file) = (workload.scope(), workload.has_settings_file());
+        let has_partitioner = resolver.cx.has(&format!("{path}.partitioner"));
         match workload {
             Workload::Producer(producer) => {
                 let own = producer.transaction_timeout;
-                resolver.table(&path, Scope::Producer, producer);
+                resolver.table(&path, scope, producer);
                 if producer.transactional_id.is_none() {
                     producer.transaction_timeout = own;
                 }
             }
-            Workload::Consumer(consumer) => resolver.table(&path, Scope::Consumer, consumer),
+            Workload::Consumer(consumer) => resolver.table(&path, scope, consumer),
             Workload::Group(group) => {
-                let scope = if group.commit == Commit::Transaction { Scope::Pipeline } else { Scope::Group };
                 let given = resolver.given(&path, scope, group);
                 let named = given.get("group.protocol").filter(|_| !resolver.cx.has(&format!("{path}.protocol")));
                 let is_new = named
@@ -214,6 +232,18 @@ pub(crate) fn resolve(
                 }
             }
             Workload::Registry(_) => {}
+        }
+        if has_file {
+            resolver.complete_client_file(&path, workload, cluster);
+        }
+        if let Workload::Producer(producer) = workload
+            && !has_partitioner
+        {
+            // The records of a file are read later, and that step must know that the key is not written.
+            resolver.cx.spans.remove(&format!("{path}.partitioner"));
+            if producer.file.is_none() {
+                producer.stick_without_keys();
+            }
         }
     }
     resolver.leave_sessions_to_groups(cluster, workloads);
@@ -258,6 +288,7 @@ impl Resolver<'_> {
     fn meaning(&self, scope: Scope, name: &str, value: &str) -> Result<Meaning, String> {
         Ok(match scope.meaning(name, value)? {
             meaning if matches!(scope, Scope::Broker | Scope::Topic) => meaning,
+            Meaning::Key("partitioner", _) if !self.predicts_kafka => Meaning::Ignored,
             Meaning::Ignored if libraries::is_kept(name, value, false) => Meaning::Unsimulated,
             // A file often has the settings of producers and consumers together.
             Meaning::Unknown

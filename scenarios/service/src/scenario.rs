@@ -314,6 +314,10 @@ impl LiveScenario {
 
     fn apply_cluster_settings(&self, config: &mut ClusterConfig) {
         for (name, value) in self.plan.cluster.broker_settings().0 {
+            if !self.plan.cluster.applies(&name) {
+                config.settings.give(&name, &value);
+                continue;
+            }
             // A server has more settings than the simulator. The run's notes name those that it refuses.
             _ = settings::set(config, &format!("{name}={value}"));
         }

@@ -46,6 +46,8 @@ pub(super) struct Client {
     pub(super) name: String,
     pub(super) config: ClientConfig,
     pub(crate) rack: Option<Str>,
+    /// The time after which it gives up an attempt to connect. `None` is the network's.
+    pub(super) connect_timeout: Option<tribunal_sim::Range>,
 }
 
 /// The plan's producers, except those with an outbox.

@@ -1,6 +1,7 @@
 //! What each world can do, and the refusal of a plan that needs more.
 
 use tribunal_common::ObsKind;
+use tribunal_common::settings::{Setting, Support};
 use tribunal_language::command::CommandLine;
 use tribunal_language::{
     Action, Api, Condition, DiskLoss, Fault, Features, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger,
@@ -173,6 +174,14 @@ impl Capabilities {
         self.lacks & 1 << feature as u64 == 0
     }
 
+    /// Whether the world's brokers have a setting that the simulator lacks.
+    pub(crate) fn has_setting(self, setting: &Setting) -> bool {
+        match setting.support {
+            Support::Field(..) | Support::Read => self.has(ServerSettings),
+            Support::DefaultOnly(_) | Support::Flag(..) | Support::Ignored => self.has(AllSettings),
+        }
+    }
+
     /// Whether the world shows this kind of observation.
     pub fn observes(self, kind: ObsKind) -> bool {
         self.has(Internals) || crate::external::is_observed(kind)
@@ -223,6 +232,13 @@ impl Capabilities {
         for (_, key, _) in keys.into_iter().filter(|(feature, _, is_set)| *is_set && !self.has(*feature)) {
             refuse(format!("`cluster.{key}`"), format!("cluster.{key}"));
         }
+        // The brokers that such a file then runs on decide about its settings.
+        let may_be_kafka = self == Capabilities::ANY_DETERMINISTIC;
+        for (key, setting) in plan.decisive_unsimulated_settings() {
+            if !may_be_kafka && !self.has_setting(setting) {
+                refuse(format!("this value of `{}`", setting.name), key);
+            }
+        }
         if cluster.brokers > self.max_brokers {
             refuse(format!("`brokers` above {}", self.max_brokers), "cluster.brokers".to_owned());
         }
@@ -261,11 +277,19 @@ impl Capabilities {
         if let Some(why) = crate::external::driver_refusal(plan, self) {
             return Some((plan.path.clone(), why));
         }
+        if let Some(name) = plan.decisive_library_setting() {
+            let why = format!(
+                "this value of `{name}` is not supported by the built-in client: remove it, or give the workload \
+                 client = \"java\" and use --deterministic"
+            );
+            return Some((plan.path.clone(), why));
+        }
         let Unsupported { what, line, key } = self.of_run().admit(plan).err()?.swap_remove(0);
         let place =
             line.filter(|line| *line > 0).map_or_else(|| plan.path.clone(), |line| format!("{}:{line}", plan.path));
         let world = describe_world(world, self.has(Repeatable));
-        if Capabilities::needs_kafka(plan, &key) {
+        let is_setting = plan.decisive_unsimulated_settings().iter().any(|(own, _)| *own == key);
+        if is_setting || Capabilities::needs_kafka(plan, &key) {
             let command = CommandLine::in_any_world("run").path(plan.path.as_ref()).finish();
             return Some((
                 place,

@@ -20,6 +20,8 @@ pub(crate) trait Cluster {
     fn capabilities(&self) -> Capabilities;
     /// Begins the controlled shutdown of a broker.
     fn shut_down(&self, kernel: &mut SimKernel, broker: NodeId);
+    /// Tells a broker whether its appends wait for its stalled or slow disk.
+    fn hold_writes(&self, kernel: &mut SimKernel, broker: NodeId, holds: bool);
     /// Sends a request to a broker, and ignores the response.
     fn send(&self, kernel: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody);
     /// The active controller.
@@ -59,6 +61,11 @@ impl Cluster for Simulated {
 
     fn shut_down(&self, kernel: &mut SimKernel, broker: NodeId) {
         kernel.input(broker, NodeInput::Broker(BrokerInput::Shutdown));
+    }
+
+    fn hold_writes(&self, kernel: &mut SimKernel, broker: NodeId, holds: bool) {
+        let input = if holds { BrokerInput::HoldWrites } else { BrokerInput::ReleaseWrites };
+        kernel.input(broker, NodeInput::Broker(input));
     }
 
     fn send(&self, kernel: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody) {
@@ -119,6 +126,10 @@ impl Cluster for Rc<dyn RealCluster> {
 
     fn shut_down(&self, _: &mut SimKernel, broker: NodeId) {
         self.perform(Order::ShutDown(broker));
+    }
+
+    fn hold_writes(&self, _: &mut SimKernel, broker: NodeId, holds: bool) {
+        self.perform(Order::HoldWrites(broker, holds));
     }
 
     fn send(&self, _: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody) {

@@ -11,6 +11,7 @@ pub(crate) mod effects;
 pub(crate) mod eligible;
 pub(crate) mod fault_log;
 pub(crate) mod healing;
+pub(crate) mod held_writes;
 pub(crate) mod idle;
 pub(crate) mod membership;
 pub(crate) mod moves;
@@ -56,6 +57,8 @@ pub(super) enum Task {
     Uncut(Vec<(NodeId, NodeId)>),
     /// Ends the settings that were imposed with this token.
     Lift(usize),
+    /// Tells a broker's new process that its disk is still stalled or slow.
+    TellOfDisk(NodeId),
     /// Takes back a jump of a clock by so many nanoseconds, and ends its drift if it began one.
     SetClock { node: NodeId, nanos: i64, drifts: bool },
     /// Marks the end of a fault of an app, which its supervisor performs.
@@ -139,6 +142,8 @@ pub(super) struct Faults {
     /// The number of cuts on each link, so that the end of one cut does not heal a link that another still severs.
     pub(super) cuts: BTreeMap<(NodeId, NodeId), u32>,
     pub(super) effects: effects::Effects,
+    /// The brokers whose appends wait for their disks, each with the token of that effect.
+    held_writes: Vec<(usize, NodeId)>,
     pub(super) operations: operations::Operations,
     /// For each node, the number of faults that keep it down and will start it again.
     pub(super) stops: SortedMap<NodeId, u32>,
@@ -204,6 +209,7 @@ impl Faults {
             renewed: BTreeSet::new(),
             cuts: BTreeMap::new(),
             effects: Vec::new(),
+            held_writes: Vec::new(),
             operations: operations::Operations::new(&plan.cluster),
             stops: SortedMap::new(),
             clocks: SortedMap::new(),
@@ -316,6 +322,7 @@ impl Faults {
             }
             Task::PollOperation { fault, until } => self.poll_operation(kernel, fault, until),
             Task::Lift(token) => self.lift(kernel, token),
+            Task::TellOfDisk(broker) => self.tell_of_disk(kernel, broker),
             Task::Disconnect(a) => {
                 self.brokers.iter().for_each(|&b| _ = kernel.apply(KernelFault::Reset { a, b, lane: None }))
             }
@@ -407,6 +414,9 @@ impl Faults {
             Mode::Down | Mode::Off => {
                 self.atlas.fell(kernel, node);
                 kernel.apply(KernelFault::Restart { node });
+                if self.holds_writes_of(node) {
+                    self.schedule(kernel, kernel.now() + RESTART_POLL, Task::TellOfDisk(node));
+                }
             }
             Mode::Running | Mode::Paused => self.keep_down(kernel, node, kernel.now() + RESTART_POLL),
         }

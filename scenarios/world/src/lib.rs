@@ -16,7 +16,7 @@
 //! | the phases of a run | `phases.rs`, `phases/liveness.rs`, `phases/verdict.rs` |
 //! | the machines of a plan | `build.rs`, `build/clients.rs`, `node.rs`, `apps/mod.rs` |
 //! | applications of tests, and somebody else's client as a workload | `app.rs`, `stand_in.rs` |
-//! | the effects of actions, and their targets | `faults/actions.rs`, `faults/disk_faults.rs`, `faults/membership.rs`, `faults/cuts.rs`, `faults/targets.rs` |
+//! | the effects of actions, and their targets | `faults/actions.rs`, `faults/disk_faults.rs`, `faults/held_writes.rs`, `faults/membership.rs`, `faults/cuts.rs`, `faults/targets.rs` |
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `faults/triggers.rs`, `faults/healing.rs` |
 //! | broker settings, quotas, throttles and log directories on Kafka | `faults/operations.rs`, `apps/admin/configs.rs` |
 //! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |

@@ -112,6 +112,7 @@ impl Processes {
         shared_file(&Self) -> Option<PathBuf>;
         spawn(&mut Self, &str, &Command) -> std::io::Result<Tree>;
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
+        slow_writes(&mut Self, Host) -> ();
         stall_writes(&mut Self, Host) -> ();
         take_events(&mut Self) -> Vec<Event>;
         add_broker_address(&mut Self, std::net::SocketAddrV4) -> ();

@@ -253,7 +253,9 @@ impl<M: Wire> Net<M> {
             self.directions[slot as usize * 2 + 1] = incoming;
         }
         self.push(queue, now, slot * 2, Item::Syn);
-        let at = now + self.config.connect_timeout.draw(self.draws(slot * 2, Draw::ConnectTimeout), 0);
+        let own = self.config.machines.connect_timeouts.get(initiator.index()).copied().flatten();
+        let timeout = own.unwrap_or(self.config.connect_timeout);
+        let at = now + timeout.draw(self.draws(slot * 2, Draw::ConnectTimeout), 0);
         self.schedule(queue, at, NetEvent::ConnectTimeout { i: slot * 2 + 1, conn });
     }
 

@@ -221,7 +221,7 @@ structures! {
 }
 
 choices! {
-    BrokerInput { Close, Shutdown }
+    BrokerInput { Close, Shutdown, HoldWrites, ReleaseWrites }
     DiskError { NotFound, NotAFile, Io, NoSpace }
 }
 

@@ -1,6 +1,7 @@
 //! Kafka's settings under `serve`: from a file, at run time, and as described.
 
 mod every_setting;
+mod predictions;
 
 use std::collections::BTreeMap;
 use std::fs;

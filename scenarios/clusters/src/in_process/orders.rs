@@ -52,11 +52,15 @@ impl InProcess {
                 self.facts.borrow_mut().serving.remove(&node);
                 self.cluster.borrow_mut().iter_mut().for_each(|cluster| cluster.leave(id));
             }
+            Order::HoldWrites(node, holds) if let Some((id, _)) = self.broker(node) => {
+                self.cluster.borrow_mut().iter_mut().for_each(|cluster| cluster.hold_writes(id, holds));
+            }
             Order::Send(node, version, body) if let Some((_, address)) = self.broker(node) => {
                 tokio::task::spawn_local(request(address, version, *body));
             }
             Order::Start(_)
             | Order::ShutDown(_)
+            | Order::HoldWrites(..)
             | Order::Send(..)
             | Order::ChangeVoter(..)
             | Order::UpgradeFeatures(_)

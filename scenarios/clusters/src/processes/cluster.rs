@@ -403,6 +403,7 @@ impl Cluster {
             | Order::RepairLogDir(..)
             | Order::Start(_)
             | Order::ShutDown(_)
+            | Order::HoldWrites(..)
             | Order::Send(..) => {}
             Order::Upgrade => self.is_upgrading.set(true),
             Order::Recheck => self.changed.notify_waiters(),

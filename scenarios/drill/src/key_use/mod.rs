@@ -109,7 +109,7 @@ pub fn notes(command: Command, source: &Source, scenario: &Scenario, is_imported
 /// The notes of [`Command::CompareWorlds`]. `source` is a scenario or a plan, and `plan` is one of its runs.
 pub fn notes_of_worlds(source: &Source, plan: &Plan) -> Vec<String> {
     let mut notes = Notes::of_keys(Command::CompareWorlds, &written::tables(source)).sentences();
-    let names = plan.settings_without_effect(|_| false);
+    let names = plan.settings_to_note(|_| false);
     notes
         .extend((!names.is_empty()).then(|| format!("settings without effect in the simulator: {}", names.join(", "))));
     notes

@@ -17,7 +17,7 @@ const USED: &str =
     "offsets.topic.replication.factor transaction.state.log.min.isr transaction.state.log.replication.factor";
 /// How the names of timeouts, sizes, formats and labels end. They cannot matter, like the keys of those kinds.
 const CANNOT_MATTER: &str = ".bytes .ms .seconds .secs .size buffer.memory client.id compression.codec compression.type \
-    group.id .num.partitions serializer .threads .threads.per.data.dir";
+    group.id .num.partitions partitioner.ignore.keys serializer .threads .threads.per.data.dir";
 /// How the names end of those among them that delete something, or limit a group.
 const MAY_MATTER: &str = "expiration.ms .max.size retention.bytes retention.ms";
 /// These sync a log after some records or some time.

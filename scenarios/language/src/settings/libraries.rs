@@ -7,6 +7,7 @@ use std::hash::{Hash, Hasher};
 use tribunal_contract::Span;
 
 use super::names::Meaning;
+use super::unsimulated::is_connect_timeout;
 use super::{CLIENT_RACK, Scope, Settings, defaults};
 use crate::keys::{Context, Keys};
 use crate::{Client, Commit, Expect, Protocol, Workload, key_by_name};
@@ -71,7 +72,7 @@ pub(super) fn note_unwritten(cx: &Context, workloads: &mut [Workload], expect: &
 
 impl Workload {
     /// The kind of table whose settings it takes.
-    fn scope(&self) -> Scope {
+    pub(super) fn scope(&self) -> Scope {
         match self {
             Workload::Consumer(_) | Workload::Registry(_) => Scope::Consumer,
             Workload::Group(group) if group.commit == Commit::Transaction => Scope::Pipeline,
@@ -80,10 +81,11 @@ impl Workload {
         }
     }
 
-    /// Its settings that our client lacks.
+    /// Its settings that our client lacks. The simulated network applies the timeouts of connecting in its place.
     pub fn settings_of_library(&self) -> Settings {
         let mut settings = self.client_settings();
-        settings.0.retain(|name, value| name != CLIENT_RACK && self.scope().uses(name, value) == Ok(false));
+        let is_lacking = |name: &str, value: &str| name != CLIENT_RACK && self.scope().uses(name, value) == Ok(false);
+        settings.0.retain(|name, value| is_connect_timeout(name) || is_lacking(name, value));
         settings
     }
 

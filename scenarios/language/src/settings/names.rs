@@ -97,6 +97,12 @@ const BROKER: &[Row] = &[
     ("transaction.version", "transaction_version", Is),
 ];
 
+/// Only a run that predicts Kafka applies these. The plans of earlier releases have them without an effect.
+pub(super) const BROKER_PREDICTED: &str = "controlled.shutdown.enable fetch.max.bytes replica.fetch.min.bytes \
+    replica.fetch.response.max.bytes request.timeout.ms";
+/// The same for settings of both brokers and clients.
+pub(super) const CONNECT_TIMEOUTS: &str = "socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
+
 const BROKER_PASSED: &str = "controller.quorum.retry.backoff.ms group.consumer.assignors group.consumer.max.size \
     group.consumer.migration.policy group.max.session.timeout.ms group.max.size group.min.session.timeout.ms \
     log.cleaner.dedupe.buffer.size log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes \
@@ -185,7 +191,7 @@ const PRODUCER_PASSED: &str = "batch.size buffer.memory delivery.timeout.ms ling
 const READER_PASSED: &str = "fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes";
 
 /// How the names of client settings without an effect begin.
-const CLIENT_IGNORED: &str = "allow.auto. auto.include. basic.auth. bootstrap. check.crcs client. compression. config.providers \
+pub(super) const CLIENT_IGNORED: &str = "allow.auto. auto.include. basic.auth. bootstrap. check.crcs client. compression. config.providers \
     connections. default.api. enable.metrics. exclude.internal. group.id interceptor. key. metadata.max.idle. metadata.recovery. \
     metric partitioner. receive.buffer. sasl. schema.registry. security. send.buffer. socket. ssl. value.";
 
@@ -258,12 +264,14 @@ impl Scope {
     /// The settings that have keys, and the lists of those that are passed on.
     fn tables(self) -> (&'static [&'static [Row]], &'static [&'static str]) {
         match self {
-            Scope::Broker => (&[BROKER], &[BROKER_PASSED]),
+            Scope::Broker => (&[BROKER], &[BROKER_PASSED, BROKER_PREDICTED, CONNECT_TIMEOUTS]),
             Scope::Topic => (&[TOPIC], &[]),
-            Scope::Producer => (&[CLIENT, PRODUCER, WRITER], &[CLIENT_PASSED, PRODUCER_PASSED]),
-            Scope::Consumer => (&[CLIENT, READER, CONSUMER], &[CLIENT_PASSED, READER_PASSED]),
-            Scope::Group => (&[CLIENT, READER, GROUP], &[CLIENT_PASSED, READER_PASSED]),
-            Scope::Pipeline => (&[CLIENT, READER, GROUP, WRITER], &[CLIENT_PASSED, READER_PASSED, PRODUCER_PASSED]),
+            Scope::Producer => (&[CLIENT, PRODUCER, WRITER], &[CLIENT_PASSED, CONNECT_TIMEOUTS, PRODUCER_PASSED]),
+            Scope::Consumer => (&[CLIENT, READER, CONSUMER], &[CLIENT_PASSED, CONNECT_TIMEOUTS, READER_PASSED]),
+            Scope::Group => (&[CLIENT, READER, GROUP], &[CLIENT_PASSED, CONNECT_TIMEOUTS, READER_PASSED]),
+            Scope::Pipeline => {
+                (&[CLIENT, READER, GROUP, WRITER], &[CLIENT_PASSED, CONNECT_TIMEOUTS, READER_PASSED, PRODUCER_PASSED])
+            }
         }
     }
 
@@ -335,6 +343,11 @@ impl Scope {
     }
 
     pub(super) fn meaning(self, name: &str, value: &str) -> Result<Meaning, String> {
+        if self == Scope::Producer
+            && let Some(partitioner) = super::client_files::partitioner(name, value)
+        {
+            return Ok(Meaning::Key("partitioner", quote(partitioner)));
+        }
         let (row, known) = (self.rows().find(|row| row.0 == name), self.known(name));
         let is_passed = self.passed().any(|passed| passed == name);
         let is_of_tables = match self {

@@ -18,7 +18,7 @@ use tribunal_records::Header;
 use tribunal_sim::stable_hash;
 
 use super::listeners::listener_app;
-use super::settings::{apply_to_consumer, apply_to_producer};
+use super::settings::{apply_to_consumer, apply_to_producer, connect_timeout};
 use super::{Client, ClientConfig, broker_nodes};
 use crate::apps::{
     CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RegistryAppConfig,
@@ -33,6 +33,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let (mut producers, mut consumers) = (0, 0);
     for workload in &plan.workloads {
         let given = &workload.client_settings();
+        let connect_timeout = connect_timeout(given);
         let rack = || workload.rack().map(Str::from);
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
@@ -41,7 +42,12 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                     let name = format!("producer {producers}");
                     let mut config = producer_app(plan, producer, share, producers, &brokers);
                     apply_to_producer(given, &mut config.client);
-                    clients.push(Client { name, config: ClientConfig::Producer(config), rack: rack() });
+                    clients.push(Client {
+                        name,
+                        config: ClientConfig::Producer(config),
+                        rack: rack(),
+                        connect_timeout,
+                    });
                     producers += 1;
                 }
             }
@@ -55,13 +61,18 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                         Some(listener) => listener_app(plan, group, listener, member),
                         None => ClientConfig::Member(member),
                     };
-                    clients.push(Client { name, config, rack: rack() });
+                    clients.push(Client { name, config, rack: rack(), connect_timeout });
                 }
             }
             Workload::Registry(registries) => {
                 for number in 0..registries.registries {
                     let config = ClientConfig::Registry(registry_app(registries, &brokers));
-                    clients.push(Client { name: format!("{} {number}", Registries::NAME), config, rack: rack() });
+                    clients.push(Client {
+                        name: format!("{} {number}", Registries::NAME),
+                        config,
+                        rack: rack(),
+                        connect_timeout,
+                    });
                 }
             }
             Workload::Consumer(consumer) => {
@@ -72,6 +83,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                         name: format!("consumer {consumers}"),
                         config: ClientConfig::Consumer(config),
                         rack: rack(),
+                        connect_timeout,
                     });
                     consumers += 1;
                 }

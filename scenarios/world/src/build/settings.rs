@@ -4,7 +4,7 @@ use tribunal_client::{ConsumerConfig, NetConfig, ProducerConfig};
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
-use tribunal_language::settings::{Scope, Settings};
+use tribunal_language::settings::{CONNECT_TIMEOUT, LONGEST_CONNECT_TIMEOUT, Scope, Settings};
 use tribunal_language::{Action, Cluster, Defaults, Group, Plan, Power, Stop, Topic, Workload};
 use tribunal_reports::Conditions;
 use tribunal_sim::{Config, Latency, Range};
@@ -15,7 +15,7 @@ use crate::capabilities::{Capabilities, Feature, ON_KAFKA};
 /// Sets the simulated broker settings that `[cluster]` has no key for. They were checked when the file was read.
 pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
     for (name, value) in plan.cluster.broker_settings().0 {
-        if Scope::Broker.uses(&name, &value) == Ok(false) {
+        if Scope::Broker.uses(&name, &value) == Ok(false) || !plan.cluster.applies(&name) {
             continue;
         }
         if let Some(Support::Field(_, set)) = settings::broker(&name).map(|known| known.support) {
@@ -39,11 +39,8 @@ pub fn broker_settings(plan: &Plan) -> BrokerConfig {
 
 /// The notes on given settings that do not take effect in a world.
 pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<Item = String> {
-    let ignored = plan.settings_without_effect(|known| match known.support {
-        Support::Field(..) | Support::Read => can.has(Feature::ServerSettings),
-        _ => can.has(Feature::AllSettings),
-    });
-    let everywhere = plan.settings_without_effect(|_| true).len();
+    let ignored = plan.settings_to_note(|known| can.has_setting(known));
+    let everywhere = plan.settings_to_note(|_| true).len();
     let on_kafka = (ignored.len() > everywhere)
         .then(|| format!("Apache Kafka applies {} of these settings: use {ON_KAFKA}", ignored.len() - everywhere));
     let ignored = (!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", ")));
@@ -121,6 +118,7 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
         // socket.connection.setup.timeout.ms, with its jitter.
         net.connect_timeout = Range::millis(8_000, 12_000);
     }
+    net.machines.connect_timeouts = connect_timeouts(plan);
     net.machines.bandwidth = cluster.machine_bandwidth;
     // Node 0 is the admin client, and the brokers follow it.
     if let Some(between) = cluster.rack_latency {
@@ -141,6 +139,28 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
             config.disk.sync_latency = range(measured.sync);
         }
     }
+}
+
+/// The time for which each node tries to connect, as far as any has a setting for it.
+fn connect_timeouts(plan: &Plan) -> Vec<Option<Range>> {
+    if !plan.cluster.applies(CONNECT_TIMEOUT) {
+        return Vec::new();
+    }
+    // Node 0 is the admin client. The brokers follow it, and the clients follow them.
+    let mut all = vec![None];
+    all.extend((0..plan.cluster.nodes()).map(|_| connect_timeout(&plan.cluster.settings)));
+    if plan.workloads.iter().any(|workload| connect_timeout(&workload.client_settings()).is_some()) {
+        all.extend(super::clients(plan).iter().map(|client| client.connect_timeout));
+    }
+    all
+}
+
+/// The timeout of a first attempt to connect, with Kafka's jitter of a fifth. `None` if neither of its settings is given.
+pub(super) fn connect_timeout(given: &Settings) -> Option<Range> {
+    let (first, longest) = (given.get::<u64>(CONNECT_TIMEOUT), given.get::<u64>(LONGEST_CONNECT_TIMEOUT));
+    first.or(longest)?;
+    let millis = first.unwrap_or(10_000).min(longest.unwrap_or(30_000)).max(1);
+    Some(Range::millis(millis - millis / 5, millis + millis / 5))
 }
 
 /// The longest time of a message and of a sync without faults.

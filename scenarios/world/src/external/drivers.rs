@@ -65,7 +65,7 @@ pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
     let workloads = plan.workloads.iter().filter(|workload| workload.outbox().is_none());
     let workloads = workloads.flat_map(|workload| vec![workload; workload.clients() as usize]);
     let all = (plan.cluster.nodes() + 1..).zip(build::clients(plan)).zip(workloads);
-    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, rack }), workload)| {
+    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, rack, .. }), workload)| {
         let work = match config {
             ClientConfig::Consumer(config) => Work::Consumer(config),
             ClientConfig::Member(config) => Work::Member(config),

@@ -60,6 +60,8 @@ pub enum Order {
     Start(NodeId),
     /// Let it leave by controlled shutdown.
     ShutDown(NodeId),
+    /// Whether a broker's appends wait for its stalled or slow disk. The host of a simulated process does this by itself.
+    HoldWrites(NodeId, bool),
     /// A rolling restart begins.
     Upgrade,
     /// Inject a fault, or end one.

@@ -83,6 +83,8 @@ pub enum HostChange {
     NewAddress,
     /// The stall of its disk also holds writes.
     StalledWrites,
+    /// Its slow disk also delays writes.
+    SlowWrites,
 }
 
 /// The kernel's links, which others may use while the run waits.

@@ -269,19 +269,12 @@ impl Faults {
             }
             Action::StallDisk { what, lasts } => {
                 for node in scene(self, &what.broker) {
-                    let has_host = what.writes != Some(false) && change_host(kernel, node, HostChange::StalledWrites);
-                    let pause = (what.writes == Some(true) && !has_host).then_some(KernelFault::Pause { node });
-                    self.impose(
-                        kernel,
-                        [KernelFault::DiskStall { node, stalled: true }].into_iter().chain(pause),
-                        now + *lasts,
-                    );
+                    self.stall_disk(plan, kernel, node, what, now + *lasts);
                 }
             }
             Action::SlowDisk { what, lasts } => {
-                let percent = what.factor.saturating_mul(100);
                 for node in scene(self, &what.broker) {
-                    self.impose(kernel, [KernelFault::SyncLatency { node, percent }], now + *lasts);
+                    self.slow_disk(plan, kernel, node, what, now + *lasts);
                 }
             }
             Action::SlowLink { what, lasts } => {

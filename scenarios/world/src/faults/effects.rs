@@ -69,6 +69,7 @@ impl Faults {
 
     /// Ends the faults of one call of [`Faults::impose`].
     pub(crate) fn lift(&mut self, kernel: &mut SimKernel, token: usize) {
+        self.release_writes(kernel, Some(token));
         for (_, ended) in Vec::from_iter(self.effects.extract_if(.., |(of, _)| *of == token)) {
             if let Fault::DiskFail { node, .. } = ended {
                 self.end_disk_error(kernel, node);

@@ -42,6 +42,7 @@ impl Faults {
             Vec::from_iter(of_links.map(|(token, _)| *token)).into_iter().for_each(|token| self.lift(kernel, token));
         }
         self.effects.clear();
+        self.release_writes(kernel, None);
         self.stops.clear();
         self.failed_disks.values_mut().for_each(|state| *state = super::disk_faults::DiskState::Repaired);
         self.buried.extract_if(.., |node| self.returned.contains(node)).for_each(|node| self.atlas.rise(node));

@@ -11,6 +11,7 @@ use tribunal_sim::Lifecycle;
 
 use super::Facts;
 use super::produce_log::{Batch, Request};
+use crate::faults::held_writes::holds_appends;
 
 /// The most requests of a partition that an idempotent producer has under way.
 const MOST_IN_FLIGHT: usize = 5;
@@ -290,6 +291,8 @@ impl<'r> Facts<'r> {
                 layers.push((disk, time.clone()));
             }
         }
+        let held = self.under(one.broker, |action| holds_appends(self.plan, action));
+        layers.extend(held.map(|time| (Phase::Disk(one.broker), time)));
         layers.push((if replicates { Phase::Replication } else { Phase::Broker(one.broker) }, time.clone()));
         layers
     }

@@ -11,6 +11,7 @@ use super::remedy::Setting;
 use super::send_phases::{Phase, Phases};
 use super::steps::{Candidate, Weight};
 use super::{Facts, Scoped};
+use crate::faults::held_writes::holds_appends;
 
 impl Facts<'_> {
     pub(super) fn wait(&self, one: &Scoped<'_>) -> Vec<Candidate> {
@@ -118,7 +119,15 @@ impl Facts<'_> {
 
     /// Why a disk holds up a partition.
     fn awaited_disk(&self, one: &Scoped<'_>, bottleneck: Option<Phase>) -> Option<&'static str> {
-        let id = one.partition.filter(|id| self.flushes(*id))?;
+        let id = one.partition?;
+        if !self.flushes(id) {
+            let leader = NodeId(self.state(id, one.to)?.leader as u32);
+            let is_held = one.faults.iter().map(|place| &self.faults[*place]).any(|fault| {
+                fault.nodes.contains(&leader) && holds_appends(self.plan, &self.plan.faults[fault.fault].action)
+            });
+            return is_held
+                .then_some("every write waits for the disk, and the broker stays leader because it is not fenced");
+        }
         let mut slow = one
             .faults
             .iter()
@@ -147,7 +156,9 @@ impl Facts<'_> {
                 Action::Partition { .. } => {
                     [(node, leader), (leader, node)].iter().any(|link| fault.links.contains(link))
                 }
-                Action::SlowDisk { .. } | Action::StallDisk { .. } => self.flushes(id),
+                ref action @ (Action::SlowDisk { .. } | Action::StallDisk { .. }) => {
+                    self.flushes(id) || holds_appends(self.plan, action)
+                }
                 Action::SlowLink { .. } => fault.joins(node, leader),
                 _ => true,
             };

@@ -51,6 +51,8 @@ pub(super) struct HostState {
     pub(super) stalls_writes: bool,
     /// The latency of syncs, in percent of the usual one.
     sync_percent: u32,
+    /// Whether writes take that long too.
+    pub(super) slows_writes: bool,
     /// The time at which the device has written the data of all syncs so far.
     written_until: u64,
     /// The nanoseconds for which [`Processes::occupy`] stops its threads, and the time until which they stand.
@@ -158,6 +160,11 @@ impl Processes {
         self.hosts[host.0].stalls_writes = true;
     }
 
+    /// Until a host's disk has its usual speed again, each write to a file with unsynced data takes as long as a sync.
+    pub fn slow_writes(&mut self, host: Host) {
+        self.hosts[host.0].slows_writes = true;
+    }
+
     fn push_host(&mut self, kind: HostKind, disk: Disk, device: DiskConfig) -> Host {
         self.hosts.push(HostState {
             kind,
@@ -171,6 +178,7 @@ impl Processes {
             stalled: None,
             stalls_writes: false,
             sync_percent: 100,
+            slows_writes: false,
             written_until: 0,
             slowness: 0,
             busy_until: 0,
@@ -211,7 +219,10 @@ impl Processes {
             Fault::SlowCpu { nanos, .. } => {
                 (state.slowness, state.busy_until) = (nanos, state.busy_until.min(self.now))
             }
-            Fault::SyncLatency { percent, .. } => state.sync_percent = percent,
+            Fault::SyncLatency { percent, .. } => {
+                state.sync_percent = percent;
+                state.slows_writes &= percent > 100;
+            }
             _ => {}
         }
         Ok(())

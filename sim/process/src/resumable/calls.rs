@@ -63,6 +63,7 @@ impl Resumable {
         set_resolves_names(tree: Tree, resolves: bool);
         set_send_buffer_full(socket: Socket, is_full: bool);
         slow_down(slowed: crate::Slowed);
+        slow_writes(host: Host);
         stall_writes(host: Host);
         add_broker_address(address: std::net::SocketAddrV4);
         embedded_kafka() -> Option<(u16, u16)>;

@@ -245,7 +245,11 @@ impl Processes {
         let (is_direct, appends) =
             (flags & libc::O_DIRECT != 0, flags & libc::O_APPEND != 0 || self.write_flags() & libc::RWF_APPEND != 0);
         // The page cache takes the first write to a clean file. Later ones wait for its write-back.
-        let is_cached = !self.own_host().disk.is_dirty(file) && !is_direct && !self.syncs_write(fd);
+        let (is_dirty, is_buffered) = (self.own_host().disk.is_dirty(file), !is_direct && !self.syncs_write(fd));
+        if is_dirty && is_buffered {
+            self.wait_for_slow_write_back()?;
+        }
+        let is_cached = !is_dirty && is_buffered;
         let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
         begin(self, DiskOp::Append)?.disk.set_direct(file, is_direct);
         let (present, disk) = (self.length_of(fd)?, &mut self.own_host().disk);

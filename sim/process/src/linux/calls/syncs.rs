@@ -152,6 +152,18 @@ impl Processes {
         result.map(|()| 0)
     }
 
+    /// Lets a write to the page cache wait for the write-back of its file, if a fault has slowed that.
+    pub(super) fn wait_for_slow_write_back(&mut self) -> Result<(), Halt> {
+        if !self.own_host().slows_writes {
+            return Ok(());
+        }
+        self.call().is_uninterruptible = true;
+        let (now, is_new) = (self.now, self.call().deadline.is_none());
+        let takes = is_new.then(|| self.own_host().sync_time(0, now));
+        self.wait_for(Timeout::Nanos(takes))?;
+        Ok(())
+    }
+
     /// Waits until the device has written a file, or with `None` all of them. Returns the length that the file had at the start,
     /// because what another thread appends meanwhile is not covered.
     fn wait_for_device(&mut self, file: Option<FileId>) -> Reply {

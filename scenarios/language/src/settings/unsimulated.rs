@@ -1,0 +1,189 @@
+//! Which of the settings that the simulator lacks can change the result of a run that predicts Kafka.
+//!
+//! Most cannot: threads, buffers, metrics, security, and the details of features that need Kafka anyway. A few can, with some
+//! values and in some plans. A world that lacks one of those refuses the plan.
+
+use tribunal_common::settings::{self, Setting, items};
+use tribunal_contract::Span;
+
+use super::Scope;
+use super::names::{BROKER_PREDICTED, CLIENT_IGNORED, CONNECT_TIMEOUTS};
+use crate::{Action, Cluster, Commit, Plan, Protocol, Topic, Workload};
+
+/// How the names begin of settings that can change a result, but whose values no world takes.
+const ALWAYS_NOTED: [&str; 5] =
+    ["authorizer.", "interceptor.", "partitioner.", "remote.log.storage.system.enable", "zookeeper.session."];
+/// The connections that a broker or client may hold to one broker, such as for metadata, records and a coordinator.
+const CONNECTIONS_PER_NODE: u32 = 4;
+/// An index of this size is full only after 32 MiB of records.
+const AMPLE_INDEX_BYTES: f64 = 65_536.0;
+const MIB: f64 = 1_048_576.0;
+
+pub(super) fn is_connect_timeout(name: &str) -> bool {
+    CONNECT_TIMEOUTS.split(' ').any(|known| known == name)
+}
+
+impl Cluster {
+    /// Whether its runs apply a broker setting that the simulator has.
+    pub fn applies(&self, name: &str) -> bool {
+        let needs_prediction = is_connect_timeout(name) || BROKER_PREDICTED.split(' ').any(|known| known == name);
+        self.predicts_kafka() || !needs_prediction
+    }
+}
+
+impl Plan {
+    /// The settings of brokers and topics that the simulator lacks and that can change this plan's result, each after its key.
+    pub fn decisive_unsimulated_settings(&self) -> Vec<(String, &'static Setting)> {
+        let mut all = Vec::new();
+        if !self.cluster.predicts_kafka() {
+            return all;
+        }
+        for (name, value) in &self.cluster.settings.0 {
+            let known =
+                settings::broker(name).filter(|known| self.is_decisive(known, value, &self.topics) == Some(true));
+            all.extend(known.map(|known| (format!("cluster.settings.{name}"), known)));
+        }
+        for (index, topic) in self.topics.iter().enumerate() {
+            for (name, value) in &topic.settings.0 {
+                let topics = std::slice::from_ref(topic);
+                let known = settings::topic(name).filter(|known| self.is_decisive(known, value, topics) == Some(true));
+                all.extend(known.map(|known| (format!("topic[{index}].settings.{name}"), known)));
+            }
+        }
+        all
+    }
+
+    /// Whether a value can change the result, if it applies to these topics. `None` for a setting that never can, or that the
+    /// simulator has.
+    fn is_decisive(&self, setting: &Setting, value: &str, topics: &[Topic]) -> Option<bool> {
+        let number = |text: &str| text.trim().parse::<f64>().unwrap_or(f64::NAN);
+        let (given, default) = (number(value), number(setting.default.unwrap_or_default()));
+        let is_off = value.eq_ignore_ascii_case("false");
+        let has_faults = !self.faults.is_empty();
+        let compacts = || topics.iter().any(|topic| topic.cleanup.compacts());
+        Some(match setting.name {
+            "add.partitions.to.txn.retry.backoff.max.ms" | "add.partitions.to.txn.retry.backoff.ms" => {
+                given > default && self.workloads.iter().any(is_transactional)
+            }
+            "connections.max.idle.ms" => self.is_shorter_than_failover(given),
+            "controller.quorum.append.linger.ms" | "controller.quorum.election.backoff.max.ms" => {
+                has_faults && given > default + 1_000.0
+            }
+            "controller.socket.timeout.ms"
+            | "initial.broker.registration.timeout.ms"
+            | "server.max.startup.time.ms" => has_faults && self.is_shorter_than_failover(given),
+            "delete.topic.enable" => is_off && self.has_action(|action| matches!(action, Action::RecreateTopic(_))),
+            "file.delete.delay.ms" => {
+                given != default && self.has_action(|action| matches!(action, Action::FullDisk { .. }))
+            }
+            "group.coordinator.append.linger.ms" => {
+                given > default && self.workloads.iter().any(|workload| matches!(workload, Workload::Group(_)))
+            }
+            "group.coordinator.rebalance.protocols" => {
+                let needs_it =
+                    |one: &Workload| matches!(one, Workload::Group(own) if own.protocol != Protocol::Classic);
+                self.workloads.iter().any(needs_it) && !items(value).any(|name| name.eq_ignore_ascii_case("consumer"))
+            }
+            "log.cleaner.enable" => is_off && compacts(),
+            "log.cleaner.io.max.bytes.per.second" => given < MIB && compacts(),
+            "log.cleaner.threads" => given == 0.0 && compacts(),
+            "log.index.size.max.bytes" | "segment.index.bytes" => given < AMPLE_INDEX_BYTES,
+            "log.roll.jitter.hours" => self.is_roll_within_jitter(given * 3_600_000.0, topics),
+            "log.roll.jitter.ms" | "segment.jitter.ms" => self.is_roll_within_jitter(given, topics),
+            "max.connection.creation.rate" | "max.connections" => {
+                given < f64::from(CONNECTIONS_PER_NODE) * f64::from(self.connecting_nodes())
+            }
+            "max.connections.per.ip" => given < f64::from(CONNECTIONS_PER_NODE),
+            "replica.selector.class" => self.workloads.iter().any(|workload| workload.rack().is_some()),
+            "socket.request.max.bytes" => self.workloads.iter().any(|workload| match workload {
+                Workload::Producer(own) => {
+                    given < MIB.min(own.max_request_size as f64) || given < own.value_size.max as f64
+                }
+                Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => false,
+            }),
+            _ => return None,
+        })
+    }
+
+    /// The first setting of a built-in client that only client libraries have, and that can change this plan's result.
+    pub fn decisive_library_setting(&self) -> Option<&'static str> {
+        const API_TIMEOUT: &str = "default.api.timeout.ms";
+        const MAX_IDLE: &str = "connections.max.idle.ms";
+        let built_in = self.workloads.iter().filter(|one| self.cluster.predicts_kafka() && one.driver().is_none());
+        for workload in built_in {
+            let given = workload.client_settings();
+            let is_short = |name| given.get(name).is_some_and(|millis| self.is_shorter_than_failover(millis));
+            let awaits_commits = matches!(workload, Workload::Group(own) if own.commit != Commit::Auto);
+            if awaits_commits && !self.faults.is_empty() && is_short(API_TIMEOUT) {
+                return Some(API_TIMEOUT);
+            }
+            if !self.faults.is_empty() && is_short(MAX_IDLE) {
+                return Some(MAX_IDLE);
+            }
+        }
+        None
+    }
+
+    /// Those of [`Plan::settings_without_effect`] that a user must know of.
+    pub fn settings_to_note(&self, has: impl Fn(&Setting) -> bool) -> Vec<String> {
+        let mut names = self.settings_without_effect(has);
+        names.retain(|name| !self.cluster.predicts_kafka() || self.may_matter(name));
+        names
+    }
+
+    /// Whether a setting without an effect may change the result, although no world refuses it.
+    fn may_matter(&self, name: &str) -> bool {
+        if ALWAYS_NOTED.iter().any(|start| name.starts_with(start)) {
+            return true;
+        }
+        if settings::is_of_deployment(name) {
+            return false;
+        }
+        if let Some((known, value)) = Scope::Broker.known(name).zip(self.cluster.settings.0.get(name)) {
+            // The plan does not say what a user's program does.
+            let has_programs = !self.live.commands().is_empty();
+            let is_decisive = self.is_decisive(known, value, &self.topics);
+            return is_decisive.is_some_and(|is| is || has_programs && known.default != Some(value));
+        }
+        if self.topics.iter().any(|topic| topic.settings.0.contains_key(name)) {
+            return false;
+        }
+        // What remains is a client's setting, a name that Kafka does not have, or a value that a run cannot take.
+        !CLIENT_IGNORED.split(' ').any(|start| name.starts_with(start))
+    }
+
+    fn has_action(&self, is_meant: impl Fn(&Action) -> bool) -> bool {
+        self.faults.iter().any(|fault| is_meant(&fault.action))
+    }
+
+    /// Whether a timeout ends before a dead broker is replaced. A negative one never ends.
+    fn is_shorter_than_failover(&self, millis: f64) -> bool {
+        let failover: Span = self.cluster.session_timeout + self.cluster.heartbeat_interval;
+        (0.0..failover.as_millis() as f64).contains(&millis)
+    }
+
+    /// Whether a jitter moves the time at which a segment of these topics rolls during the run.
+    fn is_roll_within_jitter(&self, jitter_ms: f64, topics: &[Topic]) -> bool {
+        let mut limits = topics.iter().filter_map(|topic| topic.segment_ms);
+        jitter_ms > 0.0 && limits.any(|millis| millis <= self.duration.as_millis())
+    }
+
+    /// The brokers, controllers and clients.
+    fn connecting_nodes(&self) -> u32 {
+        let clients = self.workloads.iter().map(|workload| match workload {
+            Workload::Consumer(own) => own.clients,
+            Workload::Group(own) => own.members,
+            Workload::Producer(own) => own.clients,
+            Workload::Registry(own) => own.registries,
+        });
+        clients.fold(self.cluster.nodes(), u32::saturating_add)
+    }
+}
+
+fn is_transactional(workload: &Workload) -> bool {
+    match workload {
+        Workload::Group(own) => own.commit == Commit::Transaction,
+        Workload::Producer(own) => own.transactional_id.is_some(),
+        Workload::Consumer(_) | Workload::Registry(_) => false,
+    }
+}

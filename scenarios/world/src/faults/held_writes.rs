@@ -1,0 +1,87 @@
+//! `stall_disk` and `slow_disk`, which also hold up the appends of a broker, as they do on Kafka.
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::{Action, Plan, SlowDisk, StallDisk};
+use tribunal_sim::Fault;
+
+use crate::external::HostChange;
+use crate::faults::served::change_host;
+use crate::faults::{Faults, SimKernel};
+
+/// Whether an action holds up a broker's appends, even those that need no sync.
+pub(crate) fn holds_appends(plan: &Plan, action: &Action) -> bool {
+    let concerns_writes = match action {
+        Action::SlowDisk { .. } => true,
+        Action::StallDisk { what, .. } => what.writes != Some(false),
+        _ => false,
+    };
+    concerns_writes && plan.cluster.predicts_kafka()
+}
+
+impl Faults {
+    pub(super) fn stall_disk(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        what: &StallDisk,
+        until: Time,
+    ) {
+        let stall = Fault::DiskStall { node, stalled: true };
+        if what.writes == Some(false) || change_host(kernel, node, HostChange::StalledWrites) {
+            self.impose(kernel, [stall], until);
+        } else if self.is_broker_like_kafka(plan, node) {
+            self.impose_with_appends(kernel, node, stall, until);
+        } else {
+            // A machine has one thread, so it stands still while a write waits.
+            let pause = (what.writes == Some(true)).then_some(Fault::Pause { node });
+            self.impose(kernel, [stall].into_iter().chain(pause), until);
+        }
+    }
+
+    pub(super) fn slow_disk(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        what: &SlowDisk,
+        until: Time,
+    ) {
+        let latency = Fault::SyncLatency { node, percent: what.factor.saturating_mul(100) };
+        let slows_appends = what.factor > 1 && self.is_broker_like_kafka(plan, node);
+        if slows_appends && !change_host(kernel, node, HostChange::SlowWrites) {
+            self.impose_with_appends(kernel, node, latency, until);
+        } else {
+            self.impose(kernel, [latency], until);
+        }
+    }
+
+    fn is_broker_like_kafka(&self, plan: &Plan, node: NodeId) -> bool {
+        plan.cluster.predicts_kafka() && self.brokers.contains(&node)
+    }
+
+    fn impose_with_appends(&mut self, kernel: &mut SimKernel, broker: NodeId, fault: Fault, until: Time) {
+        // The effects get the token of the next task.
+        self.held_writes.push((self.tasks.len(), broker));
+        self.impose(kernel, [fault], until);
+        self.tell_of_disk(kernel, broker);
+    }
+
+    /// Lets appends go on that the effects with this token have held, or with `None` all of them.
+    pub(super) fn release_writes(&mut self, kernel: &mut SimKernel, token: Option<usize>) {
+        let ended = self.held_writes.extract_if(.., |(own, _)| token.is_none_or(|token| token == *own));
+        for (_, broker) in Vec::from_iter(ended) {
+            self.tell_of_disk(kernel, broker);
+        }
+    }
+
+    /// Whether a fault holds up a broker's appends.
+    pub(super) fn holds_writes_of(&self, broker: NodeId) -> bool {
+        self.held_writes.iter().any(|(_, held)| *held == broker)
+    }
+
+    /// Tells a broker's process whether its appends wait.
+    pub(super) fn tell_of_disk(&self, kernel: &mut SimKernel, broker: NodeId) {
+        kernel.observer().cluster.clone().hold_writes(kernel, broker, self.holds_writes_of(broker));
+    }
+}
