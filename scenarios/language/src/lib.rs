@@ -15,6 +15,7 @@
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
 //! | the defaults of a client's file; the settings that a world must have or refuse | `settings/client_files.rs`, `settings/unsimulated.rs` |
+//! | the behaviour of each release of Kafka | `releases.rs` |
 //! | Java's properties files | `properties.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |
@@ -61,6 +62,7 @@ mod records;
 mod recovery;
 mod reference;
 mod registry;
+mod releases;
 mod request_action;
 mod retries;
 mod scenario;
@@ -115,6 +117,7 @@ pub use records::{Columns, FileRecord, MAX_RECORDS, StartDate, checksum, parse_r
 pub use recovery::{ErrorHandler, Recovery, RetryTopics};
 pub use reference::{faults, reference};
 pub use registry::{Registries, SCHEMAS};
+pub use releases::{Release, ReleaseChange};
 pub use request_action::{RequestEvent, RequestFault};
 pub use retries::Retries;
 pub use scenario::{Places, Scenario, is_world_name};
