@@ -315,9 +315,9 @@ impl LiveScenario {
         apply_settings(&self.plan, settings);
     }
 
-    fn apply_cluster_settings(&self, config: &mut ClusterConfig) {
+    fn apply_cluster_settings(&self, config: &mut ClusterConfig, has_effect: impl Fn(&str) -> bool) {
         for (name, value) in self.plan.cluster.broker_settings().0 {
-            if !self.plan.cluster.applies(&name) {
+            if !has_effect(&name) {
                 config.settings.give(&name, &value);
                 continue;
             }
@@ -327,7 +327,8 @@ impl LiveScenario {
     }
 
     fn apply_all_settings(&self, config: &mut ClusterConfig) -> Result<(), String> {
-        self.apply_cluster_settings(config);
+        // A stored plan must give the same run in simulated time.
+        self.apply_cluster_settings(config, |name| self.plan.cluster.applies(name));
         self.live().serve.config.iter().flatten().try_for_each(|setting| settings::set(config, setting))
     }
 
@@ -368,7 +369,7 @@ impl LiveScenario {
         }
         self.fit_to_programs(&mut settings, &usual);
         config.settings = settings;
-        self.apply_cluster_settings(config);
+        self.apply_cluster_settings(config, |_| true);
         config.controllers = Some(cluster.controllers as usize);
         for id in cluster.dedicated_ids() {
             let first = &config.members[0];

@@ -40,11 +40,13 @@ fn our_brokers_name_the_command_for_kafka() {
         }
     }
     for rack in ["rack = 'a',", "settings = { 'client.rack' = 'a' },"] {
-        // Without a selector, Kafka ignores a consumer's rack too.
         let (code, said) = run("operations-refused", RUN, ["", rack, ELECT]);
+        assert!(code == 0 && said.contains("without effect: client.rack") && said.contains(ON_KAFKA), "{said}");
+        // Without a selector, Kafka ignores a consumer's rack too.
+        let (code, said) = run("operations-refused", RUN, ["behaviour = 'kafka'", rack, ELECT]);
         assert!(code == 0 && !said.contains("client.rack"), "{said}");
-        let selector =
-            "settings = { 'replica.selector.class' = 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }";
+        let selector = "behaviour = 'kafka', \
+            settings = { 'replica.selector.class' = 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }";
         let (code, said) = run("operations-refused", RUN, [selector, rack, ELECT]);
         assert!(code == 96 && said.contains("replica.selector.class") && said.contains(ON_KAFKA), "{said}");
     }

@@ -123,7 +123,7 @@ fn brokers_and_topics_describe_what_was_given() {
 fn the_simulator_applies_or_names_every_setting() {
     let (given, of_topic) = (values(BROKER, changed), values(TOPIC, changed));
     let text = format!(
-        "name='s'\nduration='1s'\nworkload=[{{kind='producer',topic='t',keys=3}}]\ncluster.behaviour='safe'\ncluster.settings={}\n\
+        "name='s'\nduration='1s'\nworkload=[{{kind='producer',topic='t',keys=3}}]\ncluster.settings={}\n\
          [[topic]]\nname='t'\nsettings={}\n[[topic]]\nname='reset'\nsettings={}",
         inline(&given),
         inline(&of_topic),
