@@ -1,4 +1,4 @@
-//! A run says where the broker was safer than Kafka.
+//! A run gets Kafka's weaknesses, or says where the broker was safer than Kafka.
 
 use std::fs;
 
@@ -23,14 +23,81 @@ fn situations(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn each_row_has_a_note_or_a_reason() {
+fn the_manual_lists_each_path_with_its_outcome() {
     let page = fs::read_to_string(repository().join("docs/reference/kafka-compatibility.md")).unwrap();
-    let section = page.split("\n## ").find(|one| one.starts_with("Where the broker is safer")).unwrap();
-    let (rows, exceptions) = section.split_once("### Situations without a note").unwrap();
-    let exceptions = situations(exceptions);
-    let (silent, noted): (Vec<_>, Vec<_>) = situations(rows).into_iter().partition(|row| exceptions.contains(row));
-    assert_eq!(silent, exceptions);
-    assert_eq!(noted, Vec::from_iter(SaferPath::ALL.iter().map(|path| path.situation())));
+    let rows = |heading: &str| situations(page.split("\n### ").find(|one| one.starts_with(heading)).unwrap());
+    let (optional, others): (Vec<SaferPath>, Vec<SaferPath>) =
+        SaferPath::ALL.iter().partition(|path| SaferPath::OPTIONAL.contains(path));
+    assert_eq!(rows("Weaknesses that a scenario gets"), Vec::from_iter(optional.into_iter().map(SaferPath::situation)));
+    assert_eq!(rows("Weaknesses that make a run"), Vec::from_iter(others.into_iter().map(SaferPath::situation)));
+}
+
+/// The exit code and the output of a scenario that predicts Kafka.
+fn predicted(test: &str, scenario: &str) -> (Option<i32>, String) {
+    let folder = scratch(&format!("predicted-{test}"));
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+    let output = tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]);
+    (output.status.code(), out(&output) + &err(&output))
+}
+
+#[test]
+fn a_restarted_leader_duplicates_retried_batches() {
+    let scenario = "name = 's'\nduration = '8s'\ncluster.brokers = 1\ntopic = [{ name = 't' }]\n\
+         workload = [{ kind = 'producer', topic = 't', rate = '5/s' }]\nfault = [\
+         { at = '3s', partition = { isolate = 'broker 1', direction = 'out', clients = true }, heal_after = '3s' }, \
+         { at = '4s', crash = { broker = 'broker 1' }, restart_after = '2s' }]";
+    let (code, text) = predicted("duplicate", scenario);
+    assert!(code == Some(100) && text.contains("duplicate"), "{text}");
+}
+
+#[test]
+fn a_corrupt_batch_makes_a_run_inconclusive() {
+    let scenario = with_faults("{ at = '1s', corrupt = { broker = 'leader:t/0' } }");
+    let (code, text) = predicted("corrupt", &format!("duration = '5s'\n{scenario}"));
+    assert!(code == Some(120) && text.contains(SaferPath::CorruptBatch.about()), "{text}");
+    assert!(text.contains("tribunal run s.toml --seed 0x0 --world kafka:4.1.1 --deterministic"), "{text}");
+}
+
+#[test]
+fn a_harmless_weakness_lets_a_run_pass() {
+    for faults in [
+        "{ at = '1s', delete_records = { partition = 't/0' } }, { at = '2s', crash = { broker = 'leader:t/0' }, restart_after = '1s' }",
+        "{ at = '1s', crash = { broker = 'standby controller', disk = 'wiped', metadata = true }, restart_after = '1s' }, \
+         { at = '1500ms', crash = { broker = 'controller' }, restart_after = '5s' }",
+    ] {
+        let (code, text) = predicted("harmless", &format!("duration = '8s'\n{}", with_faults(faults)));
+        assert_eq!(code, Some(0), "{text}");
+    }
+}
+
+#[test]
+fn a_late_marker_harms_only_releases_before_its_fix() {
+    for (release, expected) in [("4.1.1", 100), ("4.2.0", 0)] {
+        let scenario = format!(
+            "name = 's'\nduration = '16s'\ncluster = {{ brokers = 1, deployment = {{ release = '{release}' }} }}\n\
+             topic = [{{ name = 't', partitions = 4 }}]\nworkload = [{{ kind = 'producer', topic = 't', rate = '2/s', \
+             partitioner = 'round-robin', transactional_id = 'shop', transaction_records = 4, abort_percent = 50 }}]\n\
+             fault = [{{ at = '0s', request = {{ api = 'WriteTxnMarkers', late = '1250ms', percent = 50 }} }}]"
+        );
+        let (code, text) = predicted("marker", &scenario);
+        assert_eq!(code, Some(expected), "{release}: {text}");
+    }
+}
+
+#[test]
+fn the_last_replica_loses_records_only_in_older_releases() {
+    for (release, expected) in [("3.9.1", 100), ("4.1.1", 0)] {
+        let scenario = format!(
+            "name = 's'\ncluster = {{ controllers = 0, dedicated_controllers = 1, assignment = {{ t = [[1, 2, 3]] }}, \
+             deployment = {{ release = '{release}' }} }}\ntopic = [{{ name = 't', min_insync = 2 }}]\n\
+             workload = [{{ kind = 'producer', topic = 't', rate = '4/s', for = '3s' }}]\nfault = [\
+             {{ at = '4s', shutdown = {{ broker = 'broker 2' }}, restart_after = '8s' }}, \
+             {{ at = '6s', shutdown = {{ broker = 'broker 3' }}, restart_after = '6s' }}, \
+             {{ at = '8s', crash = {{ broker = 'broker 1', power = 'lost' }}, restart_after = '17s' }}]"
+        );
+        let (code, text) = predicted("last-replica", &scenario);
+        assert_eq!(code, Some(expected), "{release}: {text}");
+    }
 }
 
 fn with_faults(faults: &str) -> String {
