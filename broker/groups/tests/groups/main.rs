@@ -8,3 +8,4 @@ mod fencing;
 mod machine;
 mod offsets;
 mod transactional;
+mod weaknesses;

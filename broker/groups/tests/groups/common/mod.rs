@@ -6,7 +6,7 @@ pub mod members;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use tribunal_common::{BrokerConfig, GroupDefaults, Obs};
+use tribunal_common::{BrokerConfig, Bugs, GroupDefaults, Obs};
 use tribunal_contract::{Caller, ConnId, Lane, NodeId};
 use tribunal_groups::{Alarm, Context, Group, Groups, NO_TIMINGS, Out, Reply, Then, Ticket, Topics};
 use tribunal_protocol::messages::HeartbeatRequest;
@@ -70,6 +70,7 @@ impl Topics for Cluster {
 pub struct Run {
     pub groups: Groups,
     pub cfg: GroupDefaults,
+    pub bugs: Bugs,
     pub cluster: Cluster,
     pub now_ms: i64,
     /// Whether writes stay uncommitted until `commit_all`.
@@ -91,6 +92,7 @@ impl Run {
         Run {
             groups: Groups::new("0".into()),
             cfg: BrokerConfig::new(1, vec![1]).groups,
+            bugs: Bugs::NONE,
             cluster: Cluster { version: 1, ..Cluster::default() },
             now_ms: 1_000,
             holds: false,
@@ -107,13 +109,7 @@ impl Run {
 
     pub fn step(&mut self, act: impl FnOnce(&mut Groups, Context<'_>, &mut Out)) {
         let cfg = self.cfg.clone();
-        let cx = Context {
-            now_ms: self.now_ms,
-            cfg: &cfg,
-            timings: NO_TIMINGS,
-            bugs: tribunal_common::Bugs::NONE,
-            caller: self.caller,
-        };
+        let cx = Context { now_ms: self.now_ms, cfg: &cfg, timings: NO_TIMINGS, bugs: self.bugs, caller: self.caller };
         let mut out = Out::default();
         act(&mut self.groups, cx, &mut out);
         let mut outs = VecDeque::from([out]);
@@ -302,7 +298,7 @@ impl Run {
             now_ms: self.now_ms,
             cfg: &self.cfg,
             timings: NO_TIMINGS,
-            bugs: tribunal_common::Bugs::NONE,
+            bugs: self.bugs,
             caller: Default::default(),
         };
         groups.loaded(cx, &mut Out::default());
