@@ -6,7 +6,7 @@ use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::HeartbeatRequest;
 use tribunal_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 
-use crate::common::members::Consumer;
+use crate::common::members::{Consumer, Requests};
 use crate::common::{GROUP, Run, ticket};
 
 fn skipping(path: SaferPath) -> Run {
