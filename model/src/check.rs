@@ -210,6 +210,7 @@ impl<A: Check, B: Check> Checks<A, B> {
         each!(self, |check| Check::finish(check, &end, &mut self.found));
         self.found.violations.retain(|one| !self.listeners.is_excused(one, self.invariants.truth()));
         if is_complete {
+            self.deliveries.is_strict = self.excuses.is_strict();
             self.deliveries.totals =
                 self.deliveries.count_skipped(at, &self.groups, names, self.invariants.truth(), &mut self.found);
         }

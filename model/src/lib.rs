@@ -62,7 +62,7 @@ mod violation;
 pub use check::{Check, Checks, End, Findings, Finish, Seen};
 pub use cycle::CycleStep;
 pub use digest::optional as digest_bytes;
-pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
+pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses, NeededExcuses};
 pub use excuses::{ClockUse, UncleanElection, holds_up_a_broker, programs as program_excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{

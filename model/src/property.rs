@@ -101,8 +101,8 @@ tribunal_common::named! {
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
             GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record. Or a share group stops getting a record that is neither accepted nor rejected and has attempts left.";
             GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once. Or a client library with automatic commits does so at a clean rebalance. Or a share group gets a record again after its acceptance or rejection was confirmed.";
-            ReaderSkipped = "reader-skipped", "A consumer without a group skips no acknowledged record, even where Kafka lets it.";
-            GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
+            ReaderSkipped = "reader-skipped", "A consumer without a group never gets an acknowledged record. Records from before the position at which it has asked to begin count only if the scenario names this property.";
+            GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for a reason that Kafka allows: expired offsets, retention, a commit before processing. Records from before its start at the latest offset count only if the scenario names this property.";
             InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a consumer gets a record with another key, timestamp or headers than were sent or read before.";
             IntNonmonotonicPoll = "int-nonmonotonic-poll", "Within one poll, offsets of a partition go back or repeat.";
             IntNonmonotonicSend = "int-nonmonotonic-send", "Within one transaction, offsets of a partition's sends go back or repeat.";
@@ -193,10 +193,12 @@ impl Property {
             Property::ExactlyOnce,
             Property::GroupMissed,
             Property::GroupRepeated,
+            Property::GroupSkipped,
             Property::KeyOrder,
             Property::MessageKept,
             Property::OneSender,
             Property::QuorumConsistentCommittedData,
+            Property::ReaderSkipped,
             Property::RetryDelayed,
         ];
         match self.kind() {

@@ -186,7 +186,7 @@ impl Transactions {
             }
             _ => aborted,
         };
-        let subject = Subject { records: record.map(|(id, offset)| (id, offset, offset)), entity };
+        let subject = Subject { records: record.map(|(id, offset)| (id, offset, offset)), entity, excuse: None };
         let subjects = Vec::from_iter((subject != Subject::default()).then_some(subject));
         Err(Box::new(Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects }))
     }
@@ -450,7 +450,7 @@ impl Transactions {
                          coordinator will end it"
                     );
                     let entity = self.name_of(producer_id).cloned().map(Entity::Transaction);
-                    let subjects = vec![Subject { records: Some((*id, first, first)), entity }];
+                    let subjects = vec![Subject { records: Some((*id, first, first)), entity, excuse: None }];
                     let property = Property::HangingTransaction;
                     return Some(Violation {
                         property,

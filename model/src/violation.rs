@@ -6,7 +6,7 @@ use tribunal_protocol::Str;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, Time};
 
-use crate::{Names, Property};
+use crate::{Excuse, Names, Property};
 
 /// The end of a sentence that stands for several violations, without numbers.
 const MORE: &str = " (# such)";
@@ -50,6 +50,11 @@ impl Violation {
     /// A violation without a node, a cause or subjects.
     pub fn new(property: Property, partition: Option<TopicIdPartition>, at: Time, detail: String) -> Violation {
         Violation { property, partition, at, node: None, detail, cause: Vec::new(), subjects: Vec::new() }
+    }
+
+    /// Whether it is about missing records that only an excuse of the scenario can cover.
+    pub fn needs_named_excuse(&self) -> bool {
+        self.subjects.iter().any(|subject| subject.excuse.is_some())
     }
 
     /// Keeps the first of the violations that are the same failure of a partition, and lets it say how many there were.
@@ -145,22 +150,24 @@ pub struct Subject {
     pub records: Option<(TopicIdPartition, i64, i64)>,
     /// A group or a transactional id.
     pub entity: Option<Entity>,
+    /// The excuse whose event the check itself has seen for this case. It applies if the scenario names it.
+    pub excuse: Option<Excuse>,
 }
 
 impl Subject {
     /// A group or a transactional id as a whole.
     pub fn of(entity: Entity) -> Subject {
-        Subject { records: None, entity: Some(entity) }
+        Subject { entity: Some(entity), ..Subject::default() }
     }
 
     /// The records from one offset to another.
     pub fn between(partition: TopicIdPartition, one: i64, other: i64) -> Subject {
-        Subject { records: Some((partition, one.min(other), one.max(other))), entity: None }
+        Subject { records: Some((partition, one.min(other), one.max(other))), ..Subject::default() }
     }
 
     /// A record, as a group has processed or missed it.
     pub fn read_by(group: &Str, partition: TopicIdPartition, offset: i64) -> Subject {
-        Subject { records: Some((partition, offset, offset)), entity: Some(Entity::Group(group.clone())) }
+        Subject { entity: Some(Entity::Group(group.clone())), ..Subject::between(partition, offset, offset) }
     }
 }
 

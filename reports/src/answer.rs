@@ -99,6 +99,9 @@ pub struct Finding {
     /// A change with which the same plan has passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
+    /// The line for `[expect]` that accepts the run's missing records, in a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub acceptance: Option<String>,
     /// The violated properties, that of the harm first.
     pub properties: Vec<String>,
     /// What the checks said about the harm, the first broken invariants and each missed objective.
@@ -200,6 +203,7 @@ impl Finding {
             lines.push(format!("  violated: {}", self.properties.join(", ")));
             lines.extend(self.details.iter().map(|detail| format!("    {detail}")));
         }
+        lines.extend(self.acceptance.iter().map(|acceptance| format!("  {acceptance}")));
         lines
     }
 }

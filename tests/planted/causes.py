@@ -96,6 +96,9 @@ ROWS: dict[str, list[Cause]] = {
         )
     ],
     "oversized-dead-letter": [Cause(accepted("oversized-dead-letter"))],
+    "deleted-unread": [Cause(accepted("deleted-unread") + workloads(writer(), GROUP) + faults(DELETION), removes_records=True)],
+    "reset-to-end": [Cause(accepted("reset-to-end") + workloads(writer(), GROUP + ', from = "latest"'))],
+    "commit-before-processing": [Cause(accepted("commit-before-processing") + workloads(writer(), GROUP + ', commit = "before"'))],
     "abandoned-commit": [Cause(workloads(writer(), GROUP) + faults('at = "T1", request = { api = "OffsetCommit", group = "added", late = "2s" }'))],
     "position-reset": [Cause(workloads(writer(), GROUP) + faults(DELETION), removes_records=True)],
     "expired-offsets": [

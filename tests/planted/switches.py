@@ -175,7 +175,7 @@ abandoned-commit added-partitions asked-deletion deleted-abort deleted-dead-lett
 early-shutdown forgotten-producer harmed-disk hidden-timestamp lasting-fault lost-decision lost-listener-records lost-pipeline-records
 lost-records lost-transaction-records moved-clock paused-poller polled-bound position-reset possible-loss program-administration
 program-records program-settings recreated-topic recreated-topic-order refused-commit renumbered-batches saturated-link several-pollers
-silent-host truncated-log unconfirmed-commit zombie-replica
+silent-host truncated-log unconfirmed-commit zombie-replica commit-before-processing deleted-unread reset-to-end
 """
 
 

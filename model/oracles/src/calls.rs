@@ -204,7 +204,7 @@ impl CallChecks {
     fn report(&mut self, at: Time, node: NodeId, (property, partition, offset, what): Wrong, names: &Names) {
         if !self.found.iter().any(|known| (known.property, known.partition) == (property, Some(partition))) {
             let detail = format!("{}: {} {what}", names.of_partition(partition), names.of_node(node));
-            let subjects = vec![Subject { records: Some((partition, offset, offset)), entity: None }];
+            let subjects = vec![Subject::between(partition, offset, offset)];
             let (partition, node) = (Some(partition), Some(node));
             self.found.push(Violation { property, partition, at, node, detail, cause: Vec::new(), subjects });
         }

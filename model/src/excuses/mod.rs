@@ -8,6 +8,7 @@
 //! | `cases.rs` | the rows whose events the ground truth has; `clocks.rs` and `settings.rs` measure two of the causes |
 //! | `clients.rs`, `history.rs`, `incidents.rs`, `offsets.rs` | the rows whose events only one check sees |
 //! | `late.rs`, `losses.rs`, `members.rs` | the rows that a scenario names; `elections.rs` tells two of them apart |
+//! | `needed.rs` | which of those rows a failing run would have to name |
 //! | `programs.rs` | the rows of program hunts |
 
 mod cases;
@@ -19,6 +20,7 @@ pub(crate) mod incidents;
 mod late;
 mod losses;
 mod members;
+mod needed;
 pub(crate) mod offsets;
 pub mod programs;
 mod rules;
@@ -34,6 +36,7 @@ pub use self::clocks::ClockUse;
 pub(crate) use self::clocks::Clocks;
 pub use self::elections::UncleanElection;
 pub(crate) use self::losses::{Origin, Record};
+pub use self::needed::NeededExcuses;
 pub use self::rules::{Basis, Excuse, Excused};
 pub use self::settings::holds_up_a_broker;
 pub use self::uses::{ExcuseUse, ExcuseUses};
@@ -58,6 +61,8 @@ const OF_ELECTIONS: [Excuse; 3] = [Excuse::LastKnownLeader, Excuse::RaisedMinIns
 pub struct Excuses {
     accepted: Vec<Excuse>,
     follows_requests: bool,
+    /// Whether a missing record fails the run unless an accepted excuse covers it.
+    is_strict: bool,
     losses: losses::Losses,
     late: late::Late,
     members: members::Members,
@@ -78,6 +83,22 @@ impl Excuses {
     #[must_use]
     pub fn with_old_protocol(self, is_old: bool) -> Excuses {
         Excuses { follows_requests: self.follows_requests || is_old, ..self }
+    }
+
+    /// Makes every missing record need an accepted excuse, as in a run that predicts Kafka.
+    #[must_use]
+    pub fn with_strict_losses(self, is_strict: bool) -> Excuses {
+        Excuses { is_strict, ..self }
+    }
+
+    pub(crate) fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
+    /// A strict run follows losses even if it accepts no excuse, so that it can say which one it lacks.
+    #[inline]
+    fn follows_losses(&self) -> bool {
+        self.follows_requests || self.is_strict
     }
 
     /// Sets the least time for which each named topic keeps a tombstone. Until then no replica can miss it.
@@ -131,6 +152,9 @@ impl Excuses {
     /// Removes the anomalies of a finished history that a standing excuse covers, and counts their cases.
     pub fn sift_history(anomalies: &mut Vec<Violation>, truth: &Truth) {
         anomalies.retain(|one| {
+            if one.needs_named_excuse() {
+                return true;
+            }
             let is_of_workload = Excuses::is_about_workload(one, truth);
             let case =
                 |id| if is_of_workload { Case::HistoryOfWorkload(id, one.at) } else { Case::History(id, one.at) };
@@ -180,7 +204,7 @@ impl Excuses {
 
     /// Takes an observation of polled brokers, whose elections `truncated-log` needs even if no excuse is accepted.
     pub(crate) fn observe_polled(&mut self, seen: &Seen<'_>) {
-        if !self.follows_requests {
+        if !self.follows_losses() {
             self.losses.observe(seen);
         }
     }
@@ -220,6 +244,9 @@ impl Excuses {
         };
         let cover = |subject: Option<&Subject>| {
             let records = subject.and_then(|subject| subject.records);
+            if let Some(rule) = subject.and_then(|subject| subject.excuse) {
+                return self.accepted.contains(&rule).then(|| rule.applies(property, violation.detail.clone()));
+            }
             records.and_then(of_loss).or_else(|| {
                 self.accepted_for(property).find_map(|rule| {
                     let event = match rule {
@@ -270,8 +297,10 @@ impl Excuses {
 impl Check for Excuses {
     #[inline]
     fn observe(&mut self, seen: &Seen<'_>, _: &mut Findings) {
-        if self.follows_requests {
+        if self.follows_losses() {
             self.losses.observe(seen);
+        }
+        if self.follows_requests {
             self.late.observe(seen);
             self.members.observe(seen);
         }

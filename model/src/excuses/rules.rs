@@ -213,7 +213,7 @@ excuses! {
             QuorumMajorityReachedHighWatermark];
     MovedClock = "moved-clock", true, Limit,
         "A fault moves a clock.",
-        "From then on, errors no greater than the distance that clocks have moved: in the timeouts, leases and retries of that node, and in the ages of the records that it writes. A broker's clock also counts for the expiry of all records, offsets, producers and transactions.",
+        "From then on, errors no greater than the distance that clocks have moved: in the timeouts, leases and retries of that node, and in the ages of the records that it writes. A broker's clock also counts for the expiry of all records, offsets, producers and transactions. In a run that predicts Kafka, it covers records that are deleted too early only if the scenario names it.",
         "a timestamp does not say whose clock has set it",
         [AnswersAgree, AttemptsBounded, CommittedOffsetsKept, CompactionSpec, DeletedKeyReturns, ErrorHasCause, FracturedRead,
             IntPollSkip, LostWrite, MembershipSpec, OffsetLookup, OffsetsSpec, OneSender, PollSkip, ProducerSpec, ReaderSkipped,
@@ -293,6 +293,18 @@ excuses! {
         "The same as after an unclean election.", "KIP-966; eligible.leader.replicas.version",
         [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
             LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
+    DeletedUnread = "deleted-unread", false, Kafka,
+        "Retention, DeleteRecords or the deletion of their topic removes records before a reader has got them.",
+        "Those records, for that reader.", "retention.ms, retention.bytes",
+        [GroupSkipped, ReaderSkipped];
+    ResetToEnd = "reset-to-end", false, Kafka,
+        "A reader that has begun earlier has no valid offset for a partition, and goes on at a later one.",
+        "The records that it goes past.", "auto.offset.reset=latest",
+        [GroupSkipped, ReaderSkipped];
+    CommitBeforeProcessing = "commit-before-processing", false, Kafka,
+        "A member commits records, and ends before it has processed them.",
+        "Those records, for that group.", "at-most-once delivery",
+        [GroupSkipped];
 }
 
 /// A case that an excuse has covered.
@@ -307,6 +319,14 @@ pub struct Excused {
 }
 
 impl Excuse {
+    /// The rows for a reader that never gets a record. Only a run that predicts Kafka needs them.
+    pub const OF_SKIPS: [Excuse; 3] = [Excuse::DeletedUnread, Excuse::ResetToEnd, Excuse::CommitBeforeProcessing];
+
+    /// Whether `excuse` in `[expect]` may name it.
+    pub fn can_be_named(self) -> bool {
+        !self.is_standing() || self == Excuse::MovedClock
+    }
+
     pub(super) fn applies(self, property: Property, event: String) -> Excused {
         Excused { rule: self, property, event }
     }

@@ -6,10 +6,10 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Str;
 
-use super::{Groups, TopicPartition};
+use super::{GroupPromise, Groups, TopicPartition};
 use crate::Findings;
 use crate::excuses::offsets::excuse_skip;
-use crate::{CauseStep, Names, Property, Truth, Violation};
+use crate::{CauseStep, Excuse, Names, Property, RunEvent, Subject, Truth, Violation};
 
 /// The number of a group's last changes of ownership that explain why it is stuck.
 const RECENT: usize = 6;
@@ -63,6 +63,8 @@ pub struct Deliveries {
     /// The records of transactions whose member has not learned of a commit, by group.
     in_doubt: SortedMap<Str, SortedSet<(TopicIdPartition, i64)>>,
     recent: SortedMap<Str, VecDeque<CauseStep>>,
+    /// Whether a skipped record that its group was owed needs an excuse of the scenario.
+    pub(crate) is_strict: bool,
     /// The number of records that each group has skipped, once the run has ended.
     pub(crate) totals: SortedMap<Str, u64>,
 }
@@ -199,11 +201,23 @@ impl Deliveries {
                             Cause::Unknown
                         }
                     };
-                    found.entry((&promise.group, topic, cause)).or_insert((0_u64, id, jump)).0 += 1;
+                    let excuse = match cause {
+                        _ if !self.is_strict => None,
+                        // A client library does not report why its position has moved, so it has no jumps.
+                        Cause::Unknown => (promise.at_least_once && offset < start).then_some(Excuse::DeletedUnread),
+                        Cause::CommittedFirst => jumps.map(|_| Excuse::CommitBeforeProcessing),
+                        _ if !self.is_wanted(promise, id, offset, truth) => None,
+                        Cause::Deleted => Some(Excuse::DeletedUnread),
+                        Cause::Expired | Cause::NoOffset | Cause::OutOfRange => Some(Excuse::ResetToEnd),
+                    };
+                    let subject = Subject { excuse, ..Subject::read_by(&promise.group, id, offset) };
+                    let key = (&promise.group, topic, cause, excuse);
+                    found.entry(key).or_insert((Vec::new(), id, jump)).0.push(subject);
                 }
             }
         }
-        let violations = found.into_iter().map(|((group, topic, cause), (count, id, jump))| {
+        let violations = found.into_iter().map(|((group, topic, cause, excuse), (subjects, id, jump))| {
+            let count = subjects.len() as u64;
             *totals.entry(group.clone()).or_default() += count;
             let step =
                 |jump: &Jump| CauseStep { at: jump.at, node: jump.member, text: format!("goes to offset {}", jump.to) };
@@ -217,10 +231,38 @@ impl Deliveries {
                 node: None,
                 detail,
                 cause,
-                subjects: Vec::new(),
+                subjects: if excuse.is_some() { subjects } else { Vec::new() },
             }
         });
+        let violations = Vec::from_iter(violations);
+        // The history has reported the same skips by the polls, which say less about the cause.
+        out.violations.retain(|known| !violations.iter().any(|own| is_same_skip(known, own)));
         out.violations.extend(violations);
         totals
     }
+
+    /// Whether a group has asked for this record. One that begins at the end does not want what was written before it began.
+    fn is_wanted(&self, promise: &GroupPromise, id: TopicIdPartition, offset: i64, truth: &Truth) -> bool {
+        let Some(first) = self.jumps.get(&(promise.group.clone(), id)).and_then(|jumps| jumps.first()) else {
+            return false;
+        };
+        promise.at_least_once || first.to <= offset || self.is_added_under_group(&promise.group, id, first, truth)
+    }
+
+    /// Whether a partition was added while the group was reading its topic. `first` is the group's first position in it.
+    fn is_added_under_group(&self, group: &Str, id: TopicIdPartition, first: &Jump, truth: &Truth) -> bool {
+        let Some(added) = truth.events.get(&RunEvent::AddedPartitions(id.topic)) else { return false };
+        let of_topic = self.jumps.iter().filter(|((own, other), _)| own == group && other.topic == id.topic);
+        let began = of_topic.filter_map(|(_, jumps)| jumps.first()).map(|jump| jump.at).min();
+        began.is_some_and(|began| began < added.last.min(first.at)) && added.first <= first.at
+    }
+}
+
+/// Whether two violations are about records of one topic that one group was owed, and has skipped for one cause.
+fn is_same_skip(one: &Violation, other: &Violation) -> bool {
+    let key = |violation: &Violation| {
+        let subject = violation.subjects.first()?;
+        Some((violation.property, violation.partition?.topic, subject.entity.clone(), subject.excuse?))
+    };
+    key(one).is_some_and(|own| key(other) == Some(own))
 }

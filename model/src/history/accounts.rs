@@ -1,12 +1,12 @@
-//! What became of each acknowledged record for each reader, and reader-skipped.
+//! What became of each acknowledged record for each reader, and the records that a reader was owed and never got.
 
 use std::collections::BTreeMap;
 
 use tribunal_contract::{SortedMap, SortedSet, Time};
 
 use super::analysis::{Ack, Analysis};
-use super::{OpKind, PartitionRef, Promises, ValueRef};
-use crate::{Property, Violation};
+use super::{Begin, OpKind, PartitionRef, Promises, ValueRef};
+use crate::{Entity, Excuse, Property, RunEvent, Subject, Violation};
 
 /// The acknowledged records of the partitions that a group or a consumer has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Account {
 
     /// The same by cause.
     pub fn skips(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        [DELETED, BEGAN_LATER, RESET, POLLED_PAST]
+        [DELETED, TOPIC_DELETED, BEGAN_LATER, RESET, POLLED_PAST]
             .into_iter()
             .filter_map(|cause| Some((cause, *self.missed.get(cause)?)))
     }
@@ -38,17 +38,23 @@ impl Account {
 const COMPACTED: &str = "compaction removed them";
 const POLLED_PAST: &str = "it polled past them";
 const DELETED: &str = "they were deleted before it read them; raise retention.ms or retention.bytes";
+const TOPIC_DELETED: &str = "their topic was deleted before it read them";
 const BEGAN_LATER: &str = "it began after them; set auto.offset.reset=earliest";
 const RESET: &str = "its offset was out of range and it went past them; set auto.offset.reset=earliest";
 
 #[derive(Default)]
-struct Reading {
+struct Reading<'p> {
     /// After a loss, one offset has had two records.
     polls: Vec<(i64, ValueRef)>,
     /// Each new position, its time, and whether a reset led there.
     jumps: Vec<(i64, Time, bool)>,
-    is_alone: bool,
+    /// `None` for a consumer without a group.
+    group: Option<&'p str>,
     is_committed: bool,
+    /// Whether it asks for the first records of the log.
+    is_from_earliest: bool,
+    /// Whether it belongs to a program, which may go to any offset on purpose.
+    may_seek: bool,
 }
 
 pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) -> Vec<Account> {
@@ -63,7 +69,7 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
     let ordered = Vec::from_iter(SortedSet::from_iter(names.values().map(String::as_str)));
     let numbers: SortedMap<_, _> =
         names.iter().map(|(node, name)| (*node, ordered.partition_point(|other| **other < **name))).collect();
-    let mut readings: SortedMap<PartitionRef, SortedMap<usize, Reading>> = SortedMap::new();
+    let mut readings: SortedMap<PartitionRef, SortedMap<usize, Reading<'_>>> = SortedMap::new();
     for op in analysis.history.ops().iter().take_while(|_| !names.is_empty()) {
         let (OpKind::Polled { partition, offset, .. }
         | OpKind::Assigned { partition, offset }
@@ -73,7 +79,12 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
         };
         let Some(&number) = numbers.get(&op.node) else { continue };
         let reading = readings.entry(partition).or_default().entry(number).or_insert_with(|| Reading {
-            is_alone: promises.readers[&op.node].is_none(),
+            group: promises.readers[&op.node].as_deref(),
+            is_from_earliest: match promises.begins.get(&op.node) {
+                Some((_, begin)) => *begin == Begin::Earliest,
+                None => promises.to_earliest.contains(&op.node),
+            },
+            may_seek: promises.seeking.contains(&op.node),
             is_committed: promises.read_committed.contains(&op.node),
             ..Reading::default()
         });
@@ -101,8 +112,13 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
                     _ if times == 0 || !analysis.is_read(ack) => {
                         let cause = reading.missed(analysis, ack, promises);
                         *account.missed.entry(cause).or_default() += 1;
-                        if reading.is_alone && [DELETED, BEGAN_LATER, RESET].contains(&cause) {
-                            skipped.entry((*name, cause)).or_insert((0, ack)).0 += 1;
+                        let excuse = reading.excuse_needed(analysis, ack, cause);
+                        let is_skip = reading.group.is_none() && [DELETED, BEGAN_LATER, RESET].contains(&cause);
+                        if is_skip || excuse.is_some() {
+                            // A violation has one topic, which `allow_on` may name.
+                            let topic = excuse.map(|_| analysis.history.partition(ack.partition).topic);
+                            let skip = Skip { group: reading.group, cause, excuse, records: Vec::new() };
+                            skipped.entry((*name, cause, excuse, topic)).or_insert(skip).records.push(ack);
                         }
                     }
                     1 => account.once += 1,
@@ -122,18 +138,62 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
             }
         }
     }
-    violations.extend(skipped.into_iter().map(|((name, cause), (count, first))| {
-        analysis.violation(
-            Property::ReaderSkipped,
-            first.partition,
-            first.at,
-            format!("{name} never polled {}: {cause}", crate::groups::records(count)),
-        )
-    }));
+    violations.extend(skipped.into_iter().map(|((reader, ..), skip)| skip.violation(analysis, reader)));
     accounts.into_values().collect()
 }
 
-impl Reading {
+/// The records that one reader has skipped for one cause.
+struct Skip<'a> {
+    group: Option<&'a str>,
+    cause: &'static str,
+    /// `None` if the reader was not owed these records.
+    excuse: Option<Excuse>,
+    records: Vec<&'a Ack>,
+}
+
+impl Skip<'_> {
+    fn violation(&self, analysis: &Analysis, reader: &str) -> Violation {
+        let property = if self.group.is_some() { Property::GroupSkipped } else { Property::ReaderSkipped };
+        let (first, records) = (self.records[0], crate::groups::records(self.records.len() as u64));
+        let detail = format!("{reader} never polled {records}: {}", self.cause);
+        let mut violation = analysis.violation(property, first.partition, first.at, detail);
+        if self.excuse.is_some() {
+            let entity = self.group.map(|group| Entity::Group(group.into()));
+            violation.subjects.extend(self.records.iter().map(|ack| {
+                let record = Subject::between(analysis.history.partition(ack.partition), ack.offset, ack.offset);
+                Subject { entity: entity.clone(), excuse: self.excuse, ..record }
+            }));
+        }
+        violation
+    }
+}
+
+/// Whether the record's topic was deleted after its acknowledgement. A later record may have reached the next topic of that name.
+fn is_deleted_with_topic(analysis: &Analysis, ack: &Ack) -> bool {
+    let (Some(truth), topic) = (analysis.events, analysis.history.partition(ack.partition).topic) else { return false };
+    let was_there = truth.events.get(&RunEvent::DeletingTopic(topic)).is_some_and(|asked| ack.at < asked.first);
+    was_there && truth.events.contains_key(&RunEvent::DeletedTopic(topic))
+}
+
+impl Reading<'_> {
+    /// The excuse that a strict run needs for a record that was missed for this cause. `None` if the reader was not owed it.
+    fn excuse_needed(&self, analysis: &Analysis, ack: &Ack, cause: &str) -> Option<Excuse> {
+        let excuse = match cause {
+            DELETED | TOPIC_DELETED => Excuse::DeletedUnread,
+            BEGAN_LATER | RESET if self.may_seek => return None,
+            // Real brokers do not show when a log start has moved.
+            BEGAN_LATER | RESET if self.is_from_earliest && analysis.is_below_start(ack.partition, ack.offset) => {
+                Excuse::DeletedUnread
+            }
+            BEGAN_LATER | RESET => Excuse::ResetToEnd,
+            _ => return None,
+        };
+        let &(first_position, ..) = self.jumps.first()?;
+        let is_wanted = self.is_from_earliest || first_position <= ack.offset;
+        let is_superseded = analysis.is_compacted(ack.partition, ack.offset, analysis.end);
+        (analysis.is_strict() && is_wanted && !is_superseded).then_some(excuse)
+    }
+
     fn missed(&self, analysis: &Analysis, ack: &Ack, promises: &Promises) -> &'static str {
         let (partition, offset) = (ack.partition, ack.offset);
         let next = self.polls.get(self.polls.partition_point(|poll| poll.0 < offset)).map(|poll| poll.0);
@@ -144,6 +204,7 @@ impl Reading {
             _ if self.is_committed && analysis.may_be_left_out(partition, offset, ack.value) => {
                 "their transactions did not commit"
             }
+            None if next.is_none() && analysis.is_strict() && is_deleted_with_topic(analysis, ack) => TOPIC_DELETED,
             _ if is_gone && !analysis.is_deleted(partition, offset) && promises.covers(ack.at) => {
                 "the cluster lost them"
             }

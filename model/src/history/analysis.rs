@@ -96,7 +96,7 @@ pub(super) struct Analysis<'a> {
     /// Sorted by partition and offset.
     uncommitted: Vec<Uncommitted>,
     /// Time of the last operation.
-    end: Time,
+    pub(super) end: Time,
 }
 
 impl<'a> Analysis<'a> {

@@ -4,7 +4,7 @@ use tribunal_contract::NodeId;
 
 use super::PartitionRef;
 use super::analysis::Analysis;
-use crate::{Property, RunEvent, Subject, Violation};
+use crate::{Excuse, Property, RunEvent, Subject, Violation};
 
 #[derive(Default)]
 pub(super) struct Cases {
@@ -41,7 +41,20 @@ impl Cases {
         self.count(analysis, (property, partition, false), tell).subjects.push(subject);
     }
 
-    /// The same for the records of one producer. Beside a program, those of workloads get a violation of their own that names a
+    /// Adds a case that is about one missing record, with the excuse that covers it if the scenario names that.
+    pub(super) fn add_missing(
+        &mut self,
+        analysis: &Analysis,
+        property: Property,
+        (partition, offset): (PartitionRef, i64),
+        excuse: Option<Excuse>,
+        tell: impl FnOnce() -> Violation,
+    ) {
+        let subject = Subject { excuse, ..Subject::between(analysis.history.partition(partition), offset, offset) };
+        self.count(analysis, (property, partition, false), tell).subjects.push(subject);
+    }
+
+    /// Adds a case that is about the records of one producer. Beside a program, those of workloads get a violation of their own that names a
     /// producer, because no excuse for the program's records covers them.
     pub(super) fn add_of_producer(
         &mut self,

@@ -38,11 +38,13 @@ pub(super) fn check(
         let reused = analysis.excuse(Property::RetainedAsSet, Case::ReusedOffset(id, ack.offset), at.max(ack.at));
         let too_young = Case::AgeError(Some(id.topic), age - lived);
         let by_age = || analysis.truth?.excuse_for(Property::RetainedAsSet, too_young, ack.sent..=at);
-        if let Some(one) = reused.filter(is_of_another_log).or_else(by_age) {
+        let mut excuse = reused.filter(is_of_another_log).or_else(by_age);
+        if let Some(one) = excuse.take_if(|one| !analysis.must_be_named(one)) {
             excused.push(one);
             continue;
         }
-        cases.add_of(analysis, Property::RetainedAsSet, ack.partition, [ack.offset; 2], || {
+        let (record, excuse) = ((ack.partition, ack.offset), excuse.map(|one| one.rule));
+        cases.add_missing(analysis, Property::RetainedAsSet, record, excuse, || {
             let (called, who) = (analysis.called(ack.partition), analysis.names.of_node(node));
             let lived = Span::from_millis(lived.as_millis());
             let detail = format!(

@@ -144,8 +144,7 @@ impl Acknowledgements {
                     .filter(|leadership| leadership.epoch > epoch)
                     .fold(offset, |kept, leadership| kept.min(leadership.end));
                 let gone = runs.iter().flat_map(|(first, end)| kept.max(*first)..*end);
-                let subjects =
-                    gone.map(|offset| crate::Subject { records: Some((id, offset, offset)), entity: None }).collect();
+                let subjects = gone.map(|offset| crate::Subject::between(id, offset, offset)).collect();
                 let lost = lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause);
                 (epoch, Violation { subjects, ..lost })
             })

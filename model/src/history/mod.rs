@@ -113,6 +113,8 @@ pub struct Promises {
     pub cycles: bool,
     /// The clients to account for, each with its group, if it has one.
     pub readers: BTreeMap<NodeId, Option<String>>,
+    /// Those of them that belong to a program, which may go to any offset on purpose.
+    pub seeking: BTreeSet<NodeId>,
     /// The applications that write a record for each record that they read.
     pub pipelines: Vec<Pipeline>,
     /// The compacted topics, each with the time for which a tombstone is in the log at least.
@@ -318,6 +320,34 @@ impl History {
     /// All operations, in the order of time.
     pub fn ops(&self) -> &[Op] {
         &self.ops
+    }
+
+    /// Whether any client but `prober` has sent a record.
+    pub fn has_send(&self, prober: NodeId) -> bool {
+        self.ops.iter().any(|op| op.node != prober && matches!(op.kind, OpKind::Send { .. }))
+    }
+
+    /// Whether any client but `prober` has had a record acknowledged. That of a transaction counts if it has committed.
+    pub fn has_acknowledgement(&self, prober: NodeId) -> bool {
+        // Whether the open transaction of each producer has an acknowledged record.
+        let mut open = SortedMap::new();
+        for op in self.ops.iter().filter(|op| op.node != prober) {
+            match op.kind {
+                OpKind::TransactionBegun { .. } => _ = open.insert(op.node, false),
+                OpKind::Acknowledged { .. } => match open.get_mut(&op.node) {
+                    Some(has_record) => *has_record = true,
+                    None => return true,
+                },
+                OpKind::TransactionEnded { outcome, .. } => {
+                    let has_record = open.remove(&op.node) == Some(true);
+                    if has_record && outcome == TransactionOutcome::Committed {
+                        return true;
+                    }
+                }
+                _ => {}
+            }
+        }
+        false
     }
 
     /// The partition with this index.

@@ -8,7 +8,7 @@ use super::analysis::{Ack, Analysis};
 use super::{PartitionRef, Promises, ValueRef, lost_write};
 use crate::excuses::history::excuse_truncated;
 use crate::excuses::{Origin, Record};
-use crate::{Excused, Property};
+use crate::{Excuse, Excused, Excuses, Property};
 
 impl Analysis<'_> {
     pub(super) fn record_of(&self, ack: &Ack) -> Record {
@@ -45,6 +45,16 @@ impl Analysis<'_> {
     /// The excuse that the scenario accepts and that names this record.
     pub(super) fn excuse_naming(&self, property: Property, record: &Record) -> Option<Excused> {
         self.excuses?.naming(property, record, self.names)
+    }
+
+    /// Whether a missing record fails the run unless the scenario names its excuse.
+    pub(super) fn is_strict(&self) -> bool {
+        self.excuses.is_some_and(Excuses::is_strict)
+    }
+
+    /// Whether the scenario must name this standing excuse for a record that is deleted too early.
+    pub(super) fn must_be_named(&self, excused: &Excused) -> bool {
+        self.is_strict() && excused.rule == Excuse::MovedClock
     }
 
     /// Without ground truth, only `lost-write` shows which offsets a partition has lost.

@@ -53,10 +53,10 @@ pub(super) fn check(
             {
                 let too_young = age.map(|age| Case::AgeError(Some(id.topic), age - lived - CLOCK_RESOLUTION));
                 let mut causes = too_young.into_iter().chain([Case::DeletedRecord(id, ack.offset, ack.sent)]);
-                let excuse = causes
+                let mut excuse = causes
                     .find_map(|case| analysis.events?.excuse_for(Property::RetainedAsSet, case, ack.sent..=at))
                     .or_else(|| analysis.excuse_reused(Property::RetainedAsSet, partition, ack.offset));
-                if let Some(one) = excuse {
+                if let Some(one) = excuse.take_if(|one| !analysis.must_be_named(one)) {
                     excused.push(one);
                     continue;
                 }
@@ -65,7 +65,8 @@ pub(super) fn check(
                     (None, Some(bytes)) => format!("the log is smaller than retention.bytes, {bytes}"),
                     (None, None) => "its topic has no retention limit".to_owned(),
                 };
-                cases.add_of(analysis, Property::RetainedAsSet, partition, [ack.offset; 2], || {
+                let excuse = excuse.map(|one| one.rule);
+                cases.add_missing(analysis, Property::RetainedAsSet, (partition, ack.offset), excuse, || {
                     let who = analysis.names.of_node(node);
                     let detail = format!(
                         "{called} offset {} is deleted by {who} within {lived:?} after it was sent, and {rule}",

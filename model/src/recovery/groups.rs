@@ -38,7 +38,7 @@ impl Recovery<'_> {
         let lag = |property, why, records| Lag {
             property,
             why,
-            subject: Some(Subject { records, entity: Some(Entity::Group(name.into())) }),
+            subject: Some(Subject { records, ..Subject::of(Entity::Group(name.into())) }),
         };
         let (errors, is_fenced) = (
             || members.iter().filter_map(GroupReader::failed),

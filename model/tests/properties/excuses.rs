@@ -27,6 +27,7 @@ pub(crate) const ALL: &[fn()] = &[
     a_skipped_assignment_covers_unassigned_partitions_of_its_generation,
     a_committed_offset_goes_back_only_as_far_as_its_excuse,
     an_unconfirmed_commit_covers_only_the_records_of_its_transaction,
+    a_skip_is_covered_only_by_the_excuse_for_its_cause,
     a_recreated_topic_may_duplicate_only_until_its_first_acknowledgement,
     a_producer_is_forgotten_only_by_a_log_that_began_after_its_batch,
     offsets_of_real_brokers_go_back_only_after_a_lost_write,
@@ -319,6 +320,16 @@ fn an_unconfirmed_commit_covers_only_the_records_of_its_transaction() {
     run.finish(true, None);
     assert_eq!(Vec::from_iter(run.0.found.excused.iter().map(|one| one.rule)), [Excuse::UnconfirmedCommit]);
     assert!(run.failure(Property::GroupSkipped).unwrap().detail.contains("never processed 1 record"));
+}
+
+#[test]
+fn a_skip_is_covered_only_by_the_excuse_for_its_cause() {
+    for rule in Excuse::OF_SKIPS {
+        for cause in Excuse::OF_SKIPS {
+            let subject = Subject { excuse: Some(cause), ..Subject::between(ORDERS, 0, 0) };
+            assert_eq!(Run::new(rule).excuses(Property::GroupSkipped, vec![subject]), rule == cause);
+        }
+    }
 }
 
 pub(crate) fn sent(id: u64, value: &'static str) -> Obs {

@@ -48,6 +48,13 @@ impl Group {
         self.not_run + self.runs.iter().filter(|run| run.is_cut_short()).count()
     }
 
+    /// Marks its runs as inconclusive, because together they have not tried what their scenario asks for.
+    pub fn mark_untested(&mut self, why: &str) {
+        for run in &mut self.runs {
+            run.doubt.get_or_insert_with(|| Doubt { is_cut_short: false, why: why.to_owned() });
+        }
+    }
+
     pub(super) fn requested(&self) -> usize {
         self.not_run + self.runs.len()
     }

@@ -77,7 +77,7 @@ pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
         @if let Some(path) = &finding.path { (super::sequence::diagram(path)) }
         @for stack in &finding.stacks { pre class="stack" { (Vec::from_iter(stack.lines()).join("\n")) } }
         @for remedy in finding.known_bug.iter().chain(&finding.remedy) { p class="remedy" { (remedy) } }
-        @for detail in &finding.details { p class="hint" { (detail) } }
+        @for detail in finding.details.iter().chain(&finding.acceptance) { p class="hint" { (detail) } }
         @if let Some(first) = finding.properties.first() {
             p class="hint" {
                 "Violated: " (finding.properties.join(", ")) ". "

@@ -461,6 +461,7 @@ impl DeterministicWorld {
             .extend(self.brokers().and_then(Brokers::java_version).map(|version| (BROKERS_JAVA.to_owned(), version)));
         outcome.error.map_or(Ok(()), Err)?;
         trial.limit = trial.limit.or(outcome.untested);
+        trial.untested.add_outages(&plan, outcome.registry_requests);
         // A hunt sees the requests of its trials itself.
         let (is_trial, is_whole) = (echo == Echo::OneStream, how.ends_at == EndsAt::None && how.until.is_none());
         if !outcome.has_connected && !is_trial && is_whole {

@@ -95,7 +95,10 @@ impl Harm {
         let figures = &run.measured.figures;
         let (lost, all) = (figures.lost.unwrap_or(0), || count(figures.acknowledged, "acknowledged record"));
         let violation = |is_objective| {
-            run.measured.run.violations.iter().find(|one| one.property.name().ends_with("-objective") == is_objective)
+            // `Harm::Skipped` counts the records of these.
+            let is_skip = |name| ["group-skipped", "reader-skipped"].contains(&name);
+            let mut others = run.measured.run.violations.iter().filter(|one| !is_skip(one.name()));
+            others.find(|one| one.property.name().ends_with("-objective") == is_objective)
         };
         match self {
             _ if self != Harm::Unknown && run.sought.is_some_and(|sought| sought != self) => None,

@@ -57,6 +57,8 @@ pub struct Outcome {
     pub error: Option<String>,
     /// Why a saved finding was not tested, although its faults have met their requests.
     pub untested: Option<String>,
+    /// The number of requests that the schema registry has had.
+    pub registry_requests: u32,
     /// Whether the command or an app has tried to connect to a broker.
     pub has_connected: bool,
 }

@@ -337,7 +337,7 @@ fn parse_error(text: &str) -> Result<CountedError, String> {
 }
 
 fn parse_excuse(text: &str) -> Result<Excuse, String> {
-    let optional = || Excuse::ALL.iter().copied().filter(|rule| !rule.is_standing());
+    let optional = || Excuse::ALL.iter().copied().filter(|rule| rule.can_be_named());
     optional()
         .find(|rule| rule.name() == text)
         .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(optional().map(Excuse::name))))

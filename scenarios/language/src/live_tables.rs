@@ -388,8 +388,8 @@ impl Keys for Serve {
         );
         v.key(
             "fails_on_lost_write",
-            "Whether the loss of a record that the program has sent with acks=1 fails the run; naming `lost-write` in \
-             [expect] implies it.",
+            "Whether the loss of a record that the program has sent with acks=1 fails the run; `behaviour = \"kafka\"` \
+             implies it, and so does naming `lost-write` in [expect].",
             &mut self.fails_on_lost_write,
         );
         v.key(

@@ -24,7 +24,7 @@ const VIEWPOINT: &str = "a program's sends and polls are read off its requests, 
 pub struct Conclusion {
     /// What was seen, against what was expected.
     pub verdict: Verdict,
-    /// Why the objectives could not be measured, or a saved finding was not tested.
+    /// Why the objectives could not be measured, or the scenario was not tested.
     pub inconclusive: Option<String>,
     /// The lines that explain the violations.
     pub findings: String,
@@ -52,13 +52,17 @@ impl Conclusion {
                 false => run.notes.push(format!("no registry outage at request {}: there were {requests}", outage.nth)),
             }
         }
+        run.untested.add_outages(&plan, requests);
         for kind in expect
             .sometimes
             .extract_if(.., |kind| !(run.reached.contains(kind) || can.observes(*kind) && scenario.shows(*kind)))
         {
             let needs = if scenario.shows(kind) { "the brokers' internals" } else { "a workload" };
-            run.notes.push(format!("`sometimes` is not checked for `{}`, which needs {needs}", kind.name()));
+            let why = format!("`sometimes` is not checked for `{}`, which needs {needs}", kind.name());
+            run.untested.add_expectation(&plan, kind.name(), why.clone());
+            run.notes.push(why);
         }
+        run.judge_as_only_run();
         if !plan.expect.objectives.all().is_empty() && plan.workloads.is_empty() {
             run.notes.push("objectives leave out the records that your program never sent; a producer [[workload]] counts those too".to_owned());
         }

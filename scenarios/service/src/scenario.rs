@@ -160,7 +160,7 @@ impl LiveScenario {
         let serving = Serving {
             probes: of_plan.probes || places.asks_for_final_reads(),
             in_sync_within: expect.eventually.in_sync_within.filter(|_| places.has("expect.eventually.in_sync_within")),
-            names_lost_write: of_plan.names_lost_write || places.names_lost_write(expect),
+            fails_on_lost_write: of_plan.fails_on_lost_write || places.names_lost_write(expect),
             ..of_plan
         };
         plan.clock_offsets.clear();
@@ -379,7 +379,7 @@ fn serving_of(plan: &Plan) -> Serving {
         is_checked: true,
         feeds: plan.live.has_service(),
         probes: plan.live.has_final_reads(&plan.workloads),
-        names_lost_write: plan.live.serve.fails_on_lost_write == Some(true),
+        fails_on_lost_write: plan.cluster.predicts_kafka() || plan.live.serve.fails_on_lost_write == Some(true),
         ..Serving::default()
     }
 }

@@ -155,6 +155,7 @@ async fn run_with_limit(
 
 /// Hands the warnings and a usage error to the run. Returns the ending with what the program has said about its failure.
 fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) -> Ending {
+    supervisor.ending.borrow_mut().registry_requests = context.registry_requests.get();
     supervisor.ending.borrow_mut().untested =
         untested(&context.scenario.plan, context.registry_requests.get(), |fault| {
             !context.without_effect.borrow().contains(&fault)

@@ -25,7 +25,7 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::{Plan, Scenario, Seeds, Source, files};
 use tribunal_protocol::Message;
 use tribunal_reports::Answer;
-use tribunal_world::run::{How, Violation, findings_text, judge, run_caught};
+use tribunal_world::run::{How, Untested, Violation, findings_text, judge, run_caught};
 use tribunal_world::{App, AppSpec, Extras, KernelWithExtras, WatchSpec};
 
 /// What an application may use, for tests of applications that are async functions.
@@ -186,7 +186,7 @@ impl Trials {
         chosen(self.seeds).count()
     }
 
-    /// Runs every seed; every run must hold. If the seeds include all of the scenario's own, at least one run must show
+    /// Runs every seed; every run must hold, and each written fault must happen in one of them. If the seeds include all of the scenario's own, at least one run must show
     /// each of `sometimes` and `must`.
     ///
     /// # Panics
@@ -216,10 +216,11 @@ impl Trials {
         let seeds = chosen(self.seeds);
         let world = KernelWithExtras(&self.extras);
         let (mut shown, mut reached) = (BTreeSet::new(), BTreeSet::new());
+        let (mut untested, mut inconclusive) = (Vec::new(), None);
         for seed in seeds.iter() {
             let plan = Plan::generate(&self.scenario, seed);
             let how = How { bugs: &self.bugs, ..How::default() };
-            let trial = run_caught(&world, &plan, &how).unwrap_or_else(|error| panic!("{error}"));
+            let mut trial = run_caught(&world, &plan, &how).unwrap_or_else(|error| panic!("{error}"));
             if self.twice && run_caught(&world, &plan, &how).is_ok_and(|again| again.trace_hash != trial.trace_hash) {
                 let name = &self.scenario.name;
                 let message = format!(
@@ -228,14 +229,25 @@ impl Trials {
                 );
                 return Err(Box::new(Failed { seed: Some(seed), violation: None, message }));
             }
+            trial.untested.add_undrawn(&self.scenario, &plan);
+            untested.push(trial.untested);
             let [violations, expected, _] = judge(&plan.expect, trial.violations);
             shown.extend(expected.iter().map(|violation| violation.property));
             reached.extend(trial.reached);
-            let Some(first) = violations.into_iter().next() else { continue };
+            let Some(first) = violations.into_iter().next() else {
+                if let Some(limit) = trial.limit.filter(|_| plan.cluster.predicts_kafka()) {
+                    inconclusive.get_or_insert(format!("seed {seed:#x} is inconclusive: {limit}"));
+                }
+                continue;
+            };
             // The run is repeated to find out what led to the violation. The same plan gives the same run.
             let again = run_caught(&world, &plan, &How { explain: true, answer: true, ..how }).unwrap_or_default();
             let explained = judge(&plan.expect, again.violations)[0].first().cloned();
             return Err(Box::new(self.failed(seed, explained.unwrap_or(first), &again.answer)));
+        }
+        if let Some(why) = inconclusive.or_else(|| Untested::of_all(&untested).reason()) {
+            let message = format!("{}: {why}", self.scenario.name);
+            return Err(Box::new(Failed { seed: None, violation: None, message }));
         }
         let own = self.scenario.seeds;
         if seeds.start > own.start || seeds.end < own.end {
@@ -277,6 +289,15 @@ fn chosen(own: Seeds) -> Seeds {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fault_that_never_happens_fails_the_test() {
+        let text = "name = 'idle'\nseeds = '0..2'\ntopic = [{ name = 't' }]\n\
+                    workload = [{ kind = 'producer', topic = 't', rate = '10/s', for = '1s' }]\n\
+                    fault = [{ when = { acknowledged = 't/0', at_least = 99 }, pause = { broker = 'any' } }]";
+        let failed = Trials::of_text(text).outcome().expect_err("there are only ten records");
+        assert!(failed.message.contains("not tested: the fault at line 5 was not injected"), "{}", failed.message);
+    }
 
     #[test]
     fn only_the_scenarios_own_seeds_must_show_everything() {

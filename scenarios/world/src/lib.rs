@@ -26,6 +26,7 @@
 //! | the files and the answers of brokers at the end | `checks/examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/jobs.rs`, `run/outcome.rs`, `run/tally.rs` |
+//! | faults that did not happen, and runs without records | `faults/deviations.rs`, `phases/untested.rs`, `run/untested.rs` |
 //! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |

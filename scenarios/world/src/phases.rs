@@ -23,6 +23,7 @@ mod setup;
 mod start_faults;
 mod timer_phases;
 mod unchecked;
+mod untested;
 mod vanished;
 mod verdict;
 mod warm_up;
@@ -37,6 +38,7 @@ use tribunal_sim::Ran;
 
 pub(crate) use self::client_nodes::ClientNodes;
 pub use self::served::Control;
+pub(crate) use self::unchecked::named_properties;
 use super::faults::Faults;
 use crate::apps::outbox::OutboxApp;
 use crate::capabilities::Capabilities;

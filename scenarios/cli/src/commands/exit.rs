@@ -29,7 +29,7 @@ exits! {
     BadFile = 96, "a bad scenario or plan file";
     Violation = 100, "a violation, or a scenario that missed its expectations";
     CommandFailed = 110, "the command of `serve` or `hunt` failed";
-    Inconclusive = 120, "inconclusive: a limit was reached";
+    Inconclusive = 120, "inconclusive: a limit was reached, or the scenario was not tested";
     NotDeterministic = 121, "not deterministic";
     NotReproduced = 122, "the replay did not reproduce the run";
 }
@@ -42,6 +42,7 @@ impl Exit {
             () if summary.not_reproduced > 0 => Exit::NotReproduced,
             () if summary.violated > 0 || !summary.scenarios.iter().all(ScenarioOutcome::is_whole) => Exit::Violation,
             () if summary.inconclusive > 0 => Exit::Inconclusive,
+            () if summary.scenarios.iter().any(|scenario| scenario.untested.is_some()) => Exit::Inconclusive,
             () => Exit::AllHeld,
         }
     }

@@ -74,6 +74,9 @@ struct ScenarioRecord<'s> {
     never_reached: Vec<&'static str>,
     /// The lines of the faults that struck in no run.
     idle_faults: Vec<u32>,
+    /// Why the scenario is inconclusive although no run has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    untested: Option<&'s str>,
     expected: Vec<Shown>,
     simulated_s: f64,
     wall_s: f64,
@@ -135,6 +138,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             hints: &scenario.hints,
             never_reached: scenario.never_reached.iter().map(|kind| kind.name()).collect(),
             idle_faults: scenario.idle.iter().map(|(line, _)| *line).collect(),
+            untested: scenario.untested.as_deref(),
             expected: scenario
                 .expected
                 .iter()

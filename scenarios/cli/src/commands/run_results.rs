@@ -51,6 +51,8 @@ struct FileResults {
     failed: usize,
     /// Whether its seeds together lack what the scenario asks for.
     is_lacking: bool,
+    /// Why its runs are inconclusive together.
+    untested: Option<String>,
     figures: SeedFigures,
     cautions: SortedSet<String>,
     notes: SeedNotes,
@@ -202,7 +204,7 @@ impl FileResults {
     fn grade(&self) -> Grade {
         match self.runs.values().map(Ran::grade).max() {
             _ if self.is_lacking => Grade::Bad,
-            Some(Grade::Good) if self.is_unfinished() => Grade::Doubtful,
+            Some(Grade::Good) if self.is_unfinished() || self.untested.is_some() => Grade::Doubtful,
             worst => worst.unwrap_or_default(),
         }
     }
@@ -221,6 +223,7 @@ impl FileResults {
             Grade::Bad if own == "0" => format!("FAIL over {seeds}"),
             Grade::Bad => format!("FAIL in {own} of {seeds}"),
             Grade::Doubtful if self.is_unfinished() => format!("INCONCLUSIVE after {seeds}"),
+            Grade::Doubtful if own == "0" => format!("INCONCLUSIVE over {seeds}"),
             Grade::Doubtful => format!("INCONCLUSIVE in {own} of {seeds}"),
             Grade::Good => format!("PASS in {seeds}"),
             _ => "not run".to_owned(),
@@ -241,6 +244,7 @@ impl FileResults {
             row.links = failed.map(|(seed, _, report)| (format!("seed {seed:#x}"), report)).collect();
         }
         row.finding.extend(self.is_lacking.then(|| NOT_REACHED.to_owned()));
+        row.finding.extend(self.untested.clone());
         row
     }
 }
@@ -325,6 +329,10 @@ impl Reporter for Collector<'_> {
         own.fail(failure, is_worst);
     }
 
+    fn gets_all_runs(&self) -> bool {
+        true
+    }
+
     fn wants_worst(&self) -> bool {
         self.results.folder.is_some()
     }
@@ -350,6 +358,18 @@ impl Reporter for Collector<'_> {
                 kind: "not-reached".into(),
                 message: NOT_REACHED.into(),
                 body: lacking(scenario, "FAIL"),
+                file: Some(scenario.path.clone()),
+                line: None,
+            };
+            own.fail(failure, false);
+        }
+        // An only run has reported it as its own limit.
+        own.untested = scenario.untested.clone().filter(|_| scenario.runs > 1);
+        if let Some(why) = own.untested.clone() {
+            let failure = Failure {
+                kind: Verdict::Inconclusive.name().into(),
+                message: why.clone(),
+                body: why,
                 file: Some(scenario.path.clone()),
                 line: None,
             };

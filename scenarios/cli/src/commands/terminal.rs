@@ -137,7 +137,8 @@ impl Reporter for TerminalReporter {
     }
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
-        let own = self.scenarios.remove(&scenario.path).unwrap_or_default();
+        let mut own = self.scenarios.remove(&scenario.path).unwrap_or_default();
+        own.is_inconclusive |= scenario.untested.is_some();
         let figures: String = own.figures.lines().iter().map(|line| format!("  {line}\n")).collect();
         if let Some((run, answer)) = own.first.filter(|_| scenario.runs == 1) {
             self.say_run(&run, &answer);
@@ -311,9 +312,11 @@ pub(super) fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
 
 /// What no run of a scenario showed, where that does not fail it.
 pub(super) fn warnings(scenario: &ScenarioOutcome) -> impl Iterator<Item = String> {
-    // A single run has said so in its notes.
-    let faults =
-        scenario.idle.iter().filter(|_| scenario.runs > 1).map(|&(line, fate)| idle(&scenario.path, line, fate));
+    // A single run has said so itself.
+    let untested = scenario.untested.iter().filter(|_| scenario.runs > 1);
+    let untested = untested.map(|why| line_of(format!("INCONCLUSIVE {}: {why}", scenario.scenario)));
+    let idle_faults = scenario.idle.iter().filter(|_| scenario.runs > 1 && scenario.untested.is_none());
+    let faults = untested.chain(idle_faults.map(|&(line, fate)| idle(&scenario.path, line, fate)));
     let hints = scenario.hints.iter().filter(|_| scenario.is_whole());
     faults.chain(hints.map(|hint| line_of(format!("warning: {}: {hint}", scenario.scenario))))
 }
@@ -343,7 +346,9 @@ fn summary_text(summary: &Summary) -> String {
         counts.iter().filter(|(_, count)| *count > 0).map(|(what, count)| format!("{} {what}", thousands(*count)));
     let lacking = summary.scenarios.iter().filter(|scenario| !scenario.is_whole()).count() as u64;
     let lacking = (lacking > 0).then(|| format!("{} without an expected event", count(lacking, "scenario")));
-    let counts: Vec<String> = counts.chain(lacking).collect();
+    let untested = summary.scenarios.iter().filter(|one| one.untested.is_some() && one.runs > 1).count() as u64;
+    let untested = (untested > 0).then(|| format!("{} not tested", count(untested, "scenario")));
+    let counts: Vec<String> = counts.chain(lacking).chain(untested).collect();
     let runs = if summary.requested == 1 { "run" } else { "runs" };
     let wall = summary.wall.as_secs_f64();
     let text = format!("{} {runs} in {wall:.2}s: {}\n", thousands(summary.requested), counts.join(" · "));

@@ -21,6 +21,7 @@ pub(super) fn expect() -> Expect {
 
 /// A hunt looks for what Kafka would not do, so it accepts every anomaly whose cause is observed.
 pub(super) fn accept_excuses(mut scenario: Scenario) -> Scenario {
-    scenario.expect.excuses = Some(Excuse::ALL.iter().copied().filter(|rule| !rule.is_standing()).collect());
+    let is_needed = |rule: &Excuse| !rule.is_standing() && !Excuse::OF_SKIPS.contains(rule);
+    scenario.expect.excuses = Some(Excuse::ALL.iter().copied().filter(is_needed).collect());
     scenario
 }

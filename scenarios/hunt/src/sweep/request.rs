@@ -11,8 +11,8 @@ use tribunal_reports::RunFolder;
 use tribunal_reports::compare::{Comparison, Group};
 use tribunal_reports::words::{kind_of_note, merged_notes};
 use tribunal_world::run::{
-    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute, in_parallel,
-    is_interrupted, unless_interrupted,
+    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Untested, Verdict, World, execute,
+    in_parallel, is_interrupted, unless_interrupted,
 };
 
 use super::SweepOutcome;
@@ -64,6 +64,7 @@ impl SweepRequest {
             notes: Vec::new(),
         };
         let mut notes = Vec::from_iter(sweep.points.iter().map(|point| (point.value.clone(), Vec::<String>::new())));
+        let mut untested = vec![Vec::new(); points.len()];
         for ((point, seed), result) in results {
             let Some((run, group)) = unless_interrupted(result)? else { continue };
             let known = Vec::from_iter(notes[point].1.iter().map(|note| kind_of_note(note)));
@@ -74,6 +75,12 @@ impl SweepRequest {
                 outcome.violated.push((sweep.points[point].value.clone(), seed, what.join(", ")));
             }
             outcome.comparison.groups[point].merge(group);
+            untested[point].push(run.untested);
+        }
+        for (group, runs) in outcome.comparison.groups.iter_mut().zip(&untested) {
+            if let Some(why) = Untested::of_all(runs).reason() {
+                group.mark_untested(&why);
+            }
         }
         outcome.comparison.groups.iter_mut().for_each(|group| group.expect_runs(seeds.len()));
         outcome.notes = merged_notes(&notes);

@@ -191,10 +191,7 @@ impl ExternalChecks {
             "{} offset {first} was acknowledged, and is not in the log at the end",
             self.names.of_partition(id)
         );
-        let subjects = offsets
-            .iter()
-            .map(|&offset| tribunal_model::Subject { records: Some((id, offset, offset)), entity: None })
-            .collect();
+        let subjects = offsets.iter().map(|&offset| tribunal_model::Subject::between(id, offset, offset)).collect();
         let lost = Violation::new(Property::LostWrite, Some(id), self.now, detail);
         self.results.losses.push((epoch, Violation { subjects, ..lost }));
     }

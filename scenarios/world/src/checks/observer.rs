@@ -135,6 +135,7 @@ impl Observer {
                 .any(|workload| matches!(workload, Workload::Registry(_)))
                 .then(|| Schemas::new(crate::apps::schemas::incompatible())),
             excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak)
+                .with_strict_losses(plan.cluster.predicts_kafka())
                 .with_old_protocol(plan.cluster.transaction_version == 0)
                 .with_tombstone_lives(tombstone_lives(plan)),
             ..Checks::new(Invariants::new(config))

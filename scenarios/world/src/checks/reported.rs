@@ -361,7 +361,7 @@ impl RecordedChecks {
         if let Some(reported) = &observer.outside.reported {
             reported.clients.sift(&mut of_history, &mut observer.checks.invariants);
         }
-        let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
+        let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.fails_on_lost_write);
         observer.checks.invariants.finish().into_iter().for_each(|one| observer.found(one));
         observer.unexcused_losses(|_, _| is_named).into_iter().for_each(|one| observer.fail(one, u64::MAX));
         of_history.into_iter().for_each(|one| observer.found(one));

@@ -17,8 +17,8 @@ pub struct Serving {
     pub probes: bool,
     /// The time in which every replica must be in sync at the end, if the file asks for it.
     pub in_sync_within: Option<Span>,
-    /// Whether the file names `lost-write`. Otherwise the loss of a program's `acks=1` record in one process is a warning.
-    pub names_lost_write: bool,
+    /// Whether the loss of a program's `acks=1` record fails the run. Only a test of Tribunal's own broker may pass with a warning.
+    pub fails_on_lost_write: bool,
     /// `producer.id.expiration.ms` of the brokers, if it is known.
     pub producer_expiration: Option<Span>,
 }

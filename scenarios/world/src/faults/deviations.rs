@@ -19,6 +19,17 @@ pub(crate) struct Deviations {
     pub(crate) missed: Vec<String>,
     /// The first fault whose effect on availability the run does not show.
     pub(crate) unmeasured: Option<String>,
+    /// The written faults that did not happen, and the `random` tables of which no fault did.
+    pub(crate) absent: Vec<Absent>,
+}
+
+/// A fault that did not happen.
+#[derive(Debug)]
+pub(crate) struct Absent {
+    /// Its index in the plan. For a `random` table, that of its first fault.
+    pub(crate) fault: usize,
+    /// The reason, in a sentence.
+    pub(crate) why: String,
 }
 
 impl Faults {
@@ -42,12 +53,20 @@ impl Faults {
             if !changes.is_empty() {
                 all.protected.push(format!("{which} was weakened to protect data: {}; {SWITCH}", changes.join("; ")));
             }
-            let missed = faults.iter().filter_map(|index| match happened[*index] {
+            let why_missed = |index: &usize| match happened[*index] {
                 None if armed.contains(index) => Some("no request matched it".to_owned()),
                 None => Some("its trigger did not come true before the faults ended".to_owned()),
                 Some(one) => without_target(&plan.faults[*index].action, one),
-            });
-            let missed = SortedSet::from_iter(missed);
+            };
+            let why_absent = |index: &usize| match happened[*index] {
+                Some(one) if one.is_left_out() => Some("was left out to protect data".to_owned()),
+                Some(one) if one.changed_nothing => one.hit_nothing.clone(),
+                _ => why_missed(index).map(|why| format!("was not injected: {why}")),
+            };
+            if let Some(reasons) = faults.iter().map(why_absent).collect::<Option<Vec<_>>>() {
+                all.absent.push(Absent { fault: faults[0], why: format!("{which} {}", reasons[0]) });
+            }
+            let missed = SortedSet::from_iter(faults.iter().filter_map(why_missed));
             // Among many faults that were drawn from one line, some always find their target down.
             let is_missed = !missed.is_empty()
                 && (own.len() < faults.len() || own.iter().all(|one| one.nodes.is_empty()) || faults.len() == 1);

@@ -36,6 +36,8 @@ pub(crate) struct Happened {
     pub(crate) processes: Option<Option<String>>,
     /// Why it had nothing to disturb, although it was injected.
     pub(crate) hit_nothing: Option<String>,
+    /// Whether it has left the cluster as it was. A fault that has hit a broker without the scenario's partitions has not.
+    pub(crate) changed_nothing: bool,
     /// Whether the console has ended it.
     pub(crate) is_withdrawn: bool,
     /// The number of its tasks that are still scheduled.
@@ -97,6 +99,7 @@ impl FaultLog {
             moves_nothing: false,
             processes: None,
             hit_nothing: None,
+            changed_nothing: false,
             is_withdrawn: false,
             due: 0,
         });

@@ -13,6 +13,13 @@ pub(super) struct Before {
     controller: Option<NodeId>,
 }
 
+impl Before {
+    /// Whether the action needs a process, and all these nodes were down.
+    fn lacks_process(&self, action: &Action, nodes: &[NodeId]) -> bool {
+        needs_process(action) && nodes.iter().all(|node| self.down.contains(node))
+    }
+}
+
 /// Whether an action does nothing to a node that is down.
 pub(super) fn needs_process(action: &Action) -> bool {
     matches!(
@@ -35,8 +42,11 @@ impl Faults {
     /// Notes in the log if the fault that has just begun hit nothing.
     pub(super) fn note_if_idle(&mut self, plan: &Plan, kernel: &SimKernel, before: &Before) {
         let Some((fault, nodes)) = self.log.current().map(|one| (one.fault, one.meant.concat())) else { return };
-        let why = self.why_idle(plan, kernel, &plan.faults[fault].action, &nodes, before);
+        let action = &plan.faults[fault].action;
+        let why = self.why_idle(plan, kernel, action, &nodes, before);
+        let moves_partition = matches!(action, Action::Elect(_) | Action::Reassign(_));
         if let Some(one) = self.log.current() {
+            one.changed_nothing = why.is_some() && (moves_partition || before.lacks_process(action, &nodes));
             one.hit_nothing = why;
         }
     }
@@ -68,7 +78,7 @@ impl Faults {
             }
             (Action::Join(_) | Action::Kafka { .. } | Action::Unregister(_), _) => None,
             _ if nodes.is_empty() => None,
-            (_, [target]) if needs_process(action) && nodes.iter().all(|node| before.down.contains(node)) => {
+            (_, [target]) if before.lacks_process(action, nodes) => {
                 Some(format!("hit no process: `{target}` was already down"))
             }
             // Other targets name a node for the role that it has.

@@ -11,6 +11,9 @@ use super::{Facts, Scoped};
 pub(crate) const LOSSES: [Property; 4] =
     [Property::InconsistentOffsets, Property::LostWrite, Property::NoCommittedRecordLost, Property::Unseen];
 
+/// The properties of readers that go past acknowledged records.
+pub(crate) const SKIPS: [Property; 2] = [Property::GroupSkipped, Property::ReaderSkipped];
+
 /// The kinds of harm, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Class {
@@ -107,6 +110,10 @@ impl Facts<'_> {
             }
             Property::GroupStuck if self.faults.is_empty() => return Some(format!("{group} does not catch up")),
             Property::NoProgress if self.faults.is_empty() => return None,
+            Property::RetainedAsSet if lead.found.needs_named_excuse() => {
+                let records = count(cases, "acknowledged record");
+                return Some(format!("a moved clock made retention delete {records} of {place} too early"));
+            }
             _ => {}
         }
         sentence(property, cases, place, &group)

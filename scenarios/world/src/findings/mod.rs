@@ -3,6 +3,7 @@
 //! Each violation has a scope: a partition or group, and a time. The faults in that scope are its possible causes. Violations
 //! belong together if the same fault is closest to them, or if they damage the same partition or group.
 
+pub(crate) mod acceptance;
 pub(crate) mod cautions;
 mod client_work;
 mod cluster_steps;
@@ -36,7 +37,7 @@ use tribunal_reports::words::spell_brokers;
 
 pub(crate) use self::events::Events;
 use self::harm::Class;
-pub(crate) use self::harm::LOSSES;
+pub(crate) use self::harm::{LOSSES, SKIPS};
 pub(crate) use self::stall_causes::saturation_note;
 use crate::checks::client_errors::LibraryMessages;
 use crate::faults::deviations::without_target;

@@ -247,6 +247,9 @@ async fn run(hub: Rc<Hub>, plan: &Plan, bugs: &[Bug], builder: &Builder) -> Resu
         write_report(folder, ReportOptions::default())
     };
     let report = folder.as_ref().map(write).transpose().map_err(Failure::new)?;
+    if let Some(why) = outcome.untested.reason().filter(|_| outcome.violations.is_empty()) {
+        return Err(Failure { report, ..Failure::new(format!("{} seed {seed:#x} in {world}: {why}", plan.scenario)) });
+    }
     let (false, Some(folder), Some(path)) = (outcome.violations.is_empty(), &folder, &report) else {
         return Ok(Checked { trace_hash: outcome.trace_hash, operations: outcome.operations, report });
     };

@@ -1,5 +1,6 @@
 //! The key figures and the findings of a run.
 
+use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_language::{Producer, Workload};
 use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait, WaitLog};
@@ -51,6 +52,15 @@ impl<'p> Run<'p> {
         let truth = checks.has_truth.then(|| checks.invariants.truth());
         let mut sends =
             sends.unwrap_or_else(|| checks.history.count_sends(promises, &self.names, truth, self.nodes.prober));
+        let is_reported = |id| LOSSES.iter().any(|property| measures.cases.contains_key(&(*property, Some(id))));
+        if self.plan.cluster.predicts_kafka() {
+            // The records of a deleted topic are gone on request. Those that a reader still needed count as skipped.
+            let deleted = &self.kernel.observer().known.gone;
+            let is_on_request = |id: &TopicIdPartition| deleted.contains(&id.topic) && !is_reported(*id);
+            let on_request = sends.losses.iter().filter(|(id, _)| is_on_request(id));
+            sends.lost -= on_request.map(|(_, lost)| lost.count).sum::<u64>();
+            sends.losses.retain(|id, _| !is_on_request(id));
+        }
         for (id, lost) in vanished.records {
             sends.lost += lost.count.saturating_sub(sends.losses.insert(id, lost).map_or(0, |known| known.count));
         }
@@ -77,7 +87,6 @@ impl<'p> Run<'p> {
         figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
         figures.skipped = skipped(readers, &checks.deliveries);
         // A record that a broker has acknowledged and never stored is in no leader's log, but the history shows its loss.
-        let is_reported = |id| LOSSES.iter().any(|property| measures.cases.contains_key(&(*property, Some(id))));
         let reported = sends.losses.iter().filter(|(id, _)| is_reported(**id)).map(|(_, lost)| lost.count);
         figures.lost = figures.lost.or_else(|| self.lost_by_logs(measures).max(reported.reduce(|a, b| a + b)));
         // The history takes a record below the log start for deleted, even if retention has had no right to.

@@ -9,6 +9,7 @@ use tribunal_reports::{Outcome, PropertyRecord, thousands};
 use super::Run;
 use crate::capabilities::Feature;
 use crate::external;
+use crate::findings::SKIPS;
 use crate::run::{Violation, counts};
 
 /// The other properties whose checks read a broker's memory or disk.
@@ -115,10 +116,11 @@ impl Run<'_> {
 
     pub(super) fn why_off(&self, property: Property) -> Option<&'static str> {
         let (expect, observer) = (&self.plan.expect, self.kernel.observer());
+        let is_only_noted = SKIPS.contains(&property) && !expect.names(property) && !self.plan.cluster.predicts_kafka();
         Some(match property {
             _ if expect.must.contains(&property) => "in `must`",
             _ if expect.allow.contains(&property) => "in `allow`",
-            _ if !counts(expect, property, None) => "not in `never` or `also_never`",
+            _ if is_only_noted || !counts(expect, property, None) => "not in `never` or `also_never`",
             Property::RefinesKip320 if observer.checks.refinement.is_none() => "needs --check-refinement",
             _ if property.kind() == PropertyKind::Service && self.embedded().is_some() => {
                 "the test's faults are unknown"

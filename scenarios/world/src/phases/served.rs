@@ -225,10 +225,20 @@ impl Run<'_> {
 }
 
 impl Served {
+    /// Whether this fault was added while the run went on.
+    pub(super) fn has_added(&self, fault: usize) -> bool {
+        self.origins.contains_key(&fault)
+    }
+
+    pub(super) fn has_added_faults(&self) -> bool {
+        !self.origins.is_empty()
+    }
+
     /// Removes the anomalies of properties that need a workload. A program's losses are found in the brokers' logs instead.
     pub(super) fn keep_checked(observer: &Observer, found: &mut Vec<Violation>) {
         let Some(reported) = &observer.outside.reported else { return };
         found.retain(|one| match one.property {
+            _ if one.needs_named_excuse() => true,
             Property::LostWrite => {
                 one.partition.is_none_or(|id| observer.is_of_workloads(id))
                     || reported.serving.probes && Excuses::is_about_workload(one, observer.checks.invariants.truth())
@@ -242,7 +252,7 @@ impl Served {
         let lost = observer.unexcused_losses(|observer, id| !observer.is_of_workloads(id));
         let Some(reported) = &observer.outside.reported else { return };
         for lost in lost {
-            match reported.serving.names_lost_write || reported.serving.probes {
+            match reported.serving.fails_on_lost_write || reported.serving.probes {
                 true => found.push(lost),
                 false => self.notes.push(format!(
                     "{}; name `{}` in `also_never` to fail on it",

@@ -157,7 +157,12 @@ impl<'p> Run<'p> {
             limit: None,
             extra: Vec::new(),
         };
-        if how.answer || how.folder.is_some() || is_embedded || Counts::needs_figures(&plan.expect) {
+        if how.answer
+            || how.folder.is_some()
+            || is_embedded
+            || Counts::needs_figures(&plan.expect)
+            || super::unchecked::forbids_figures(plan)
+        {
             run.prepare_answer();
         }
         run

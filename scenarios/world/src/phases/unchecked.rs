@@ -9,10 +9,23 @@ use tribunal_reports::{KeyFigures, Outcome, PropertyRecord};
 use super::Run;
 use crate::run::Violation;
 
+/// The properties whose harm a key figure counts for all clients, each with the noun for one case.
+const COUNTED_BY_FIGURES: [(Property, &str); 3] = [
+    (Property::Duplicate, "duplicated record"),
+    (Property::GroupRepeated, "redelivered record"),
+    (Property::SendOrder, "reordered record"),
+];
+
+/// Whether the plan's verdict needs [`Run::forbidden_figures`].
+pub(super) fn forbids_figures(plan: &Plan) -> bool {
+    let named = named_properties(&plan.expect);
+    plan.cluster.predicts_kafka() && COUNTED_BY_FIGURES.iter().any(|(property, _)| named.contains(property))
+}
+
 impl Run<'_> {
     /// One note for each reason for which a property that the file names, or that a workload promises, was not checked.
     pub(super) fn unchecked_notes(&self, outcomes: &[PropertyRecord], promises: &Promises) -> Vec<String> {
-        let (named, promised) = (named(&self.plan.expect), promised(self.plan));
+        let (named, promised) = (named_properties(&self.plan.expect), promised(self.plan));
         let mut notes = Vec::new();
         let mut explained = SortedSet::<Property>::new();
         for workload in &self.plan.workloads {
@@ -64,6 +77,27 @@ impl Run<'_> {
         text.map(str::to_owned)
     }
 
+    /// The checks of these properties leave out the clients to which Kafka promises nothing. A file that forbids one by name means
+    /// all of its clients, so the key figure decides.
+    pub(super) fn forbidden_figures(
+        &self,
+        figures: &KeyFigures,
+        found: &[tribunal_model::Violation],
+    ) -> Vec<tribunal_model::Violation> {
+        let (named, excused) = (named_properties(&self.plan.expect), self.kernel.observer().checks.excused());
+        let counts = [figures.duplicated.unwrap_or(0), figures.redelivered, figures.reordered];
+        let mut violations = Vec::new();
+        for ((property, noun), records) in COUNTED_BY_FIGURES.into_iter().zip(counts) {
+            let is_judged =
+                found.iter().any(|one| one.property == property) || excused.iter().any(|one| one.property == property);
+            if records > 0 && named.contains(&property) && !is_judged {
+                let detail = format!("the run has {}, and the scenario forbids `{property}`", count(records, noun));
+                violations.push(tribunal_model::Violation::new(Property::AtMost, None, self.kernel.now(), detail));
+            }
+        }
+        violations
+    }
+
     /// Why a run passes although it has lost or duplicated records. An excuse has a note of its own.
     pub(super) fn allowed_harm(&self, figures: &KeyFigures, found: &[Violation]) -> Vec<String> {
         let (plan, excused) = (self.plan, self.kernel.observer().checks.excused());
@@ -109,7 +143,7 @@ fn quoted(properties: &[Property]) -> String {
 }
 
 /// The properties that the file forbids by name. A plan spells out the defaults, so a list that has all of them names only the rest.
-fn named(expect: &Expect) -> SortedSet<Property> {
+pub(crate) fn named_properties(expect: &Expect) -> SortedSet<Property> {
     let defaults = Expect::default().never;
     let has_defaults = defaults.iter().all(|property| expect.names(*property));
     let own = expect.never.iter().filter(|property| !has_defaults || !defaults.contains(property));

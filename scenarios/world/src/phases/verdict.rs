@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, StableSort, Time};
 use tribunal_language::{Plan, Topic, Workload};
-use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind, WaitLog};
+use tribunal_model::{CycleStep, Excuse, Excuses, Names, Pipeline, Promises, Property, PropertyKind, WaitLog};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
     Conditions, CycleRecord, NodeRecord, Outcome, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord,
@@ -18,7 +18,7 @@ use crate::build::{self, ADMIN};
 use crate::checks::coverage::Coverage;
 use crate::checks::service;
 use crate::findings::subjects::{excuse_records, subject_record};
-use crate::findings::{Measures, saturation_note};
+use crate::findings::{Measures, SKIPS, acceptance, saturation_note};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
 use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
@@ -64,7 +64,8 @@ impl Run<'_> {
             promises.ordered.remove(&node);
             self.kernel.observer_mut().checks.history.note_unordered_producer(node);
         }
-        if self.output.wants_answer || self.plan.expect.names(Property::ReaderSkipped) {
+        let predicts_kafka = self.plan.cluster.predicts_kafka();
+        if self.output.wants_answer || predicts_kafka || self.plan.expect.names(Property::ReaderSkipped) {
             promises.readers.extend(self.nodes.consumers.iter().map(|node| (*node, None)));
             promises.readers.extend(
                 self.nodes
@@ -75,8 +76,12 @@ impl Run<'_> {
                     })
                     .flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
             );
-            promises.readers.extend(self.kernel.observer().clients.readers());
-            promises.readers.extend(std::mem::take(&mut self.served.results.readers));
+            let mut of_programs = std::mem::take(&mut self.served.results.readers);
+            for (node, group) in self.kernel.observer().clients.readers() {
+                of_programs.entry(node).or_insert(group);
+            }
+            promises.seeking.extend(of_programs.keys().filter(|node| !promises.readers.contains_key(node)));
+            promises.readers.extend(of_programs);
         }
         let clients = self.kernel.observer().clients.clone();
         clients.promise(&mut promises);
@@ -124,8 +129,7 @@ impl Run<'_> {
         }
         self.served.add_losses(observer, &mut late);
         let is_note = |one: &mut tribunal_model::Violation| {
-            matches!(one.property, Property::GroupSkipped | Property::ReaderSkipped)
-                && !self.plan.expect.names(one.property)
+            SKIPS.contains(&one.property) && !self.plan.expect.names(one.property) && !one.needs_named_excuse()
         };
         let skipped: Vec<_> = late.extract_if(.., is_note).collect();
         // The other anomalies of a history follow from a loss, and the first violation names a hunt's failure.
@@ -178,10 +182,22 @@ impl Run<'_> {
             measures.deleted_early +=
                 if one.property == Property::RetainedAsSet { one.subjects.len() as u64 } else { 0 };
         }
+        let (checks, mut acceptance) = (&self.kernel.observer().checks, None);
+        if predicts_kafka {
+            let excused = checks.found.excused.iter().map(|one| (one.rule, one.property));
+            let by_clock = excused.filter(|one| *one == (Excuse::MovedClock, Property::RetainedAsSet));
+            measures.deleted_early += by_clock.count() as u64;
+            let truth = checks.invariants.truth();
+            acceptance = acceptance::of(&self.plan.expect, &violations, &checks.excuses, truth, &self.names);
+        }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, vanished, &mut measures);
         let whole = figures.as_ref().filter(|_| !self.is_cut_short());
-        notes.extend(self.kernel.observer_mut().tallies.counts.note_figures(whole));
+        let unchecked_bounds = self.kernel.observer_mut().tallies.counts.note_figures(whole);
+        notes.extend(unchecked_bounds.clone());
+        if let Some(figures) = whole.filter(|_| predicts_kafka) {
+            violations.extend(self.forbidden_figures(figures, &violations));
+        }
         violations.extend(self.kernel.observer().tallies.counts.exceeded(now));
         let mut objectives = self.kernel.observer_mut().checks.objectives.take();
         let waits = objectives.as_mut().map(|objectives| objectives.take_log(now));
@@ -190,11 +206,9 @@ impl Run<'_> {
         let measured = measures.missed.clone();
         measures.missed.retain(|one| one.violation.is_some());
         violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
-        let idle = measured.iter().filter(|one| one.cases == 0);
-        notes.extend(
-            idle.map(|one| format!("the objective for {} had nothing to measure", one.objective.measure.name())),
-        );
+        notes.extend(measured.iter().filter_map(super::untested::without_samples));
         let deviations = self.faults.deviations(self.plan, &self.kernel.observer().requests.borrow().triggered);
+        let untested = self.untested(deviations.absent, &measured, unchecked_bounds);
         notes.extend(deviations.protected);
         // A violation may end a run before its faults are due. A served run has named them with their origins.
         notes
@@ -254,6 +268,9 @@ impl Run<'_> {
         }
         let mut answer = self.answer(figures, &mut measures, (&violations, &told), folder.is_some());
         if let Some(answer) = &mut answer {
+            if let Some(first) = answer.findings.first_mut() {
+                first.acceptance = acceptance;
+            }
             let observer = self.kernel.observer();
             (answer.errors, answer.excused) =
                 (observer.tallies.errors.records(&self.library_messages()), excused.clone());
@@ -284,6 +301,7 @@ impl Run<'_> {
             trace_hash,
             reached: observer.tallies.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
             limit: self.limit.or(self.served.limit).or(refused).or(unmeasured),
+            untested,
             notes,
             outcomes: if is_hunted { outcomes } else { Vec::new() },
             excused,

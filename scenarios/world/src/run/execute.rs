@@ -133,7 +133,9 @@ pub fn execute(
     let row = |request: &'_ RunRequest| if wants_worst { request.subject.path().to_owned() } else { String::new() };
     let is_recorded =
         requests.iter().map(|one| seen.insert((one.subject.scenario(), row(one))) || records_all).collect();
+    let is_only_run = |place: &usize| reporter.gets_all_runs() && gathered.scenarios[*place].open == 1;
     let runner = Runner {
+        is_only_run: gathered.of_request.iter().map(is_only_run).collect(),
         requests,
         is_recorded,
         wants_worst,
@@ -334,6 +336,8 @@ struct Runner<'r> {
     requests: &'r [RunRequest],
     /// For each request, whether it gets a folder whatever its result.
     is_recorded: Vec<bool>,
+    /// For each request, whether its scenario has no other run.
+    is_only_run: Vec<bool>,
     wants_worst: bool,
     options: &'r RunOptions,
     world: &'r dyn World,
@@ -441,6 +445,12 @@ impl<'r> Runner<'r> {
             folder: folder.as_ref().map(|folder| folder.path().to_owned()),
             ..outcome
         };
+        if let Subject::Seed(scenario, _) = &request.subject {
+            outcome.untested.add_undrawn(scenario, plan);
+        }
+        if self.is_only_run[index] {
+            outcome.judge_as_only_run();
+        }
         if let Some(Err(error)) = folder.as_ref().map(|own| write_verdict(own, plan, &outcome)) {
             self.give_up(&mut folder, error);
             outcome.folder = None;

@@ -18,6 +18,7 @@ mod seeds;
 pub(crate) mod severity;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
+pub(crate) mod untested;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -44,6 +45,7 @@ use tribunal_contract::Span;
 use tribunal_language::text;
 use tribunal_model::Property;
 use tribunal_reports::{Answer, Finding, RunFolder};
+pub use untested::Untested;
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]
@@ -130,6 +132,10 @@ pub trait Reporter {
     }
     /// Whether it takes a run before the run's page is written, which is slow and may fail.
     fn is_ahead_of_pages(&self) -> bool {
+        false
+    }
+    /// Whether it gets all runs of each scenario, so that the verdict of an only run is that of its scenario.
+    fn gets_all_runs(&self) -> bool {
         false
     }
     /// Whether the worst run of each scenario must have a report, which may take one more run.

@@ -14,6 +14,7 @@ use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{Answer, CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
 
 use super::marks::Marks;
+use super::untested::Untested;
 
 /// A property that did not hold in a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +82,8 @@ pub struct Trial {
     pub reached: BTreeSet<ObsKind>,
     /// The limit that ended the run without an answer, if any.
     pub limit: Option<String>,
+    /// What it has not tried of its plan. Other seeds may have.
+    pub untested: Untested,
     /// Facts that break no property but are worth knowing, a sentence each.
     pub notes: Vec<String>,
     /// The marks of behaviour, if they were asked for.
@@ -182,6 +185,8 @@ pub struct RunOutcome {
     pub reached: BTreeSet<ObsKind>,
     /// The limit that ended the run, for [`Verdict::Inconclusive`].
     pub limit: Option<String>,
+    /// What it has not tried of its plan. Other seeds may have.
+    pub untested: Untested,
     /// Facts that break no property but are worth knowing, a sentence each.
     pub notes: Vec<String>,
     /// The planted bugs.
@@ -224,6 +229,7 @@ impl RunOutcome {
             fates: super::tally::fates(plan, &trial.struck),
             reached: trial.reached,
             limit: trial.limit,
+            untested: trial.untested,
             notes: trial.notes,
             bugs: bugs.to_vec(),
             of_seed: true,
@@ -231,6 +237,13 @@ impl RunOutcome {
             folder: None,
             report: None,
             answer: trial.answer,
+        }
+    }
+
+    /// Judges it as the only run of its scenario: it is inconclusive if it has held without trying everything.
+    pub fn judge_as_only_run(&mut self) {
+        if let Some(why) = self.untested.reason().filter(|_| self.verdict == Verdict::Held) {
+            (self.verdict, self.limit) = (Verdict::Inconclusive, Some(why));
         }
     }
 
@@ -338,8 +351,10 @@ pub struct ScenarioOutcome {
     pub hints: Vec<String>,
     /// Observations of `sometimes` that no run reached.
     pub never_reached: Vec<ObsKind>,
-    /// The lines of the faults that struck in no run. They fail nothing, but the runs do not show what the file says.
+    /// The lines of the faults that struck in no run.
     pub idle: Vec<(u32, Fate)>,
+    /// Why the scenario is inconclusive although no run has failed.
+    pub untested: Option<String>,
     /// Expected violations, with the number of runs that showed each.
     pub expected: Vec<(Property, u64)>,
     /// The simulated time of all runs together.

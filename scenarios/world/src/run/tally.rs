@@ -9,6 +9,7 @@ use tribunal_language::{Expect, Plan};
 use tribunal_model::Property;
 
 use super::outcome::{Fate, RunOutcome, ScenarioOutcome, Struck, Verdict, Violation};
+use super::untested::Untested;
 
 /// Sorts violations by what the scenario says: those that fail the run, those it expects, and those it allows.
 ///
@@ -58,6 +59,8 @@ pub struct Tally {
     shown: SortedMap<Property, u64>,
     reached: SortedSet<ObsKind>,
     fates: SortedMap<u32, Fate>,
+    /// `None` before the first run.
+    untested: Option<Untested>,
     simulated: u64,
     wall: Duration,
     operations: u64,
@@ -77,6 +80,7 @@ impl Tally {
             shown: SortedMap::new(),
             reached: SortedSet::new(),
             fates: SortedMap::new(),
+            untested: None,
             simulated: 0,
             wall: Duration::ZERO,
             operations: 0,
@@ -93,6 +97,7 @@ impl Tally {
             *self.shown.entry(property).or_default() += 1;
         }
         self.reached.extend(&run.reached);
+        self.untested = Some(Untested::of_all(self.untested.iter().chain([&run.untested])));
         for (&line, &fate) in &run.fates {
             let known = self.fates.entry(line).or_insert(fate);
             *known = fate.max(*known);
@@ -106,7 +111,8 @@ impl Tally {
 
     /// Judges the runs so far, which need not show what the scenario asks for.
     pub(super) fn so_far(&self) -> ScenarioOutcome {
-        ScenarioOutcome { hints: Vec::new(), idle: Vec::new(), ..Tally { required: false, ..self.clone() }.finish() }
+        let tally = Tally { required: false, untested: None, ..self.clone() };
+        ScenarioOutcome { hints: Vec::new(), idle: Vec::new(), ..tally.finish() }
     }
 
     /// Judges all runs together.
@@ -125,6 +131,7 @@ impl Tally {
         });
         ScenarioOutcome {
             idle: self.fates.iter().map(|(line, fate)| (*line, *fate)).filter(is_idle).collect(),
+            untested: self.untested.as_ref().filter(|_| self.violated == 0).and_then(Untested::reason),
             runs: self.hashes.len() as u64,
             violated: self.violated,
             hints: hints.collect(),

@@ -13,7 +13,7 @@ use tribunal_language::{Seeds, Source, files, parse_seeds};
 use tribunal_reports::words::{count, describe_brokers};
 use tribunal_reports::{ReportOptions, RunFolder};
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::run::{Kept, RunError, RunOptions, RunRequest, World, execute};
+use tribunal_world::run::{Kept, RunError, RunOptions, RunRequest, Untested, World, execute};
 
 use self::rows::{Agreement, Row, Run};
 use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, parse_count};
@@ -213,7 +213,11 @@ impl Comparison<'_> {
         self.rows = rows::of(&runs, f64::from(args.tolerance) / 100.0, args.strict);
         let doubts = runs.iter().zip([SIM, self.world]).filter_map(|(runs, world)| {
             let all = Vec::from_iter(runs.iter().filter_map(Run::doubt));
-            Some(format!("{world}, {} ({} of {})", all.first()?, all.len(), count(runs.len() as u64, "run")))
+            if all.is_empty() {
+                let why = Untested::of_all(runs.iter().map(|run| &run.outcome.untested)).reason()?;
+                return Some(format!("{world}, {why}"));
+            }
+            Some(format!("{world}, {} ({} of {})", all[0], all.len(), count(runs.len() as u64, "run")))
         });
         self.reason = doubts.reduce(|first, second| format!("{first}; {second}"));
         // A violation in only one world is a difference, however early it has ended its run.

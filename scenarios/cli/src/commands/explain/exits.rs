@@ -29,7 +29,8 @@ pub(super) fn text(code: u8) -> Option<String> {
              failed is in the command. The lines on stderr say which faults it met, and when."
         }
         Exit::Inconclusive => {
-            "A search or run reached its limit, or was interrupted, before a verdict. Raise `--limit`, `--budget`, or the duration."
+            "A search or run reached its limit, or was interrupted, before a verdict. Raise `--limit`, `--budget`, or the duration.\n\
+             Or a written fault happened in no seed, or a run had no acknowledged record: the output says which."
         }
         Exit::NotDeterministic => {
             "The same plan had two traces. That is a bug of the tool, or of an application under test that reads a clock,\n\

@@ -8,6 +8,7 @@ use tribunal_reports::words::count;
 
 use crate::Node;
 use crate::build::ADMIN;
+use crate::faults::deviations::Absent;
 use crate::faults::fault_log::Happened;
 use crate::phases::Run;
 use crate::requests::rule_of;
@@ -136,6 +137,14 @@ impl Run<'_> {
             (self.faults.program.as_ref().filter(|_| one.processes.is_none())?, self.attachment()?);
         let mut named = self.action(one.fault).targets().into_iter().filter_map(Target::app);
         named.find(|id| attached.facts().borrow().guests.contains_key(*id) && !program.has_client(id))
+    }
+
+    /// The faults that name a `client.id` which no client has used.
+    pub(in crate::phases) fn faults_of_unknown_clients(&self) -> impl Iterator<Item = Absent> {
+        self.faults.log.happened.iter().filter_map(|one| {
+            let (id, line) = (self.unknown_client(one)?, self.whole_plan().faults[one.fault].line);
+            Some(Absent { fault: one.fault, why: format!("the fault at line {line} met no client `{id}`") })
+        })
     }
 
     pub(super) fn effective(&self) -> impl Iterator<Item = &Happened> {

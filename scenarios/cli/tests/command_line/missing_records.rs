@@ -1,0 +1,96 @@
+//! An acknowledged record that is missing fails a run, and the line that the run prints accepts it.
+
+use std::fs;
+
+use crate::answers::{with_scenario, words};
+use crate::support::{err, out};
+
+const HEAD: &str = "name = 's'\nduration = '12s'\n\
+    cluster = { defaults = 'short', behaviour = 'kafka', retention_check = '500ms' }\n";
+const KEPT: &str = "{ name = 't', replication = 3, min_insync = 2, retention_ms = 3600000 }";
+const SHORT_LIVED: &str = "{ name = 't', replication = 3, min_insync = 2, retention_ms = 2000, segment_ms = 500 }";
+const GROUP: &str = "kind = 'group', group = 'g', topics = ['t'], members = 1";
+const AWAY: &str = "{ at = '4s', crash = { broker = 'member 0 of g' }, restart_after = '7s' }";
+
+fn scenario(topic: &str, producer: &str, reader: &str, faults: &str) -> String {
+    let producer = format!("{{ kind = 'producer', topic = 't', rate = '10/s', {producer} }}");
+    format!("{HEAD}topic = [{topic}]\nworkload = [{producer}, {reader}]\nfault = [{faults}]\n")
+}
+
+/// Requires that the run fails and prints `line`, and that it passes with that line. Returns both outputs.
+#[track_caller]
+fn fails_until_accepted(name: &str, text: &str, line: &str) -> [String; 2] {
+    let folder = with_scenario(&format!("missing-{name}"), text);
+    let failed = words(&folder, "run s.toml --seed 0 --no-report");
+    let said = out(&failed);
+    assert_eq!(failed.status.code(), Some(100), "{said}{}", err(&failed));
+    let printed = said.lines().find_map(|line| line.split_once("to accept this harm, write in [expect]: "));
+    let (_, printed) = printed.unwrap_or_else(|| panic!("{said}"));
+    assert!(printed.starts_with(line), "{said}");
+    fs::write(folder.join("s.toml"), format!("{text}[expect]\n{printed}\n")).unwrap();
+    let accepted = words(&folder, "run s.toml --seed 0 --no-report");
+    assert_eq!(accepted.status.code(), Some(0), "{}{}", out(&accepted), err(&accepted));
+    [said, out(&accepted)]
+}
+
+#[track_caller]
+fn passes(name: &str, text: &str) -> String {
+    let ran = words(&with_scenario(&format!("missing-{name}"), text), "run s.toml --seed 0 --no-report");
+    assert_eq!(ran.status.code(), Some(0), "{}{}", out(&ran), err(&ran));
+    out(&ran)
+}
+
+#[test]
+fn a_lost_write_names_its_excuse() {
+    let cut = "{ at = '2s', partition = { isolate = 'leader:t/0' }, heal_after = '7s' }";
+    fails_until_accepted("weak", &scenario(KEPT, "acks = 1", "", cut), r#"excuse = ["unreplicated-write"]"#);
+}
+
+#[test]
+fn a_loss_of_every_copy_can_be_accepted() {
+    let blackout = "{ at = '4s', crash = { broker = 'all', power = 'lost' }, restart_after = '1s' }";
+    fails_until_accepted("blackout", &scenario(KEPT, "acks = 'all'", "", blackout), "");
+}
+
+#[test]
+fn records_that_a_clock_deletes_are_lost() {
+    let jump = "{ at = '6s', clock = { broker = 'leader:t/0', offset = '2h' } }";
+    let outputs = fails_until_accepted("clock", &scenario(KEPT, "for = '5s'", "", jump), r#"excuse = ["moved-clock"]"#);
+    assert!(outputs.iter().all(|said| said.contains("acknowledged 50 · lost 50")), "{outputs:?}");
+}
+
+#[test]
+fn a_reader_must_get_records_before_their_deletion() {
+    let line = r#"excuse = ["deleted-unread"]"#;
+    let group = format!("{{ {GROUP}, commit = 'after' }}");
+    fails_until_accepted("retention", &scenario(SHORT_LIVED, "for = '12s'", &group, AWAY), line);
+    let pause = "{ at = '3s', pause = { broker = 'client consumer 0' }, for = '4s' }";
+    let consumer = "{ kind = 'consumer', topic = 't' }";
+    for (name, deletion) in
+        [("records", "delete_records = { partition = 't/0' }"), ("topic", "recreate_topic = { topic = 't' }")]
+    {
+        let faults = format!("{pause}, {{ at = '6s', {deletion} }}");
+        fails_until_accepted(name, &scenario(KEPT, "for = '12s'", consumer, &faults), line);
+    }
+}
+
+#[test]
+fn a_group_must_not_go_past_records_after_it_has_begun() {
+    let before = format!("{{ {GROUP}, commit = 'before', processing = '300ms' }}");
+    let line = r#"excuse = ["commit-before-processing"]"#;
+    fails_until_accepted("commit", &scenario(KEPT, "for = '4s'", &before, AWAY), line);
+    let uncommitted = format!("{{ {GROUP}, from = 'latest', commit = 'auto', commit_interval = '5s' }}");
+    let line = r#"excuse = ["reset-to-end"]"#;
+    fails_until_accepted("reset", &scenario(KEPT, "for = '12s'", &uncommitted, AWAY), line);
+}
+
+#[test]
+fn records_that_no_reader_is_owed_may_go() {
+    passes("unwanted", &scenario(SHORT_LIVED, "for = '12s'", "", ""));
+    passes("read", &scenario(SHORT_LIVED, "for = '12s'", "{ kind = 'consumer', topic = 't' }", ""));
+    let late = format!("{{ {GROUP}, from = 'latest', start = '6s' }}");
+    passes("late", &scenario(SHORT_LIVED, "for = '12s'", &late, ""));
+    let again = "{ at = '6s', recreate_topic = { topic = 't' } }";
+    let said = passes("recreated", &scenario(KEPT, "for = '5s'", "{ kind = 'consumer', topic = 't' }", again));
+    assert!(said.contains("lost 0"), "{said}");
+}

@@ -1,0 +1,79 @@
+//! Exit code 0 means that the scenario was tested.
+
+use std::fs;
+
+use crate::answers::{with_scenario, words};
+use crate::support::{err, out};
+
+const HEAD: &str = "name = 's'\nseeds = '0..2'\nduration = '2s'\ncluster = { defaults = 'short', behaviour = 'kafka' }\n\
+    topic = [{ name = 't', replication = 3, min_insync = 2 }]\n";
+const WRITER: &str = "workload = [{ kind = 'producer', topic = 't', rate = '10/s' }]\n";
+const NEVER: &str = "{ when = { acknowledged = 't/0', at_least = 999 }, pause = { broker = 'any' } }";
+
+/// Runs a command on the scenario, and requires its exit code and a text in its output.
+#[track_caller]
+fn ends(name: &str, rest: &str, command: &str, code: i32, text: &str) {
+    let folder = with_scenario(&format!("untested-{name}"), &format!("{HEAD}{rest}"));
+    fs::copy(folder.join("s.toml"), folder.join("other.toml")).unwrap();
+    let ran = words(&folder, command);
+    let said = out(&ran) + &err(&ran);
+    assert_eq!(ran.status.code(), Some(code), "{said}");
+    assert!(said.contains(text), "{said}");
+}
+
+#[test]
+fn a_fault_that_happens_in_no_seed_is_inconclusive_in_every_command() {
+    let rest = format!("{WRITER}fault = [{{ at = '1s', pause = {{ broker = 'any' }} }}, {NEVER}]");
+    for command in [
+        "run s.toml --no-report",
+        "run s.toml --no-report --seed 0",
+        "sweep s.toml --seeds 0..1 --knob cluster.session_timeout --values 3s,6s",
+        "compare s.toml other.toml --seeds 0..1",
+    ] {
+        ends("fault", &rest, command, 120, "not tested: a fault at line 7 was not injected");
+    }
+}
+
+#[test]
+fn random_faults_that_are_never_drawn_are_inconclusive() {
+    let rest = format!("{WRITER}fault = [{{ random = {{ kinds = ['crash'], mean_interval = '10h' }} }}]");
+    ends("random", &rest, "run s.toml --no-report", 120, "has drawn no fault");
+}
+
+#[test]
+fn a_fault_that_happens_in_some_seeds_is_tested() {
+    let crashes = "{ at = '500ms', crash = { broker = 'any' }, restart_after = '1s' },
+        { at = '600ms', crash = { broker = 'broker 1' }, restart_after = '1s' }";
+    let rest = format!("{WRITER}fault = [{crashes}]");
+    ends("some", &rest, "run s.toml --no-report --seeds 0..8", 0, "hit no process");
+}
+
+#[test]
+fn a_failure_wins_over_an_untested_fault() {
+    let rest = format!("{WRITER}fault = [{NEVER}]\nexpect = {{ at_most = [{{ event = 'record-sent', count = 1 }}] }}");
+    ends("failure", &rest, "run s.toml --no-report", 100, "FAIL");
+}
+
+#[test]
+fn a_run_without_an_acknowledged_record_is_inconclusive_unless_that_is_expected() {
+    let why = "no acknowledged record";
+    ends("no-writer", "workload = [{ kind = 'consumer', topic = 't' }]", "run s.toml --no-report", 120, why);
+    let too_large = "workload = [{ kind = 'producer', topic = 't', rate = '2/s', value_size = 1100000 }]\n";
+    ends("refused", too_large, "run s.toml --no-report", 120, why);
+    let expected = format!("{too_large}expect = {{ sometimes = ['record-failed'] }}");
+    ends("expected", &expected, "run s.toml --no-report", 0, "PASS");
+}
+
+#[test]
+fn a_bound_without_a_figure_is_inconclusive() {
+    let rest = format!("{WRITER}expect = {{ at_most = [{{ records = 'skipped', count = 0 }}] }}");
+    ends("bound", &rest, "run s.toml --no-report", 120, "the run has no such figure");
+}
+
+#[test]
+fn a_property_that_is_forbidden_by_name_covers_every_client() {
+    let rest = "workload = [{ kind = 'producer', topic = 't', rate = '10/s', idempotent = false }]\n\
+        fault = [{ at = '1s', request = { api = 'Produce', close = true, applied = true, times = 1 } }]\n\
+        expect = { also_never = ['duplicate'] }";
+    ends("forbidden", rest, "run s.toml --no-report --seed 0", 100, "the scenario forbids `duplicate`");
+}

@@ -1,0 +1,80 @@
+//! Finds what a run has not tried of its plan.
+
+use tribunal_common::ObsKind;
+use tribunal_language::{Expect, Workload};
+use tribunal_model::{Measure, Measured, Property};
+
+use super::Run;
+use crate::checks::service::producers;
+use crate::faults::deviations::Absent;
+use crate::run::untested::{Part, Untested};
+
+impl Run<'_> {
+    /// `absent` are the faults that did not happen. `unchecked_bounds` has a sentence for each bound of `at_most` without a figure.
+    pub(super) fn untested(
+        &self,
+        absent: Vec<Absent>,
+        objectives: &[Measured],
+        unchecked_bounds: Vec<String>,
+    ) -> Untested {
+        let mut untested = Untested::default();
+        if !self.plan.cluster.predicts_kafka() || self.is_cut_short() {
+            return untested;
+        }
+        let absent = absent.into_iter().chain(self.faults_of_unknown_clients());
+        for Absent { fault, why } in absent.filter(|one| !self.served.has_added(one.fault)) {
+            let line = self.plan.faults[fault].line;
+            let nth = self.plan.faults[..fault].iter().filter(|earlier| earlier.line == line).count();
+            untested.0.insert(Part::Fault { line, nth }, why);
+        }
+        if self.needs_records() && !self.kernel.observer().checks.history.has_acknowledgement(self.nodes.prober) {
+            untested.0.insert(Part::Records, "a run had no acknowledged record".to_owned());
+        }
+        // A group that never rebalances has met that objective.
+        for objective in objectives.iter().filter(|one| !matches!(one.objective.measure, Measure::Rebalance)) {
+            if let Some(why) = without_samples(objective) {
+                untested.add_expectation(self.plan, objective.objective.measure.property().name(), why);
+            }
+        }
+        if let Some(why) = unchecked_bounds.into_iter().next() {
+            untested.add_expectation(self.plan, Property::AtMost.name(), why);
+        }
+        untested
+    }
+
+    /// Whether the run shows nothing unless a record is acknowledged.
+    fn needs_records(&self) -> bool {
+        let (plan, history) = (self.plan, &self.kernel.observer().checks.history);
+        // A test that adds faults while it runs has its own assertions about them.
+        if expects_refusals(&plan.expect) || self.served.has_added_faults() || self.served.is_partial {
+            return false;
+        }
+        if producers(plan).next().is_some() || history.has_send(self.nodes.prober) {
+            return true;
+        }
+        // Without a writer, a run is about something else: a program that reads or administers, or what `[expect]` names.
+        let has_program = self.serving().is_some() || self.embedded().is_some() || !self.faults.apps.is_empty();
+        let has_registry = plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_)));
+        !has_program && !has_registry && !self.test.has_watches && !has_own_goal(&plan.expect)
+    }
+}
+
+/// The note on an objective for which the run has no sample.
+pub(super) fn without_samples(measured: &Measured) -> Option<String> {
+    let name = measured.objective.measure.name();
+    (measured.cases == 0).then(|| format!("the objective for {name} had nothing to measure"))
+}
+
+/// Whether the scenario says that its writes are to fail.
+fn expects_refusals(expect: &Expect) -> bool {
+    let is_refusal = |kind: &ObsKind| matches!(kind, ObsKind::RecordFailed | ObsKind::TransactionAborted);
+    let bounds_acknowledgements = expect.at_most.iter().any(|bound| bound.event == Some(ObsKind::RecordAcknowledged));
+    expect.sometimes.iter().any(is_refusal) || bounds_acknowledgements
+}
+
+fn has_own_goal(expect: &Expect) -> bool {
+    !(expect.sometimes.is_empty()
+        && expect.must.is_empty()
+        && expect.at_most.is_empty()
+        && expect.objectives.rebalance_time.is_none())
+}
