@@ -1,5 +1,6 @@
 //! A hunt over seeds: in files, in drawn scenarios, or in a client library.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -11,7 +12,7 @@ use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_reports::program_hunt::Outcome;
 use tribunal_sim::stable_hash;
 use tribunal_world::run::{
-    EndsAt, GRACE, How, HuntScope, RunError, SingleFault, Trial, World, cancellable, judge, run_caught,
+    EndsAt, GRACE, How, HuntScope, RunError, SingleFault, Trial, Untested, World, cancellable, judge, run_caught,
     unless_interrupted, with_grace,
 };
 
@@ -92,6 +93,7 @@ fn hunt_in_rounds(
     let go_on_at = hunter.seeds_left().next();
     hunter.note_progress();
     hunter.leave_out_singles();
+    hunter.count_untested_runs();
     Ok(Hunted {
         record: hunter.record(),
         failures: hunter.failures,
@@ -115,6 +117,8 @@ struct Hunter<'h> {
     failures: Vec<Failure>,
     not_deterministic: Vec<u64>,
     errors: Vec<(u64, String)>,
+    /// By the path of each hunted file: what none of its runs has tried, and the number of its runs with a gap.
+    untested: BTreeMap<String, (Untested, u64)>,
 }
 
 /// The result of one seed.
@@ -225,6 +229,7 @@ impl<'h> Hunter<'h> {
             failures: Vec::new(),
             not_deterministic: Vec::new(),
             errors: Vec::new(),
+            untested: BTreeMap::new(),
         }
     }
 
@@ -233,6 +238,19 @@ impl<'h> Hunter<'h> {
         let mut record = self.record.clone();
         record.shards.insert(self.shard.name(), self.shard.clone());
         record
+    }
+
+    /// Takes the gaps of a run of a hunted file.
+    fn note_untested(&mut self, path: &str, trial: &Trial) {
+        let (common, runs) = self.untested.entry(path.to_owned()).or_insert_with(|| (trial.untested.clone(), 0));
+        *common = Untested::of_all([&*common, &trial.untested]);
+        *runs += u64::from(trial.limit.is_none() && trial.untested.reason().is_some());
+    }
+
+    /// A run with a gap is inconclusive if no other run of its file has closed that gap.
+    fn count_untested_runs(&mut self) {
+        let untested = self.untested.values().filter(|(common, _)| common.reason().is_some());
+        self.shard.inconclusive += untested.map(|(_, runs)| runs).sum::<u64>();
     }
 
     fn is_own(&self, seed: u64) -> bool {
@@ -354,6 +372,9 @@ impl<'h> Hunter<'h> {
             seed,
             if trial.struck.iter().any(|one| !one.is_left_out) { Outcome::Passed } else { Outcome::NotInjected },
         );
+        if !self.files.is_empty() && failure.is_none() {
+            self.note_untested(&draft.scenario.path, &trial);
+        }
         let new_marks = self.pool.take(draft, &mut trial);
         self.record.note(seed, new_marks.iter().map(ToString::to_string), trial.reached.iter().map(|kind| kind.name()));
         if self.record.runs.len() < KEPT_RUNS {

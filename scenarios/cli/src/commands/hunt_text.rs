@@ -98,7 +98,7 @@ pub(super) fn summary(record: &HuntRecord, single_faults: Option<String>) -> Str
     failures.extend(doubt.iter().chain(&single_faults).flat_map(|part| [" · ", part]));
     let mut text = format!("HUNT {wall:.0}s  {} ({rate:.0}/s)  {failures}\n", count(runs, "seed"));
     if inconclusive > 0 {
-        text += "  an inconclusive run has ended at a limit or an error; `tribunal run` with its seed says which\n";
+        text += "  an inconclusive run has ended at a limit or an error, or has not tested its file; `tribunal run` with its seed says which\n";
     }
     for (nth, failure) in record.failures_in_order().into_iter().enumerate() {
         let seeds = thousands(failure.seeds.len() as u64);

@@ -35,6 +35,11 @@ fn a_fault_that_happens_in_no_seed_is_inconclusive_in_every_command() {
 }
 
 #[test]
+fn a_hunt_of_a_file_whose_fault_never_happens_is_inconclusive() {
+    ends("hunt", &format!("{WRITER}fault = [{NEVER}]"), "hunt s.toml --seeds 0..2 --no-report", 120, "inconclusive");
+}
+
+#[test]
 fn random_faults_that_are_never_drawn_are_inconclusive() {
     let rest = format!("{WRITER}fault = [{{ random = {{ kinds = ['crash'], mean_interval = '10h' }} }}]");
     ends("random", &rest, "run s.toml --no-report", 120, "has drawn no fault");
