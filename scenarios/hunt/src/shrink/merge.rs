@@ -2,8 +2,8 @@
 
 use tribunal_contract::{SortedSet, Span};
 use tribunal_language::{
-    Action, After, Cluster, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink,
-    Stop, Target, Trigger,
+    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink, Stop,
+    Target, Trigger,
 };
 use tribunal_world::run::RunError;
 
@@ -30,7 +30,7 @@ pub(super) fn replacements(original: &Plan, shrunk: &Plan) -> Vec<String> {
     };
     let new = shrunk.faults.iter().filter(|own| !original.faults.iter().any(|old| is_from(&own.action, &old.action)));
     let mut all = SortedSet::from_iter(new.map(|own| format!("the fault `{}`", own.action.name())));
-    let (own, old, usual) = (&shrunk.cluster, &original.cluster, Cluster::default());
+    let (own, old, usual) = (&shrunk.cluster, &original.cluster, original.cluster.defaults.cluster());
     let settings = [
         ("latency", ![old.latency, usual.latency].contains(&own.latency)),
         ("leader_rebalance", ![old.leader_rebalance, usual.leader_rebalance].contains(&own.leader_rebalance)),
@@ -219,7 +219,7 @@ mod tests {
     fn only_a_fault_of_another_kind_or_of_more_brokers_is_a_replacement() {
         let plan = |faults: &str| {
             let text = format!(
-                "name = 's'\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
+                "name = 's'\ncluster = {{ defaults = 'short', fault_atlas = true }}\nduration = '9s'\ntopic = [{{ name = 't' }}]\nworkload = [{{ kind = 'producer', topic = 't' }}]\nfault = [{faults}]"
             );
             Plan::generate(
                 &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", text)).unwrap(),

@@ -6,7 +6,6 @@ use std::hash::{Hash, Hasher};
 
 use tribunal_contract::Span;
 
-use super::names::Meaning;
 use super::{CLIENT_RACK, Scope, Settings, defaults};
 use crate::keys::{Context, Keys};
 use crate::{Client, Commit, Expect, Protocol, Workload, key_by_name};
@@ -178,13 +177,7 @@ impl Expect {
 }
 
 fn assume(table: &mut impl Keys, keys: &[&str], scope: Scope) {
-    for (name, value) in defaults::of(scope) {
-        if let Ok(Meaning::Key(key, text)) = scope.meaning(name, value)
-            && keys.contains(&key)
-        {
-            key_by_name::set(table, key, &text).expect("Kafka's defaults are valid");
-        }
-    }
+    defaults::assume(table, scope, |key| keys.contains(&key));
 }
 
 /// The unwritten keys to which no remedy or hunt has given a value since.
