@@ -6,7 +6,7 @@ use crate::answers::{with_scenario, words};
 use crate::support::{err, out};
 
 const HEAD: &str = "name = 's'\nduration = '12s'\n\
-    cluster = { defaults = 'short', behaviour = 'kafka', retention_check = '500ms' }\n";
+    cluster = { defaults = 'short', behaviour = 'kafka', fault_atlas = false, retention_check = '500ms' }\n";
 const KEPT: &str = "{ name = 't', replication = 3, min_insync = 2, retention_ms = 3600000 }";
 const SHORT_LIVED: &str = "{ name = 't', replication = 3, min_insync = 2, retention_ms = 2000, segment_ms = 500 }";
 const GROUP: &str = "kind = 'group', group = 'g', topics = ['t'], members = 1";

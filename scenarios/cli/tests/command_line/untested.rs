@@ -5,7 +5,8 @@ use std::fs;
 use crate::answers::{with_scenario, words};
 use crate::support::{err, out};
 
-const HEAD: &str = "name = 's'\nseeds = '0..2'\nduration = '2s'\ncluster = { defaults = 'short', behaviour = 'kafka' }\n\
+const HEAD: &str = "name = 's'\nseeds = '0..2'\nduration = '2s'\n\
+    cluster = { defaults = 'short', behaviour = 'kafka', fault_atlas = false }\n\
     topic = [{ name = 't', replication = 3, min_insync = 2 }]\n";
 const WRITER: &str = "workload = [{ kind = 'producer', topic = 't', rate = '10/s' }]\n";
 const NEVER: &str = "{ when = { acknowledged = 't/0', at_least = 999 }, pause = { broker = 'any' } }";
