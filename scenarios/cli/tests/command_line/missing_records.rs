@@ -1,9 +1,13 @@
 //! An acknowledged record that is missing fails a run, and the line that the run prints accepts it.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::time::Duration;
 
 use crate::answers::{with_scenario, words};
-use crate::support::{err, out};
+use crate::serve::produce_with;
+use crate::serve_scenario::{Served, brokers, serve};
+use crate::support::{err, out, scratch};
 
 const HEAD: &str = "name = 's'\nduration = '12s'\n\
     cluster = { defaults = 'short', behaviour = 'kafka', fault_atlas = false, retention_check = '500ms' }\n";
@@ -93,4 +97,27 @@ fn records_that_no_reader_is_owed_may_go() {
     let again = "{ at = '6s', recreate_topic = { topic = 't' } }";
     let said = passes("recreated", &scenario(KEPT, "for = '5s'", "{ kind = 'consumer', topic = 't' }", again));
     assert!(said.contains("lost 0"), "{said}");
+}
+
+#[test]
+fn a_served_program_must_not_lose_a_write() {
+    let text = format!(
+        "name = 's'\ntopic = [{KEPT}]\n\
+         cluster = {{ behaviour = 'kafka', fault_atlas = false, session_timeout = '1s', heartbeat_interval = '200ms' }}\n\
+         fault = [{{ when = {{ acknowledged = 't/0', at_least = 1 }}, partition = {{ isolate = 'leader:t/0' }}, heal_after = '1h' }}]\n"
+    );
+    let line = r#"excuse = ["unreplicated-write"]"#;
+    for (expect, code) in [("", 100), (line, 0)] {
+        let (served, first) =
+            Served::start(serve(&scratch("missing-served"), &format!("{text}[expect]\n{expect}"), &[]));
+        // The isolated leader acknowledges records until another broker leads.
+        let (brokers, mut leaders) = (brokers(&first), BTreeSet::new());
+        while leaders.len() < 2 {
+            leaders.extend(brokers.iter().copied().filter(|broker| produce_with(*broker, "a", 1).is_some()));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        let output = served.interrupt();
+        assert_eq!(output.status.code(), Some(code), "{}", err(&output));
+        assert_eq!(err(&output).contains(line), code == 100, "{}", err(&output));
+    }
 }

@@ -3,7 +3,8 @@
 use std::fs;
 
 use crate::answers::{with_scenario, words};
-use crate::support::{err, out};
+use crate::serve_scenario::serve;
+use crate::support::{err, out, scratch};
 
 const HEAD: &str = "name = 's'\nseeds = '0..2'\nduration = '2s'\n\
     cluster = { defaults = 'short', behaviour = 'kafka', fault_atlas = false }\n\
@@ -82,4 +83,18 @@ fn a_property_that_is_forbidden_by_name_covers_every_client() {
         fault = [{ at = '1s', request = { api = 'Produce', close = true, applied = true, times = 1 } }]\n\
         expect = { also_never = ['duplicate'] }";
     ends("forbidden", rest, "run s.toml --no-report --seed 0", 100, "the scenario forbids `duplicate`");
+}
+
+#[test]
+fn a_served_run_needs_its_faults_but_no_records() {
+    let quiet = "name = 's'\ncluster = { brokers = 1, behaviour = 'kafka' }\n";
+    for (rest, code, text) in [
+        ("", 0, "PASS"),
+        ("fault = [{ at = '1h', pause = { broker = 'any' } }]", 120, "the fault at line 3 was not injected"),
+        ("expect = { also_never = ['unseen'] }", 120, "`unseen` is not checked"),
+    ] {
+        let output = serve(&scratch("untested-served"), &format!("{quiet}{rest}"), &["--", "true"]).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{}", err(&output));
+        assert!(err(&output).contains(text), "{}", err(&output));
+    }
 }

@@ -4,7 +4,7 @@ use tribunal_common::ObsKind;
 use tribunal_language::{Expect, Workload};
 use tribunal_model::{Measure, Measured, Property};
 
-use super::Run;
+use super::{Run, named_properties};
 use crate::checks::service::producers;
 use crate::faults::deviations::Absent;
 use crate::run::untested::{Part, Untested};
@@ -35,6 +35,11 @@ impl Run<'_> {
             if let Some(why) = without_samples(objective) {
                 untested.add_expectation(self.plan, objective.objective.measure.property().name(), why);
             }
+        }
+        let is_unchecked = |property: &Property| self.serving().is_some_and(|serving| !serving.checks(*property));
+        for property in named_properties(&self.plan.expect).into_iter().filter(is_unchecked) {
+            let why = format!("`{property}` is not checked for a program's clients; add a [[workload]]");
+            untested.add_expectation(self.plan, property.name(), why);
         }
         if let Some(why) = unchecked_bounds.into_iter().next() {
             untested.add_expectation(self.plan, Property::AtMost.name(), why);
