@@ -34,6 +34,8 @@ pub struct Hunted {
     /// The seeds whose programs failed in a way that says nothing about a property, each with the reason. They count as
     /// inconclusive.
     pub errors: Vec<(u64, String)>,
+    /// Why the folder of a failure could not be written. The failure is reported all the same.
+    pub unwritten: Option<String>,
     /// The first seed that was not run; none if all were.
     pub go_on_at: Option<u64>,
 }
@@ -59,7 +61,7 @@ const FRESH_SEEDS_APART: u64 = 1 << 20;
 /// or the budget are used up, or when `stop` is set.
 ///
 /// # Errors
-/// If a folder cannot be written, or the space draws an invalid scenario.
+/// If a run cannot be made, or the space draws an invalid scenario.
 pub fn hunt(
     files: &[Arc<Scenario>],
     options: &HuntOptions,
@@ -99,6 +101,7 @@ fn hunt_in_rounds(
         failures: hunter.failures,
         not_deterministic: hunter.not_deterministic,
         errors: hunter.errors,
+        unwritten: hunter.unwritten,
         go_on_at,
     })
 }
@@ -119,6 +122,7 @@ struct Hunter<'h> {
     errors: Vec<(u64, String)>,
     /// By the path of each hunted file: what none of its runs has tried, and the number of its runs with a gap.
     untested: BTreeMap<String, (Untested, u64)>,
+    unwritten: Option<String>,
 }
 
 /// The result of one seed.
@@ -230,6 +234,7 @@ impl<'h> Hunter<'h> {
             not_deterministic: Vec::new(),
             errors: Vec::new(),
             untested: BTreeMap::new(),
+            unwritten: None,
         }
     }
 
@@ -405,7 +410,10 @@ impl<'h> Hunter<'h> {
         let new = earlier == 0;
         let keeps_several = self.files.is_empty() && self.world.starts_programs() && !self.world.runs_in_real_time();
         if new || keeps_several && earlier < HuntScope::KEPT_FAILURES {
-            failure.write(&self.options.bugs, &self.options.out, reporter.wants_reports(), self.world)?;
+            let written = failure.write(&self.options.bugs, &self.options.out, reporter.wants_reports(), self.world);
+            if let Err(error) = written {
+                self.unwritten.get_or_insert(error.to_string());
+            }
         }
         let record = failure.record(seed, &self.options.bugs);
         if new {
