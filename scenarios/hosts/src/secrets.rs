@@ -78,7 +78,12 @@ fn texts(live: &Live) -> BTreeMap<String, &str> {
 
 /// Masks from now on the secrets that a program gets: those that its scenario names or contains, and those that it inherits.
 pub fn learn_secrets(live: &Live) {
-    for value in texts(live).into_values().flat_map(secrets_in).filter_map(secret) {
+    for name in texts(live).into_values().flat_map(secrets_in) {
+        let Ok(value) = std::env::var(name) else {
+            // A recalled password is masked as it was in the first run, whose scenario had it.
+            secret(name).iter().for_each(|recalled| learn_variable("password", recalled));
+            continue;
+        };
         Relay::request();
         add(&value);
         if value.len() >= SHORTEST_ENCODED {

@@ -128,7 +128,7 @@ fn save_as(plan: &Plan, folder: &Path, regression: &str) -> Result<String, RunEr
 }
 
 /// Replaces each regression that passes with a variation of it that still fails. Those that test Tribunal's own broker run as
-/// they are, and `variations.rs` varies those of programs.
+/// they are, and `variations.rs` varies those of programs that have kept their settings.
 pub(super) fn vary(
     runs: &mut [RunRequest],
     regressions: &Regressions,
@@ -139,7 +139,8 @@ pub(super) fn vary(
     for run in runs {
         let Subject::Plan(plan, path) = &run.subject else { continue };
         let Some(regression) = regressions.get(path) else { continue };
-        if !plan.cluster.predicts_kafka() || world.starts_programs() {
+        let is_varied_later = world.starts_programs() && plan.found.is_some();
+        if !plan.cluster.predicts_kafka() || is_varied_later {
             continue;
         }
         let Some((plan, what)) = unless_interrupted(regression.failing_variation(plan, world, &how))?.flatten() else {
@@ -162,13 +163,21 @@ impl Regression {
         world: &dyn World,
         how: &How<'_>,
     ) -> Result<Option<(Plan, String)>, ReportError> {
-        match Variations::with_other_targets(plan, self.property.clone()).first_failing(0, world, how)? {
+        // A run with programs takes seconds, so it gets few variations.
+        let is_slow = world.starts_programs();
+        let property = self.property.clone();
+        let variations = if is_slow {
+            Variations::new(plan, Some(property))
+        } else {
+            Variations::with_other_targets(plan, property)
+        };
+        match variations.first_failing(0, world, how)? {
             Some((0, _)) => return Ok(None),
             Some((_, varied)) => return Ok(Some((varied, "a run with its faults at nearby targets or times".into()))),
             None => {}
         }
         // Shrunk faults are as short as they can be, so they miss a cluster with longer timeouts. The scenario's own do not.
-        let Some(scenario) = self.scenario.as_ref().filter(|scenario| !scenario.faults.is_empty()) else {
+        let Some(scenario) = self.scenario.as_ref().filter(|scenario| !scenario.faults.is_empty() && !is_slow) else {
             return Ok(None);
         };
         for seed in (scenario.seeds.start..=u64::MAX).take(SEEDS_OF_SCENARIO) {

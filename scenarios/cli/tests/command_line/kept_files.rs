@@ -4,7 +4,8 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::answers::{with_scenario, words};
+use crate::answers::words;
+use crate::drill_risks::folder_with;
 use crate::support::{TRIBUNAL, err, out, scratch};
 
 /// The leader acknowledges records while it is cut off.
@@ -18,7 +19,7 @@ fault = [{ at = "2s", partition = { isolate = "leader:t/0" }, heal_after = "5s" 
 
 #[test]
 fn shrinking_keeps_an_earlier_regression() {
-    let folder = with_scenario("kept-regression", LOSS);
+    let folder = folder_with("kept-regression", "s.toml", LOSS);
     let shrink = || out(&words(&folder, "shrink s.toml --seed 0 --max-runs 3 --regressions r"));
     assert!(shrink().contains("saved r/lost-write-0.toml"));
     let first = folder.join("r/lost-write-0.toml");
@@ -36,7 +37,7 @@ fn shrinking_keeps_an_earlier_regression() {
 
 #[test]
 fn a_drill_replaces_only_its_unedited_files() {
-    let folder = with_scenario("kept-drill", LOSS);
+    let folder = folder_with("kept-drill", "s.toml", LOSS);
     let drill = || out(&words(&folder, "drill s.toml --only slow-link --seed 0 --no-remedies --out ."));
     fs::write(folder.join("drill.html"), "mine").unwrap();
     drill();
@@ -51,7 +52,7 @@ fn a_drill_replaces_only_its_unedited_files() {
 
 #[test]
 fn a_named_output_replaces_only_its_own_kind() {
-    let folder = with_scenario("kept-named", LOSS);
+    let folder = folder_with("kept-named", "s.toml", LOSS);
     fs::write(folder.join("mine.json"), "{}").unwrap();
     let exports = ["edn", "jsonl", "perfetto", "shiviz", "ticket"].map(|format| format!("export --as {format} --out"));
     let others = ["run s.toml --seed 0 --no-report --junit", "hunt s.toml --seeds 0..1 --no-shrink --no-report --out"];
@@ -68,7 +69,7 @@ fn a_named_output_replaces_only_its_own_kind() {
 
 #[test]
 fn a_hunt_reports_its_finding_on_a_full_disk() {
-    let folder = with_scenario("kept-finding", LOSS);
+    let folder = folder_with("kept-finding", "s.toml", LOSS);
     // A limit on the size of files stands for the full disk.
     let script = r#"trap '' XFSZ; ulimit -f 16; exec "$0" hunt s.toml --seeds 0..1 --no-shrink --junit j.xml"#;
     let hunted = Command::new("sh").args(["-c", script, TRIBUNAL]).current_dir(&folder).output().unwrap();

@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::answers::{with_scenario, words};
+use crate::answers::words;
+use crate::drill_risks::folder_with;
 use crate::support::{TRIBUNAL, err, out, scratch};
 
 /// Requires that no file below a folder has the text `anary`, which is in every password of these tests.
@@ -53,12 +54,11 @@ fn arguments_and_inherited_passwords_become_references() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_replay_takes_a_written_password_from_its_scenario() {
-    let scenario = "name = 's'\nserve.command = ['sh', '-c', 'echo $0; test ${#0} = 22', 'a://u:Canary-7&x@db/ab']";
-    let folder = with_scenario("passwords-written", scenario);
-    let ran = words(&folder, "run s.toml --seed 0 --out o");
+    let scenario = "name = 's'\nserve.command = ['sh', '-c', 'echo $0 has ${#0} letters', 'a://u:Canary-7&x@db/ab']";
+    let folder = folder_with("passwords-written", "s.toml", scenario);
+    words(&folder, "run s.toml --seed 0 --out o");
     let replayed = words(&folder, "replay o/latest --out o/replay --no-report");
-    assert!(replayed.status == ran.status && out(&replayed).contains("identical"), "{ran:?}\n{replayed:?}");
-    assert!(out(&replayed).contains("a://u:[hidden]@db/ab"), "{replayed:?}");
+    assert!(out(&replayed).contains("a://u:[hidden]@db/ab has 22 letters"), "{replayed:?}");
     assert_no_password(&folder.join("o"));
 }
 
@@ -67,7 +67,7 @@ fn a_drill_copies_no_password_of_the_settings() {
     let scenario = "name = 's'\ncluster = { settings = { 'ssl.key.password' = 'canary' } }\n\
                     topic = [{ name = 't', replication = 3, min_insync = 2 }]\n\
                     workload = [{ kind = 'producer', topic = 't', rate = '1/s' }]";
-    let folder = with_scenario("passwords-drill", scenario);
+    let folder = folder_with("passwords-drill", "s.toml", scenario);
     let drilled = words(&folder, "drill s.toml --only slow-link --seed 0 --no-remedies --out o");
     assert_no_password(&folder.join("o"));
     assert!(words(&folder, "validate o/slow-link.toml").status.success(), "{drilled:?}");

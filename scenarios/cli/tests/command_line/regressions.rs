@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use crate::answers::{with_scenario, words};
+use crate::answers::words;
+use crate::drill_risks::folder_with;
 use crate::support::{err, out};
 
-/// Broker 1 has the only replica of a partition, and loses its unflushed records.
+/// Broker 1 has the only replica of a partition, and loses its disk.
 const SCENARIO: &str = r#"name = "s"
 duration = "3s"
 topic = [{ name = "t", replication = 1, min_insync = 1 }]
@@ -19,7 +20,7 @@ assignment = { t = [[1]] }
 
 #[test]
 fn a_regression_follows_replicas_that_have_moved() {
-    let folder = with_scenario("regression-moved", SCENARIO);
+    let folder = folder_with("regression-moved", "s.toml", SCENARIO);
     let shrunk = words(&folder, "shrink s.toml --seed 0 --max-runs 1 --regressions r");
     assert_eq!(shrunk.status.code(), Some(100), "{shrunk:?}");
     let with = |scenario: String| {
