@@ -42,12 +42,12 @@ fn predicted(test: &str, scenario: &str) -> (Option<i32>, String) {
 
 #[test]
 fn a_restarted_leader_duplicates_retried_batches() {
-    let scenario = "name = 's'\nduration = '8s'\ncluster.brokers = 1\ntopic = [{ name = 't' }]\n\
+    let scenario = "name = 's'\nduration = '8s'\ncluster = { brokers = 1, flush = 'every-write' }\ntopic = [{ name = 't' }]\n\
          workload = [{ kind = 'producer', topic = 't', rate = '5/s' }]\nfault = [\
          { at = '3s', partition = { isolate = 'broker 1', direction = 'out', clients = true }, heal_after = '3s' }, \
-         { at = '4s', crash = { broker = 'broker 1' }, restart_after = '2s' }]";
+         { at = '4s', crash = { broker = 'broker 1', power = 'lost' }, restart_after = '2s' }]";
     let (code, text) = predicted("duplicate", scenario);
-    assert!(code == Some(100) && text.contains("duplicate"), "{text}");
+    assert!(code == Some(100) && text.contains("written more than once"), "{text}");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_harmless_weakness_lets_a_run_pass() {
 fn a_late_marker_harms_only_releases_before_its_fix() {
     for (release, expected) in [("4.1.1", 100), ("4.2.0", 0)] {
         let scenario = format!(
-            "name = 's'\nduration = '16s'\ncluster = {{ brokers = 1, deployment = {{ release = '{release}' }} }}\n\
+            "name = 's'\nduration = '16s'\ncluster = {{ deployment = {{ release = '{release}' }} }}\n\
              topic = [{{ name = 't', partitions = 4 }}]\nworkload = [{{ kind = 'producer', topic = 't', rate = '2/s', \
              partitioner = 'round-robin', transactional_id = 'shop', transaction_records = 4, abort_percent = 50 }}]\n\
              fault = [{{ at = '0s', request = {{ api = 'WriteTxnMarkers', late = '1250ms', percent = 50 }} }}]"
@@ -88,7 +88,7 @@ fn a_late_marker_harms_only_releases_before_its_fix() {
 fn the_last_replica_loses_records_only_in_older_releases() {
     for (release, expected) in [("3.9.1", 100), ("4.1.1", 0)] {
         let scenario = format!(
-            "name = 's'\ncluster = {{ controllers = 0, dedicated_controllers = 1, assignment = {{ t = [[1, 2, 3]] }}, \
+            "name = 's'\nduration = '10s'\ncluster = {{ controllers = 0, dedicated_controllers = 1, assignment = {{ t = [[1, 2, 3]] }}, \
              deployment = {{ release = '{release}' }} }}\ntopic = [{{ name = 't', min_insync = 2 }}]\n\
              workload = [{{ kind = 'producer', topic = 't', rate = '4/s', for = '3s' }}]\nfault = [\
              {{ at = '4s', shutdown = {{ broker = 'broker 2' }}, restart_after = '8s' }}, \
