@@ -459,6 +459,7 @@ impl Chosen<'_> {
                 own.workloads.iter().all(|one| one.driver().is_none())
                     && !own.faults.iter().any(is_unsupported)
                     && own.cluster.log_dirs.is_none()
+                    && !own.has_unsimulated_settings()
             }
             Subject::Plan(..) => false,
         };

@@ -6,9 +6,9 @@
 use tribunal_common::settings::{self, Setting, items};
 use tribunal_contract::Span;
 
-use super::Scope;
 use super::names::{BROKER_PREDICTED, CLIENT_IGNORED, CONNECT_TIMEOUTS};
-use crate::{Action, Cluster, Commit, Plan, Protocol, Topic, Workload};
+use super::{Scope, Settings};
+use crate::{Action, Cluster, Commit, Plan, Protocol, Scenario, Topic, Workload};
 
 /// How the names begin of settings that can change a result, but whose values no world takes.
 const ALWAYS_NOTED: [&str; 5] =
@@ -28,6 +28,18 @@ impl Cluster {
     pub fn applies(&self, name: &str) -> bool {
         let needs_prediction = is_connect_timeout(name) || BROKER_PREDICTED.split(' ').any(|known| known == name);
         self.predicts_kafka() || !needs_prediction
+    }
+}
+
+impl Scenario {
+    /// Whether it has a setting for which the simulator may refuse one of its plans.
+    pub fn has_unsimulated_settings(&self) -> bool {
+        let has_any =
+            |scope: Scope, given: &Settings| given.0.iter().any(|(name, value)| scope.uses(name, value) == Ok(false));
+        let of_brokers = has_any(Scope::Broker, &self.cluster.settings);
+        let of_topics = self.topics.iter().any(|topic| has_any(Scope::Topic, &topic.settings));
+        let of_clients = self.workloads.iter().any(|workload| has_any(workload.scope(), &workload.client_settings()));
+        self.cluster.predicts_kafka() && (of_brokers || of_topics || of_clients)
     }
 }
 
