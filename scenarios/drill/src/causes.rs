@@ -138,7 +138,9 @@ fn of_setting(base: &Base, stated: &Stated, topics: &[&Topic]) -> (Cause, String
         ("enable.idempotence", _) => (Cause::NoIdempotence, Remedy::Idempotence.cause()),
         ("max.in.flight.requests.per.connection", _) if is_above => (Cause::NoIdempotence, Remedy::Idempotence.cause()),
         (BROKER_SESSION, _) if is_above => (Cause::LongBrokerSession, Remedy::BrokerSession.cause()),
-        ("request.timeout.ms", _) if is_above => (Cause::LongRequestTimeout, Remedy::RequestTimeout.cause()),
+        ("request.timeout.ms", _) if is_above && stated.is_of_clients() => {
+            (Cause::LongRequestTimeout, Remedy::RequestTimeout.cause())
+        }
         (_, value) => {
             let sound = stated.sound.map_or(String::new(), |sound| format!(", instead of {sound}"));
             return (Cause::Setting, format!("{name}={value} {}{sound}", base.whose(name, &stated.places)));
@@ -224,7 +226,7 @@ pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
             (MIN_INSYNC, true) => Remedy::LowerMinInsync,
             (BROKER_SESSION, true) => Remedy::BrokerSession,
             ("replica.lag.time.max.ms", true) => Remedy::ReplicaLag,
-            ("request.timeout.ms", true) => Remedy::RequestTimeout,
+            ("request.timeout.ms", true) if stated.is_of_clients() => Remedy::RequestTimeout,
             _ => return None,
         },
         Edit::Replicas(_) | Edit::ForZones(Goal::OutlastZone) => Remedy::ThreeReplicas,

@@ -127,6 +127,11 @@ impl Stated {
         if self.name == BROKER_SESSION && base.has_zookeeper() { ZOOKEEPER_SESSION } else { &self.name }
     }
 
+    /// Whether workloads state it. Brokers have some settings of the same name.
+    pub(crate) fn is_of_clients(&self) -> bool {
+        matches!(self.places[0], Place::Workload(_))
+    }
+
     pub(crate) fn is_above_sound(&self) -> bool {
         self.value.parse::<u64>().ok() > self.sound.and_then(|sound| sound.parse().ok())
     }
