@@ -54,7 +54,7 @@ macro_rules! excuses {
 
 excuses! {
     UnreplicatedWrite = "unreplicated-write", false, Kafka,
-        "A new leader lacks a record that was acknowledged with acks=1.",
+        "A new leader lacks a record that was acknowledged with acks=1, or a log lacks one that was sent with acks=0.",
         "That record.", "the producer setting acks",
         [InconsistentOffsets, LostWrite, Unseen];
     UncleanElection = "unclean-election", false, Kafka,

@@ -113,19 +113,9 @@ impl History {
         if !lacks_offsets {
             return counts;
         }
-        let mut values = ById::new();
-        for op in self.ops().iter().filter(|op| op.node != prober) {
-            match op.kind {
-                OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
-                OpKind::Acknowledged { id, partition, offset: ..0 } if !self.waiting_producers.contains(&op.node) => {
-                    counts.acknowledged += 1;
-                    let is_whole = lost_write::is_whole(analysis, promises, partition);
-                    if let (Some(audited), Some(&value), true) = (&audited, values.get(op.node, id), is_whole) {
-                        counts.lost += u64::from(audited.binary_search(&(partition, value)).is_err());
-                    }
-                }
-                _ => {}
-            }
+        for send in lost_write::sent_without_acks(analysis).iter().filter(|send| send.producer != prober) {
+            counts.acknowledged += 1;
+            counts.lost += u64::from(audited.as_ref().is_some_and(|audited| send.is_lost(analysis, promises, audited)));
         }
         counts
     }

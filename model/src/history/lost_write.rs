@@ -1,17 +1,18 @@
 //! lost-write: an acknowledged value below the highest one read is never polled.
 //!
 //! If any consumer polled a later value of the partition, some consumer must have polled this one. A record sent with
-//! acks=0 has no known offset, so nothing is claimed about it. Records that retention deleted are not lost.
+//! acks=0 has no known offset, so only the auditor can miss it, in a run that predicts Kafka. Records that retention deleted are not lost.
 //!
 //! Jepsen cannot know whether a polled record is still in the log. A run with an auditor can: the auditor reads every
 //! partition from beginning to end last. An acknowledged value that it does not see is lost, even if it was polled
 //! before.
 
 use super::analysis::{Ack, Analysis};
+use super::by_id::ById;
 use super::cases::Cases;
-use super::{PartitionRef, Promises, ValueRef};
-use crate::{CauseStep, Excused, Names, Truth};
-use crate::{Property, Violation};
+use super::{OpKind, PartitionRef, Promises, ValueRef};
+use crate::{CauseStep, Excuse, Excused, Names, Truth};
+use crate::{Property, Subject, Violation};
 use std::collections::BTreeMap;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
@@ -51,7 +52,74 @@ pub(super) fn check(
         });
     }
     cases.into(violations);
+    if let Some(audited) = audited.as_deref().filter(|_| analysis.is_strict()) {
+        check_sends_without_acks(analysis, promises, audited, violations);
+    }
     violations.len() + excused.len() > before
+}
+
+/// A record that a producer with `acks=0` has reported as sent.
+pub(super) struct SentWithoutAcks {
+    pub(super) producer: NodeId,
+    partition: PartitionRef,
+    /// `None` if the history lacks its send.
+    value: Option<ValueRef>,
+    at: Time,
+}
+
+impl SentWithoutAcks {
+    pub(super) fn is_lost(
+        &self,
+        analysis: &Analysis,
+        promises: &Promises,
+        audited: &[(PartitionRef, ValueRef)],
+    ) -> bool {
+        let is_missing = self.value.is_some_and(|value| audited.binary_search(&(self.partition, value)).is_err());
+        is_missing && is_whole(analysis, promises, self.partition)
+    }
+}
+
+/// All records that producers with `acks=0` have reported as sent.
+pub(super) fn sent_without_acks(analysis: &Analysis) -> Vec<SentWithoutAcks> {
+    let (history, mut values, mut all) = (analysis.history, ById::new(), Vec::new());
+    if !history.ops().iter().any(|op| matches!(op.kind, OpKind::Acknowledged { offset: ..0, .. })) {
+        return all;
+    }
+    for op in history.ops() {
+        match op.kind {
+            OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
+            OpKind::Acknowledged { id, partition, offset: ..0 } if !history.waiting_producers.contains(&op.node) => {
+                let value = values.get(op.node, id).copied();
+                all.push(SentWithoutAcks { producer: op.node, partition, value, at: op.at });
+            }
+            _ => {}
+        }
+    }
+    all
+}
+
+/// Adds a violation for each partition of the scenario's topics that lacks such records. The auditor reads no other topic.
+fn check_sends_without_acks(
+    analysis: &Analysis,
+    promises: &Promises,
+    audited: &[(PartitionRef, ValueRef)],
+    violations: &mut Vec<Violation>,
+) {
+    let mut lost = BTreeMap::<PartitionRef, Vec<Time>>::new();
+    for send in sent_without_acks(analysis) {
+        let is_audited = promises.kept.contains_key(&analysis.history.partition(send.partition).topic);
+        if is_audited && promises.covers(send.at) && send.is_lost(analysis, promises, audited) {
+            lost.entry(send.partition).or_default().push(send.at);
+        }
+    }
+    for (partition, times) in lost {
+        let (called, first) = (analysis.called(partition), analysis.names.seconds(times[0]));
+        let records = crate::groups::records(times.len() as u64);
+        let detail = format!("{called} lacks {records} with acks=0 at the end, the first one sent at {first} s");
+        let case = Subject { excuse: Some(Excuse::UnreplicatedWrite), ..Subject::default() };
+        let violation = analysis.violation(Property::LostWrite, partition, times[0], detail);
+        violations.push(Violation { subjects: vec![case; times.len()], ..violation });
+    }
 }
 
 /// `audited` is what the auditor has polled, if the run has one.

@@ -47,7 +47,9 @@ fn passes(name: &str, text: &str) -> String {
 #[test]
 fn a_lost_write_names_its_excuse() {
     let cut = "{ at = '2s', partition = { isolate = 'leader:t/0' }, heal_after = '7s' }";
-    fails_until_accepted("weak", &scenario(KEPT, "acks = 1", "", cut), r#"excuse = ["unreplicated-write"]"#);
+    for acks in ["acks = 0", "acks = 1"] {
+        fails_until_accepted("weak", &scenario(KEPT, acks, "", cut), r#"excuse = ["unreplicated-write"]"#);
+    }
 }
 
 #[test]
@@ -83,9 +85,11 @@ fn a_group_must_not_go_past_records_after_it_has_begun() {
     let before = format!("{{ {GROUP}, commit = 'before', processing = '300ms' }}");
     let line = r#"excuse = ["commit-before-processing"]"#;
     fails_until_accepted("commit", &scenario(KEPT, "for = '4s'", &before, AWAY), line);
-    let uncommitted = format!("{{ {GROUP}, from = 'latest', commit = 'auto', commit_interval = '5s' }}");
-    let line = r#"excuse = ["reset-to-end"]"#;
-    fails_until_accepted("reset", &scenario(KEPT, "for = '12s'", &uncommitted, AWAY), line);
+    let latest = format!("{{ {GROUP}, from = 'latest' }}");
+    let away = "{ at = '3s', shutdown = { broker = 'members:g' }, restart_after = '8s' }";
+    let expiring = scenario(KEPT, "for = '12s'", &latest, away)
+        .replace("retention_check", "offsets_retention = '3s', retention_check");
+    fails_until_accepted("reset", &expiring, r#"excuse = ["reset-to-end"]"#);
 }
 
 #[test]
