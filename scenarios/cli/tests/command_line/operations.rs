@@ -43,7 +43,8 @@ fn our_brokers_name_the_command_for_kafka() {
         let (code, said) = run("operations-refused", RUN, ["", rack, ELECT]);
         assert!(code == 0 && said.contains("without effect: client.rack") && said.contains(ON_KAFKA), "{said}");
         // Without a selector, Kafka ignores a consumer's rack too.
-        let (code, said) = run("operations-refused", RUN, ["behaviour = 'kafka'", rack, ELECT]);
+        let pause = "pause = { broker = 'any' }\nfor = '100ms'";
+        let (code, said) = run("operations-refused", RUN, ["behaviour = 'kafka'", rack, pause]);
         assert!(code == 0 && !said.contains("client.rack"), "{said}");
         let selector = "behaviour = 'kafka', \
             settings = { 'replica.selector.class' = 'org.apache.kafka.common.replica.RackAwareReplicaSelector' }";
