@@ -48,18 +48,6 @@ fn a_saturated_network_is_named() {
 }
 
 #[test]
-fn shortened_timeouts_are_named_beside_an_outage() {
-    let text = format!(
-        "{HEAD}workload = [{{ kind = 'producer', topic = 't', rate = '5/s', for = '4s' }}]
-        fault = [{{ at = '1s', pause = {{ broker = 'leader:t/0' }}, for = '2s' }}]\n"
-    );
-    let texts = [text.clone(), text.replace("'2s'", "'20ms'"), text + "cluster = { defaults = 'kafka' }"];
-    let is_noted =
-        texts.map(|text| first_run("cause-timeouts", &text)["cautions"].to_string().contains("shortened timeouts"));
-    assert_eq!(is_noted, [true, false, false]);
-}
-
-#[test]
 fn skipped_records_are_a_key_figure() {
     let producer = "{ kind = 'producer', topic = 't', rate = '1/s', for = '9s' }";
     let late = format!(

@@ -212,7 +212,7 @@ mod tests {
     fn with_pauses(fault: &str) -> Plan {
         let pauses = (1..40).map(|at| format!("{{ at = '{at}s', pause = {{ broker = 'broker 1' }}, for = '10ms' }},"));
         let text = format!(
-            "name = 's'\ncluster = {{ defaults = 'short', behaviour = 'safe' }}\nduration = '50s'\ncluster = {{ brokers = 1, fault_atlas = false }}\n\
+            "name = 's'\nduration = '50s'\ncluster = {{ defaults = 'short', behaviour = 'safe', brokers = 1, fault_atlas = false }}\n\
              topic = [{{ name = 't', partitions = 1, replication = 1, min_insync = 1 }}]\n\
              workload = [{{ kind = 'producer', topic = 't', rate = '4/s' }}]\n\
              fault = [{} {fault}]",
