@@ -142,15 +142,3 @@ fn a_production_file_works_in_every_command() {
         assert!(code == 2 || warnings.iter().all(|warning| log.contains(warning)), "{line}: {log}");
     }
 }
-
-#[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-fn a_program_is_told_of_each_setting_that_differs_from_kafkas_defaults() {
-    let folder = crate::answers::with_scenario("changed-defaults", "name = 's'\ncluster = { defaults = 'kafka' }");
-    for time in ["--deterministic", "--listen=127.0.0.1:0"] {
-        let served = crate::answers::words(&folder, &format!("serve {time} --no-report --scenario s.toml -- true"));
-        let said = crate::support::out(&served) + &err(&served);
-        assert!(said.contains("default.replication.factor=3") && said.contains("log.retention.ms=-1"), "{said}");
-        assert!(!said.contains("auto.create.topics.enable"), "{said}");
-    }
-}

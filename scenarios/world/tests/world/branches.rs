@@ -6,7 +6,7 @@ use tribunal_world::KernelWorld;
 use tribunal_world::run::{How, run_caught};
 
 fn plan(branches: &[(u64, u64)]) -> Plan {
-    let text = "name='s'\ncluster = { defaults = 'short', fault_atlas = true }\nduration='3s'\ncluster={fuzz_clients=3}\ntopic=[{name='t'}]\n\
+    let text = "name='s'\nduration='3s'\ncluster={defaults='short',fault_atlas=true,fuzz_clients=3}\ntopic=[{name='t'}]\n\
                 workload=[{kind='producer',topic='t',rate='20/s'},{kind='consumer',topic='t',seek_every='300ms'}]";
     let branches = Vec::from_iter(branches.iter().map(|&(at, seed)| Branch { at: Span::from_secs(at), seed }));
     Plan { branches, ..Plan::generate(&Scenario::parse(Source::new("s.toml", text)).unwrap(), 0) }
