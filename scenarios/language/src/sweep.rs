@@ -222,6 +222,7 @@ mod tests {
     const FILE: &str = r#"
 name = "swept"
 [cluster]
+defaults = "short"
 session_timeout = "2s"
 brokers = 5
 [[topic]]
@@ -262,10 +263,10 @@ topic = "orders"
     fn a_mistake_in_a_sweep_is_shown_at_its_place() {
         let said = parse("knob = \"cluster.session_timeot\"\nvalues = [\"1s\"]").unwrap_err();
         assert!(said.contains("the file has no key `cluster.session_timeot`"), "{said}");
-        assert!(said.contains("did you mean `cluster.session_timeout`?") && said.contains("swept.toml:14:"), "{said}");
+        assert!(said.contains("did you mean `cluster.session_timeout`?") && said.contains("swept.toml:15:"), "{said}");
         let said = parse("knob = \"topic.replication\"\nvalues = [3, 9]").unwrap_err();
         assert!(said.contains("with topic.replication = 9 the scenario is wrong"), "{said}");
-        assert!(said.contains("swept.toml:15:14"), "{said}");
+        assert!(said.contains("swept.toml:16:14"), "{said}");
         let said = parse("knob = \"topic.replication\"\nvales = [3]").unwrap_err();
         assert!(said.contains("did you mean `values`?"), "{said}");
         let said = parse("knob = [\"topic.replication\", \"topic.min_insync\"]\nvalues = [3]").unwrap_err();

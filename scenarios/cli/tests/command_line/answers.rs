@@ -151,7 +151,7 @@ fn a_project_keeps_its_folder_and_a_hunt_writes_its_page() {
 fn an_interrupted_shrinking_returns_its_best_plan() {
     use std::ops::ControlFlow::{Break, Continue};
     let plan = Plan::generate(
-        &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", ORDERS)).unwrap(),
+        &tribunal_language::Scenario::parse(tribunal_language::Source::new("s.toml", own_broker(ORDERS))).unwrap(),
         0,
     );
     let shrink = |until: u64| {

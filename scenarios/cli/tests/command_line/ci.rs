@@ -171,7 +171,6 @@ fn a_run_has_one_table_with_the_worst_first() {
     let rows = Vec::from_iter(summary.lines().filter(|line| line.starts_with("| ")));
     assert!(rows[2].starts_with("| orders | **FAIL in 3 of 3 seeds** | **lost "), "{summary}");
     assert!(rows[3].starts_with("| safe | PASS in 3 seeds | pass, ") && summary.lines().count() < 15, "{summary}");
-    assert_eq!(summary.matches("shortened timeouts").count(), 1, "{summary}");
     let lost = rows[2].split("**lost ").skip(1).map(|cell| cell.split('*').next().unwrap().parse::<u32>().unwrap());
     assert!(lost.is_sorted_by(|worse, better| worse >= better), "{summary}");
 

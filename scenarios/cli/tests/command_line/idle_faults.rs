@@ -35,9 +35,9 @@ fn a_fault_that_strikes_in_no_run_gets_a_warning_with_its_reason() {
     let done = tribunal(&folder, &["run", "idle.toml", "--no-report"]);
     let said = out(&done);
     assert_eq!(done.status.code(), Some(0), "{said}{}", err(&done));
-    assert!(said.contains("the fault at idle.toml:14 was injected in no run\n  The fault atlas left it out"), "{said}");
+    assert!(said.contains("the fault at idle.toml:15 was injected in no run\n  The fault atlas left it out"), "{said}");
     assert!(
-        said.contains("the fault at idle.toml:17 was injected in no run\n  Its trigger did not come true"),
+        said.contains("the fault at idle.toml:18 was injected in no run\n  Its trigger did not come true"),
         "{said}"
     );
     assert_eq!(said.matches("warning:").count(), 2, "{said}");

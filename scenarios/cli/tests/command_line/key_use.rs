@@ -171,7 +171,7 @@ fn every_form_of_compare_has_the_notes() {
     let folder = scratch("key-use-compare");
     let plain = "name = 'plain'\nduration = '2s'\ntopic = [{ name = 't' }]\n\
                  workload = [{ kind = 'producer', topic = 't', rate = '2/s' }]\n";
-    let more = "seeds = '0..2'\nworld = 'processes'\ncluster = { settings = { 'num.io.threads' = 3 } }\n\
+    let more = "seeds = '0..2'\nworld = 'processes'\ncluster = { behaviour = 'safe', settings = { 'num.io.threads' = 3 } }\n\
                 expect = { sometimes = ['isr-shrunk'] }\nsweep = { knob = 'workload.rate', values = ['2/s', '3/s'] }";
     fs::write(folder.join("plain.toml"), plain).unwrap();
     fs::write(folder.join("more.toml"), plain.replace("plain", "more") + more).unwrap();

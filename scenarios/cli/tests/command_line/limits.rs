@@ -13,7 +13,7 @@ const LOAD: &str = "name='s'\n[[topic]]\nname='t'\n[[workload]]\nkind='producer'
 #[cfg(target_os = "linux")]
 fn lack_of_memory_is_no_abort() {
     let folder = scratch("limits-memory");
-    let registry = "[[topic]]\nname='_schemas'\n[[workload]]\nkind='registry'\nrate='1000000000/s'";
+    let registry = "[[topic]]\nname='_schemas'\ncleanup='compact'\n[[workload]]\nkind='registry'\nrate='1000000000/s'";
     // It takes no room on the disk, and is read before any run can check its memory.
     fs::File::create(folder.join("big.csv")).unwrap().set_len(1_000_000_000).unwrap();
     for (keys, limit, world, code, said) in [

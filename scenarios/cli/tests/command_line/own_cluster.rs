@@ -309,13 +309,8 @@ fn listeners_and_registries_hold_with_kafkas_defaults() {
     let folder = scratch("defaults-of-patterns");
     for name in ["long-waits-keep-a-listener-in-its-group", "schemas-survive-failovers"] {
         let text = fs::read_to_string(format!("{}/../catalog/{name}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        let text = if text.contains("[cluster]") { text } else { text + "\n[cluster]" };
         let lines: Vec<_> = text.lines().filter(|line| !line.starts_with("eventually")).collect();
-        fs::write(
-            folder.join("s.toml"),
-            own_broker(lines.join("\n").replace("[cluster]", "[cluster]\ndefaults='kafka'")),
-        )
-        .unwrap();
+        fs::write(folder.join("s.toml"), lines.join("\n").replace("defaults = \"short\"", "")).unwrap();
         let output = tribunal(&folder, &["run", "s.toml", "--seed", "0", "--no-report"]);
         assert!(output.status.success(), "{output:?}");
     }

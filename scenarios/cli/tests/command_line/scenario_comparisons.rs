@@ -50,8 +50,6 @@ fn comparisons_and_sweeps_name_a_fault_that_did_not_happen() {
     .unwrap();
     let said = out(&tribunal(&folder, &["sweep", "late.toml", "--seed", "1"]));
     assert_eq!(said.matches("line 6").count(), 1, "{said}");
-    let said = out(&tribunal(&folder, &["compare", "slow.toml", "slow.toml", "--seed", "1"]));
-    assert!(said.contains("  note: outages and stalls are measured with shortened timeouts"), "{said}");
 }
 
 #[test]
@@ -158,5 +156,5 @@ fn a_key_that_the_file_lacks_is_swept_where_it_applies() {
     let done = words(&folder, "sweep s.toml --knob workload.linger --values 0s,200ms --seed 0 --message-format json");
     let medians = Vec::from_iter(lines(&done, "sweep-point").iter().map(|point| point["p50_ms"].as_f64().unwrap()));
     assert!(medians[0] < 50.0 && medians[1] > 200.0, "{medians:?}");
-    assert!(err(&done).contains("line 15"), "a note names the line of the user's file: {}", err(&done));
+    assert!(err(&done).contains("line 16"), "a note names the line of the user's file: {}", err(&done));
 }

@@ -115,7 +115,7 @@ fn real_brokers_keep_acknowledged_records_through_a_failover() {
     let output = served.interrupt();
     let error = err(&output);
     assert_eq!(output.status.code(), Some(0), "{error}");
-    assert!(error.contains("crash broker") && error.contains("line 15"), "{error}");
+    assert!(error.contains("crash broker") && error.contains("line 18"), "{error}");
     assert!(error.contains("PASS 1 fault"), "{error}");
 }
 
@@ -201,7 +201,7 @@ fn what_real_brokers_cannot_do_is_refused_with_its_line() {
         let output = serve(&folder, &format!("{base}{fault}\n"), &[]).output().unwrap();
         let error = err(&output);
         assert_eq!(output.status.code(), Some(96), "{fault}: {error}");
-        assert!(error.contains(says) && error.contains("scenario.toml:6:"), "{fault}: {error}");
+        assert!(error.contains(says) && error.contains("scenario.toml:7:"), "{fault}: {error}");
     }
     let latency = "name = \"live\"\n[cluster]\nlatency = \"5ms\"\n";
     let output = serve(&folder, latency, &[]).output().unwrap();

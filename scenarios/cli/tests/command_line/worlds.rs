@@ -31,7 +31,7 @@ fn what_a_world_cannot_do_is_refused_before_any_run() {
     let folder = scratch("unsupported");
     let fault = "reset={between=['broker 1','broker 2'],half_open=true}";
     fs::write(folder.join("s.toml"), own_broker(format!("{SCENARIO}{fault}"))).unwrap();
-    for (world, expected) in [("turmoil", "s.toml:10: `half_open` is not supported"), ("madsim", "cargo madsim")] {
+    for (world, expected) in [("turmoil", "s.toml:11: `half_open` is not supported"), ("madsim", "cargo madsim")] {
         let output = tribunal(&folder, &["run", "s.toml", "--world", world]);
         assert!(!output.status.success() && err(&output).contains(expected), "{}", err(&output));
     }

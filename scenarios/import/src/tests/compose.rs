@@ -117,8 +117,8 @@ fn another_release_is_named() {
     ] {
         with_image(image).says(&format!("the files imply Kafka {release}, but"));
     }
-    with_image("apache/kafka:3.8.1").says("KIP-966").says("--world kafka:3.8.1");
-    with_image("apache/kafka:4.2.0").omits("KIP-966");
+    with_image("apache/kafka:3.8.1").says("eligible leader replicas").says("--world kafka:3.8.1");
+    with_image("apache/kafka:4.2.0").says("--world kafka:4.2.0");
     for image in ["apache/kafka:4.1.1", "confluentinc/cp-kafka:8.1.0", "bitnami/kafka:latest", "debezium/kafka:2.5"] {
         with_image(image).omits("the files imply Kafka");
     }

@@ -195,8 +195,9 @@ mod tests {
     use crate::{Plan, Scenario, Source, Workload};
 
     fn plan(keys: &str) -> Plan {
-        let text =
-            format!("name = 'a'\ntopic = [{{ name = 'a' }}]\n[[workload]]\nkind = 'producer'\ntopic = 'a'\n{keys}");
+        let text = format!(
+            "name = 'a'\ncluster.defaults = 'short'\ntopic = [{{ name = 'a' }}]\n[[workload]]\nkind = 'producer'\ntopic = 'a'\n{keys}"
+        );
         let mut scenario = Scenario::parse(Source::new("a.toml", text)).unwrap();
         Workload::use_client(&mut scenario.workloads, &"sarama".parse().unwrap());
         let plan = Plan::generate(&scenario, 0);

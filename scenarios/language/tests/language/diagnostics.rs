@@ -137,8 +137,8 @@ fn impossible_clusters_are_refused() {
         ),
         (
             "brokers = 3",
-            "brokers = 3\nheartbeat_interval = \"2s\"",
-            "4:22 every broker would be fenced between two heartbeats | not below the session timeout, 2s",
+            "brokers = 3\nheartbeat_interval = \"9s\"",
+            "4:22 every broker would be fenced between two heartbeats | not below the session timeout, 9s",
         ),
         ("partitions = 2", "partitions = 0", "6:14 `partitions` cannot be 0 | must be from 1 to 10000"),
     ] {
@@ -372,8 +372,8 @@ fn groups_are_checked() {
             "20:15 a member that starts after the end | the run ends at 20s",
         ),
         (
-            "group = \"g\"\ntopics = [\"orders\"]\nheartbeat_interval = \"4s\"",
-            "19:22 every session would end between two heartbeats | not below session_timeout, 3s",
+            "group = \"g\"\ntopics = [\"orders\"]\nheartbeat_interval = \"46s\"",
+            "19:22 every session would end between two heartbeats | not below session_timeout, 45s",
         ),
     ] {
         assert_eq!(of_group(lines, "any").first().map(String::as_str), Some(expected), "{lines}");

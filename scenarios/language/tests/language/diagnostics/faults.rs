@@ -79,7 +79,7 @@ fn times_are_positive_and_within_the_run() {
         (
             "for = \"20s\"",
             "for = \"20s\"\ndelivery_timeout = \"1s\"",
-            "15:20 delivery_timeout must be at least linger + request_timeout | linger and request_timeout are 2005ms",
+            "15:20 delivery_timeout must be at least linger + request_timeout | linger and request_timeout are 30005ms",
         ),
     ] {
         let found = said(old, new);
