@@ -15,7 +15,7 @@ use std::{env, fs, thread};
 
 use serde_json::Value;
 
-use crate::support::{TRIBUNAL, err, lines, out, own_broker, scratch, tribunal};
+use crate::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 use World::{Madsim, Processes, Serve, Sim, Turmoil};
 
 /// Names the binary of `tribunal-madsim`, which needs its own build. Without it that world is left out.
@@ -423,7 +423,7 @@ impl Row {
         let time = if world == Serve { "time = 'real'\n" } else { "" };
         format!(
             "{time}name = 's'\nseeds = '1..2'\nduration = '{seconds}s'\n\
-             [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n{simulated}\n\
+             [cluster]\ndefaults = 'short'\nbehaviour = 'safe'\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n{simulated}\n\
              settings = {{ 'replica.fetch.backoff.ms' = 100 }}\n\
              [[topic]]\nname = 't'\n{topic}\n\
              [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '10/s'\nlinger = '0s'\nmax_in_flight = 1\n\
@@ -462,7 +462,7 @@ enum World {
 impl World {
     fn run(self, scenario: &str, folder: &Path) -> Output {
         fs::create_dir_all(folder).unwrap();
-        fs::write(folder.join("s.toml"), own_broker(scenario)).unwrap();
+        fs::write(folder.join("s.toml"), scenario).unwrap();
         let arguments = match self {
             Madsim => "run s.toml --out . --no-report --world madsim",
             Processes => "run s.toml --out . --no-report --world processes --repeats 0",
