@@ -100,7 +100,7 @@ const BROKER: &[Row] = &[
 /// Only a run that predicts Kafka applies these. The plans of earlier releases have them without an effect.
 pub(super) const BROKER_PREDICTED: &str = "controlled.shutdown.enable fetch.max.bytes replica.fetch.min.bytes \
     replica.fetch.response.max.bytes request.timeout.ms";
-/// The same for settings of both brokers and clients.
+/// The timeouts of a new connection, which both brokers and clients have.
 pub(super) const CONNECT_TIMEOUTS: &str = "socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
 
 const BROKER_PASSED: &str = "controller.quorum.retry.backoff.ms group.consumer.assignors group.consumer.max.size \
