@@ -9,6 +9,7 @@
 //! - An `OffsetFetch` counts if it names the partition. A request for all offsets of a group does not.
 //! - A crash counts within a minute of `DeleteRecords`, if the broker restarts and restores a log start from its checkpoint.
 //! - A voter that has lost its disk counts when it refuses a vote that Kafka would grant.
+//! - An early registration is never reported, because nearly every restart has one.
 
 use core::hash::{Hash, Hasher};
 
@@ -59,6 +60,8 @@ crate::named! {
             "a producer used the epoch that is reserved for fencing: Kafka would have accepted its transaction, and could not have fenced it";
         StalledTransactionLog = "A write to `__transaction_state` stalls",
             "a write to `__transaction_state` timed out: Kafka would have kept the producer waiting for up to the transaction timeout";
+        EarlyRegistration = "A broker restarts before its old session has ended",
+            "a restarted broker registered early: Kafka would have made it wait for its old session, and for its next heartbeat";
     }
 }
 
@@ -66,7 +69,7 @@ const _: () = assert!(SaferPath::ALL.len() <= u32::BITS as usize);
 
 impl SaferPath {
     /// The paths that a broker can skip, because it also has Kafka's.
-    pub const OPTIONAL: [SaferPath; 12] = [
+    pub const OPTIONAL: [SaferPath; 13] = [
         SaferPath::RetryAfterRestart,
         SaferPath::CrashAfterDeletion,
         SaferPath::MarkerKept,
@@ -79,6 +82,7 @@ impl SaferPath {
         SaferPath::LateJoin,
         SaferPath::LateMarker,
         SaferPath::StalledTransactionLog,
+        SaferPath::EarlyRegistration,
     ];
 
     pub(crate) const fn bit(self) -> u32 {

@@ -1,6 +1,6 @@
 //! The broker's lifecycle from the controller's view (KIP-631): registration, heartbeats, controlled shutdown.
 
-use tribunal_common::{DynIo, lanes, timers};
+use tribunal_common::{DynIo, SaferPath, lanes, timers};
 use tribunal_contract::{Effects, NodeId, Span, TimerId};
 use tribunal_controller::SUPPORTED_FEATURES;
 use tribunal_protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
@@ -153,6 +153,10 @@ impl Lifecycle {
     }
 
     fn registered(&mut self, response: &BrokerRegistrationResponse, controller: Option<i32>, io: &mut DynIo<'_>) {
+        let is_duplicate = response.error_code == ErrorCode::DuplicateBrokerRegistration.code();
+        if is_duplicate && !io.cfg.bugs.takes(SaferPath::EarlyRegistration) {
+            return io.fx.set_timer(TICK, io.cfg.heartbeat_interval, io.cfg.heartbeat_interval);
+        }
         if response.error_code != 0 {
             // The session of another incarnation is still alive, or this node is not the controller any more.
             return retry(io);

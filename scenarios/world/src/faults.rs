@@ -169,8 +169,8 @@ pub(super) struct Faults {
     shutdowns: BTreeMap<NodeId, Time>,
     /// `start_time`, and the simulated brokers that are within it.
     start_time: Span,
-    /// Whether a simulated broker that restarts waits for its start and for the end of its old session.
-    restarts_slowly: bool,
+    /// Whether the controller itself makes a restarted broker wait for its old session.
+    predicts_kafka: bool,
     loading: SortedSet<NodeId>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
@@ -225,7 +225,7 @@ impl Faults {
             sessions: (plan.cluster.heartbeat_interval, plan.cluster.session_timeout),
             shutdowns: BTreeMap::new(),
             start_time: plan.cluster.start_time.unwrap_or_default(),
-            restarts_slowly: plan.cluster.predicts_kafka() || plan.cluster.start_time > Some(Span::ZERO),
+            predicts_kafka: plan.cluster.predicts_kafka(),
             loading: SortedSet::new(),
             zombies: SortedMap::new(),
             program: None,
@@ -376,7 +376,7 @@ impl Faults {
         let facts = kernel.observer().outside.real.as_ref().map(|real| real.facts().borrow());
         let serves = |node: &NodeId| match (&facts, kernel.machine(*node)) {
             (Some(facts), _) => facts.serving.contains(node),
-            _ if !self.restarts_slowly => true,
+            _ if self.start_time == Span::ZERO && !self.predicts_kafka => true,
             (None, Some(Node::Broker(broker))) => {
                 self.dedicated.contains(node) || broker.image().is_some_and(|image| image.is_active(node.0 as i32))
             }
@@ -404,7 +404,8 @@ impl Faults {
         if *stops > 0 || self.buried.contains(&node) || kernel.observer().returned.contains(&node) {
             return;
         }
-        let is_slow = self.restarts_slowly && kernel.observer().outside.real.is_none() && self.brokers.contains(&node);
+        let is_slow =
+            self.start_time > Span::ZERO && kernel.observer().outside.real.is_none() && self.brokers.contains(&node);
         let has_loaded = self.loading.remove(&node);
         match kernel.mode(node) {
             Mode::Down | Mode::Off if is_slow && !has_loaded => {
@@ -431,8 +432,11 @@ impl Faults {
     }
 
     /// Kafka 4.1 keeps a broker's session after its controlled shutdown, which takes one more heartbeat. The next process asks to
-    /// register at each heartbeat until that session has expired. Our controller does this only after a crash.
+    /// register at each heartbeat until that session has expired. A safe controller does this only after a crash.
     fn registers_at(&mut self, node: NodeId, ready: Time) -> Time {
+        if self.predicts_kafka {
+            return ready;
+        }
         let Some(asked) = self.shutdowns.remove(&node).filter(|_| !self.dedicated.contains(&node)) else {
             return ready;
         };

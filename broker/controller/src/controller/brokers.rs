@@ -105,6 +105,9 @@ impl Controller {
 
     /// Fences `broker`, from which nothing was heard for a whole session.
     pub(super) fn session_expired<W: MetadataWriter>(&mut self, broker: i32, log: &mut W, io: &mut DynIo<'_>) {
+        if let Some(contact) = self.contacts.get_mut(&broker) {
+            contact.session_lingers = false;
+        }
         let Some(registration) = self.image.broker(broker).filter(|registration| !registration.fenced) else { return };
         let records = self.fencing(registration, io.cfg);
         if self.write(&records, log, io) {
@@ -116,6 +119,7 @@ impl Controller {
     pub(super) fn end_session(&mut self, broker: i32, io: &mut DynIo<'_>) {
         if let Some(contact) = self.contacts.get_mut(&broker) {
             contact.shutdown_offset = None;
+            contact.session_lingers = false;
         }
         io.fx.cancel_timer(session(broker));
     }

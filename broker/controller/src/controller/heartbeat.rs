@@ -1,6 +1,6 @@
 //! Heartbeats: fencing, unfencing and controlled shutdown (KIP-631, KIP-841).
 
-use tribunal_common::{Answer, BrokerConfig, DynIo, guard};
+use tribunal_common::{Answer, BrokerConfig, DynIo, SaferPath, guard};
 use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationChangeRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
 
@@ -48,6 +48,11 @@ impl Controller {
         let contact = self.contacts.entry(id).or_default();
         contact.metadata_offset = request.current_metadata_offset;
         match after {
+            State::ShutdownNow if !io.cfg.bugs.takes(SaferPath::EarlyRegistration) => {
+                contact.shutdown_offset = None;
+                contact.session_lingers = true;
+                start_session(id, io);
+            }
             State::Fenced | State::ShutdownNow if before != after => self.end_session(id, io),
             State::Fenced | State::ShutdownNow => {}
             State::Unfenced => start_session(id, io),

@@ -47,11 +47,13 @@ struct Contact {
     /// Set while the broker is in controlled shutdown. The broker may stop once every active broker has applied this
     /// offset, and so knows the new leaders.
     shutdown_offset: Option<i64>,
+    /// Whether the broker has shut down and its session still runs. Kafka lets no successor register during that time.
+    session_lingers: bool,
 }
 
 impl Default for Contact {
     fn default() -> Self {
-        Contact { metadata_offset: -1, shutdown_offset: None }
+        Contact { metadata_offset: -1, shutdown_offset: None, session_lingers: false }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Registration of brokers (KIP-631).
 
-use tribunal_common::{Answer, DynIo, guard, planted};
+use tribunal_common::{Answer, DynIo, SaferPath, guard, planted};
 use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use tribunal_protocol::messages::{
@@ -101,12 +101,7 @@ impl Controller {
         if !(0..=MAX_BROKER_ID).contains(&id) {
             return Err(ErrorCode::InvalidRegistration);
         }
-        // An unfenced broker has a session, and is fenced when the session ends. Kafka makes every new incarnation wait
-        // for that. Here a broker that shut down cleanly in the current epoch need not wait: when a whole cluster
-        // stops, nobody is left to fence its last brokers.
-        let live = self.image.broker(id).filter(|existing| !existing.fenced && guard!(io.cfg.bugs, SecondProcess));
-        let lives = |existing: &BrokerRegistration| existing.epoch != request.previous_broker_epoch;
-        if live.is_some_and(|existing| existing.incarnation != request.incarnation_id && lives(existing)) {
+        if guard!(io.cfg.bugs, SecondProcess) && self.must_wait_for_predecessor(request, io) {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         if request.is_migrating_zk_broker {
@@ -122,6 +117,20 @@ impl Controller {
             return Err(ErrorCode::InvalidRegistration);
         }
         self.check_features(request)
+    }
+
+    /// Whether another process of the same broker still has a session.
+    fn must_wait_for_predecessor(&self, request: &BrokerRegistrationRequest, io: &DynIo<'_>) -> bool {
+        let Some(existing) = self.image.broker(request.broker_id) else { return false };
+        if existing.incarnation == request.incarnation_id {
+            return false;
+        }
+        if existing.fenced {
+            return self.contacts.get(&existing.id).is_some_and(|contact| contact.session_lingers);
+        }
+        // When a whole cluster stops, nobody is left to fence its last brokers. On the safer path they need not wait for that.
+        let has_shut_down_cleanly = existing.epoch == request.previous_broker_epoch;
+        !(has_shut_down_cleanly && io.cfg.bugs.takes(SaferPath::EarlyRegistration))
     }
 
     /// Checks that the broker supports every finalized level (KIP-584).
