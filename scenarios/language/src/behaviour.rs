@@ -62,6 +62,11 @@ impl Cluster {
         self.has_kafka_timeouts() && self.predicts_kafka()
     }
 
+    /// Whether a client library keeps its own defaults. A test of our own broker with Kafka's timeouts gives it those of Java.
+    pub fn leaves_defaults_to_libraries(&self) -> bool {
+        self.predicts_kafka() || !self.has_kafka_timeouts()
+    }
+
     /// Whether the fault atlas may weaken this fault.
     pub fn protects_from(&self, fault: &Fault) -> bool {
         self.fault_atlas.unwrap_or(fault.is_drawn)

@@ -174,6 +174,8 @@ struct Resolver<'c> {
     /// Whether the table that is being resolved names a client, whose library may have settings of its own.
     has_client: bool,
     ignored: BTreeSet<String>,
+    /// The paths of the keys and settings that have Kafka's default because the file leaves them out.
+    assumed: BTreeSet<String>,
     files: file::Files,
 }
 
@@ -198,6 +200,7 @@ pub(crate) fn resolve(
         has_settings: false,
         has_client: false,
         ignored,
+        assumed: BTreeSet::new(),
         files: file::Files::new(),
     };
     let of_brokers = resolver.brokers(cluster, workloads, live);
@@ -252,7 +255,10 @@ pub(crate) fn resolve(
         defaults::allow_for_timeouts(resolver.cx, cluster, workloads, &mut expect.eventually);
     }
     if !is_kafka {
-        libraries::note_unwritten(resolver.cx, workloads, expect);
+        libraries::note_unwritten_bounds(resolver.cx, expect);
+    }
+    if cluster.leaves_defaults_to_libraries() {
+        libraries::note_unwritten(resolver.cx, &resolver.assumed, workloads);
     }
     cluster.ignored_settings = Vec::from_iter(resolver.ignored);
 }
@@ -340,7 +346,17 @@ impl Resolver<'_> {
 
     fn apply(&mut self, path: &str, scope: Scope, table: &mut impl Configurable, mut all: Givens) {
         for (name, value) in defaults::of(scope).filter(|_| self.is_kafka) {
-            all.entry(name.to_owned()).or_insert_with(|| self.default(value));
+            if all.contains_key(name) {
+                continue;
+            }
+            all.insert(name.to_owned(), self.default(value));
+            let place = match scope.key(name) {
+                Some(key) => format!("{path}.{key}"),
+                None => format!("{path}.settings.{name}"),
+            };
+            if !self.cx.has(&place) {
+                self.assumed.insert(place);
+            }
         }
         let mut passed = Settings::default();
         for (name, given) in all {

@@ -57,7 +57,7 @@ pub(super) fn has_scattered_header(plan: &Plan, own: &Workload) -> bool {
 const IDENTITY: [&str; 4] = ["bootstrap.servers", "client.id", "client.rack", "group.id"];
 
 fn keeps_defaults(driven: &DrivenClient, plan: &Plan) -> bool {
-    matches!(driven.client, Client::Library(..) | Client::Local(..)) && !plan.cluster.has_kafka_timeouts()
+    matches!(driven.client, Client::Library(..) | Client::Local(..)) && plan.cluster.leaves_defaults_to_libraries()
 }
 
 /// The names of the settings that replace a library's defaults. Empty if it gets every setting.

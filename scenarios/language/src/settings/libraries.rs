@@ -2,6 +2,7 @@
 //!
 //! For the others it keeps its own defaults, so a plan leaves their keys out too. Bounds need some value, and take Kafka's.
 
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 
 use tribunal_contract::Span;
@@ -33,7 +34,11 @@ const OF_DEPLOYMENT: &str =
 
 /// The keys that a table's file does not have. It takes no part in comparisons: only a library can tell them from defaults.
 #[derive(Clone, Debug, Default)]
-pub struct Unwritten(Vec<&'static str>);
+pub struct Unwritten {
+    keys: Vec<&'static str>,
+    /// The entries of `settings` that are only Kafka's defaults.
+    settings: Vec<&'static str>,
+}
 
 impl PartialEq for Unwritten {
     fn eq(&self, _: &Unwritten) -> bool {
@@ -60,13 +65,25 @@ pub(super) fn is_kept(name: &str, value: &str, any_name: bool) -> bool {
         && !OF_DEPLOYMENT.split(' ').any(|part| name.contains(part))
 }
 
-/// Notes which keys a file lacks, once its settings have become keys.
-pub(super) fn note_unwritten(cx: &Context, workloads: &mut [Workload], expect: &mut Expect) {
+/// Notes what a file lacks, once its settings have become keys. The `assumed` paths have got Kafka's default since.
+pub(super) fn note_unwritten(cx: &Context, assumed: &BTreeSet<String>, workloads: &mut [Workload]) {
     for (index, workload) in workloads.iter_mut().enumerate() {
-        workload.leave_to_library(|key| !cx.has(&format!("workload[{index}].{key}")));
+        workload.leave_to_library(|key| {
+            let path = format!("workload[{index}].{key}");
+            assumed.contains(&path) || !cx.has(&path)
+        });
+        let is_assumed = |name: &&str| assumed.contains(&format!("workload[{index}].settings.{name}"));
+        let names = Vec::from_iter(workload.scope().passed().filter(is_assumed));
+        if let Some((_, unwritten)) = workload.settings_and_unwritten() {
+            unwritten.settings = names;
+        }
     }
+}
+
+/// Notes the bounds that a file lacks. With the short timeouts, they do not allow for those of a library yet.
+pub(super) fn note_unwritten_bounds(cx: &Context, expect: &mut Expect) {
     let bounds = ["consume_within", "group_within"].into_iter();
-    expect.unwritten = Unwritten(bounds.filter(|key| !cx.has(&format!("expect.eventually.{key}"))).collect());
+    expect.unwritten.keys = bounds.filter(|key| !cx.has(&format!("expect.eventually.{key}"))).collect();
 }
 
 impl Workload {
@@ -118,7 +135,7 @@ impl Workload {
             }
             Workload::Registry(_) => return,
         };
-        *unwritten = Unwritten(keys);
+        unwritten.keys = keys;
     }
 
     /// The keys for which its library keeps its own defaults. A user's driver expects every setting.
@@ -142,12 +159,30 @@ impl Workload {
             }
     }
 
-    /// The same workload with Kafka's timeouts where its library has its own.
+    /// Its settings by Kafka's names, and what its file lacks.
+    fn settings_and_unwritten(&mut self) -> Option<(&mut Settings, &mut Unwritten)> {
+        match self {
+            Workload::Consumer(own) => Some((&mut own.settings, &mut own.unwritten)),
+            Workload::Group(own) => Some((&mut own.settings, &mut own.unwritten)),
+            Workload::Producer(own) => Some((&mut own.settings, &mut own.unwritten)),
+            Workload::Registry(_) => None,
+        }
+    }
+
+    fn remove_settings_left_to_library(&mut self) {
+        let has_library = matches!(self.driver(), Some(Client::Library(..) | Client::Local(..)));
+        if has_library && let Some((settings, unwritten)) = self.settings_and_unwritten() {
+            settings.0.retain(|name, _| !unwritten.settings.contains(&name.as_str()));
+        }
+    }
+
+    /// This workload with Kafka's timeouts where its library has its own.
     pub(crate) fn with_assumed_timeouts(mut self) -> Workload {
         let (mut keys, scope) = (self.keys_left_to_library(), self.scope());
         if matches!(&self, Workload::Producer(own) if own.transactional_id.is_none()) {
             keys.retain(|key| *key != "transaction_timeout");
         }
+        self.remove_settings_left_to_library();
         match &mut self {
             _ if keys.is_empty() => {}
             Workload::Consumer(own) => assume(own, &keys, scope),
@@ -170,7 +205,7 @@ impl Expect {
             ("consume_within", &mut expect.eventually.consume_within, of_readers),
             ("group_within", &mut expect.eventually.group_within, of_readers + time("session_timeout", 90)),
         ] {
-            if self.unwritten.0.contains(&key) {
+            if self.unwritten.keys.contains(&key) {
                 *within = (*within + more).min(crate::units::LONGEST);
             }
         }
@@ -183,7 +218,11 @@ fn assume(table: &mut impl Keys, keys: &[&str], scope: Scope) {
 }
 
 /// The unwritten keys to which no remedy or hunt has given a value since.
-fn unchanged<T: Keys + Clone + Default>(table: &T, Unwritten(keys): &Unwritten, scope: Scope) -> Vec<&'static str> {
+fn unchanged<T: Keys + Clone + Default>(
+    table: &T,
+    Unwritten { keys, .. }: &Unwritten,
+    scope: Scope,
+) -> Vec<&'static str> {
     let mut assumed = T::default();
     assume(&mut assumed, keys, scope);
     let [own, ours, assumed] = [table.clone(), T::default(), assumed].map(|mut one| key_by_name::get(&mut one, keys));
@@ -194,9 +233,9 @@ fn unchanged<T: Keys + Clone + Default>(table: &T, Unwritten(keys): &Unwritten, 
 mod tests {
     use crate::{Plan, Scenario, Source, Workload};
 
-    fn plan(keys: &str) -> Plan {
+    fn plan(defaults: &str, keys: &str) -> Plan {
         let text = format!(
-            "name = 'a'\ncluster.defaults = 'short'\ntopic = [{{ name = 'a' }}]\n[[workload]]\nkind = 'producer'\ntopic = 'a'\n{keys}"
+            "name = 'a'\ncluster.defaults = '{defaults}'\ntopic = [{{ name = 'a' }}]\n[[workload]]\nkind = 'producer'\ntopic = 'a'\n{keys}"
         );
         let mut scenario = Scenario::parse(Source::new("a.toml", text)).unwrap();
         Workload::use_client(&mut scenario.workloads, &"sarama".parse().unwrap());
@@ -209,17 +248,30 @@ mod tests {
     #[test]
     fn a_library_gets_what_is_written_even_if_that_is_our_default() {
         let names = ["acks", "buffer.memory", "linger.ms", "request.timeout.ms", "retries"];
-        let given =
-            |keys| Vec::from_iter(names.into_iter().filter(|name| !plan(keys).workloads[0].is_left_to_library(name)));
+        let given = |keys| {
+            Vec::from_iter(names.into_iter().filter(|name| !plan("short", keys).workloads[0].is_left_to_library(name)))
+        };
         assert_eq!(given(""), ["acks"]);
         assert_eq!(given("linger = '5ms'\nsettings = { 'buffer.memory' = 9999999 }"), names[..3]);
         assert_eq!(given("delivery_timeout = '5s'"), ["acks", "request.timeout.ms"]);
     }
 
     #[test]
+    fn a_library_keeps_its_own_defaults_in_place_of_those_of_java() {
+        let names = ["delivery.timeout.ms", "max.block.ms", "metadata.max.age.ms", "request.timeout.ms"];
+        let given = |keys| {
+            let plan = plan("kafka", keys);
+            Vec::from_iter(names.into_iter().filter(|name| !plan.workloads[0].is_left_to_library(name)))
+        };
+        assert_eq!(given(""), [""; 0]);
+        let as_in_java = "delivery_timeout = '120s'\nsettings = { 'max.block.ms' = 60000 }";
+        assert_eq!(given(as_in_java), names[..2]);
+    }
+
+    #[test]
     fn settings_of_libraries_stay_in_the_plan_and_secrets_do_not() {
         let settings = "'send.buffer.bytes' = 4096, 'enable.gapless.guarantee' = true, 'ssl.key.password' = 'abc'";
-        let plan = plan(&format!("client = 'librdkafka'\nsettings = {{ {settings} }}"));
+        let plan = plan("short", &format!("client = 'librdkafka'\nsettings = {{ {settings} }}"));
         let Workload::Producer(producer) = &plan.workloads[0] else { unreachable!() };
         assert_eq!(Vec::from_iter(producer.settings.0.keys()), ["enable.gapless.guarantee", "send.buffer.bytes"]);
         assert_eq!(plan.settings_without_effect(|_| false), ["ssl.key.password"]);
