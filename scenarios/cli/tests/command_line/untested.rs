@@ -37,6 +37,20 @@ fn a_fault_that_happens_in_no_seed_is_inconclusive_in_every_command() {
 }
 
 #[test]
+fn an_objective_that_java_may_miss_is_inconclusive() {
+    let scenario = "name = 's'\ncluster = { offsets_partitions = 1 }\n\
+        topic = [{ name = 't', replication = 3, min_insync = 2 }]\n\
+        workload = [{ kind = 'producer', topic = 't', rate = '4/s', for = '12s', acks = 1 }, \
+            { kind = 'group', group = 'g', topics = ['t'], members = 1, protocol = 'consumer' }]\n\
+        fault = [{ at = '6s', partition = { isolate = 'leader:t/0' }, heal_after = '3s' }]\n";
+    for (expect, code) in [("", 0), ("expect = { consumer_lag = 1000 }", 120)] {
+        let folder = with_scenario("untested-java", &format!("{scenario}{expect}"));
+        let ran = words(&folder, "run s.toml --seed 0 --no-report");
+        assert_eq!(ran.status.code(), Some(code), "{}", out(&ran));
+    }
+}
+
+#[test]
 fn a_hunt_of_a_file_whose_fault_never_happens_is_inconclusive() {
     ends("hunt", &format!("{WRITER}fault = [{NEVER}]"), "hunt s.toml --seeds 0..2 --no-report", 120, "inconclusive");
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
-use tribunal_common::Bug;
+use tribunal_common::{Bug, Bugs, SaferPath};
 use tribunal_hosts::{Launch, Role};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_server::ClusterConfig;
@@ -43,6 +43,8 @@ pub struct ChildConfig {
     dedicated: usize,
     transaction_version: i16,
     bugs: Vec<String>,
+    /// The numbers of the safer paths in whose place it does what Kafka does.
+    skipped_paths: Vec<u8>,
 }
 
 impl ChildConfig {
@@ -58,6 +60,8 @@ impl ChildConfig {
         settings.transactions.version = self.transaction_version;
         settings.bugs =
             self.bugs.iter().filter_map(|id| Bug::from_id(id)).fold(settings.bugs, |bugs, bug| bugs.with(bug));
+        let skipped = self.skipped_paths.iter().copied().filter_map(SaferPath::from_site);
+        settings.bugs = skipped.fold(settings.bugs, Bugs::skipping);
     }
 }
 
@@ -203,11 +207,14 @@ impl Cluster {
             return adapter.command(self, node).map(|command| Launch::new(Role::Broker(node.id), command));
         }
         let cluster = &self.plan.cluster;
+        let weaknesses = cluster.with_weaknesses(Bugs::NONE);
+        let skipped = SaferPath::OPTIONAL.into_iter().filter(|path| !weaknesses.takes(*path));
         let child = ChildConfig {
             controllers: cluster.controllers as usize,
             dedicated: cluster.dedicated() as usize,
             transaction_version: cluster.transaction_version as i16,
             bugs: self.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
+            skipped_paths: skipped.map(|path| path as u8).collect(),
         };
         let peers = self.nodes.iter().map(|peer| {
             let address = if peer.id == node.id {

@@ -3,10 +3,12 @@
 use tribunal_common::ObsKind;
 use tribunal_language::{Expect, Workload};
 use tribunal_model::{Measure, Measured, Property};
+use tribunal_reports::KeyFigures;
 
 use super::{Run, named_properties};
 use crate::checks::service::producers;
 use crate::faults::deviations::Absent;
+use crate::findings::cautions;
 use crate::run::untested::{Part, Untested};
 
 impl Run<'_> {
@@ -16,6 +18,7 @@ impl Run<'_> {
         absent: Vec<Absent>,
         objectives: &[Measured],
         unchecked_bounds: Vec<String>,
+        figures: Option<&KeyFigures>,
     ) -> Untested {
         let mut untested = Untested::default();
         if !self.plan.cluster.predicts_kafka() || self.is_cut_short() {
@@ -44,7 +47,22 @@ impl Run<'_> {
         if let Some(why) = unchecked_bounds.into_iter().next() {
             untested.add_expectation(self.plan, Property::AtMost.name(), why);
         }
+        if let Some(why) = figures.and_then(|figures| self.doubt_of_reader_objectives(figures)) {
+            untested.add_expectation(self.plan, "the objectives of readers", why);
+        }
         untested
+    }
+
+    /// Why Java's consumer may miss an objective that the built-in one has met.
+    fn doubt_of_reader_objectives(&self, figures: &KeyFigures) -> Option<String> {
+        let objectives = &self.plan.expect.objectives;
+        let limits_readers = objectives.delivery_latency.is_some()
+            || objectives.consumer_lag.is_some()
+            || objectives.rebalance_time.is_some();
+        if !limits_readers {
+            return None;
+        }
+        cautions::of_network_stall(self.plan, figures).or_else(|| cautions::of_long_commit(self.plan, figures))
     }
 
     /// Whether the run shows nothing unless a record is acknowledged.

@@ -213,7 +213,7 @@ impl Run<'_> {
         violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
         notes.extend(measured.iter().filter_map(super::untested::without_samples));
         let deviations = self.faults.deviations(self.plan, &self.kernel.observer().requests.borrow().triggered);
-        let untested = self.untested(deviations.absent, &measured, unchecked_bounds);
+        let untested = self.untested(deviations.absent, &measured, unchecked_bounds, whole);
         notes.extend(deviations.protected);
         // A violation may end a run before its faults are due. A served run has named them with their origins.
         notes
