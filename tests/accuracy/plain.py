@@ -58,8 +58,8 @@ class Answer:
     violations: list[str]
 
 
-def run(tribunal: Path, file: Path, flags: list[str]) -> Answer:
-    command = [str(tribunal), "run", str(file), "--no-report", "--no-fail-fast", "-j", "1", "--out", str(file.with_suffix("")), *flags]
+def run(tribunal: Path, file: Path, world: str, flags: list[str]) -> Answer:
+    command = [str(tribunal), "run", str(file), "--no-report", "--no-fail-fast", "-j", "1", "--out", str(file.with_suffix("") / world), *flags]
     done = subprocess.run([*command, "--message-format", "json"], capture_output=True, text=True, check=False)
     runs = [line for line in map(json.loads, done.stdout.splitlines()) if line["type"] == "run"]
     if not runs:
@@ -75,7 +75,7 @@ def on_kafka(tribunal: Path, file: Path, text: str) -> Answer:
         return Answer(**json.loads(kept.read_text()))
     kept.unlink(missing_ok=True)
     file.write_text(text)
-    answer = run(tribunal, file, ["--seed", "0", *ON_KAFKA])
+    answer = run(tribunal, file, "kafka", ["--seed", "0", *ON_KAFKA])
     kept.write_text(json.dumps(vars(answer)))
     return answer
 
@@ -95,7 +95,7 @@ def main() -> int:
     for seed in args.seeds:
         file = args.work / f"{seed}.toml"
         kafka = on_kafka(args.tribunal, file, draw_scenario(Random(seed)))
-        ours = run(args.tribunal, file, [])
+        ours = run(args.tribunal, file, "sim", [])
         remarks = []
         if kafka.exit_code == FAILED and ours.exit_code == PASSED:
             wrong_passes += 1

@@ -363,6 +363,8 @@ pub struct BrokerConfig {
     /// Whether responses list only the main implemented settings. Saved plans and older recordings
     /// depend on the sizes of those responses.
     pub short_listings: bool,
+    /// How many brokers after the active controller the first partition of the cluster has its leader. `None` leaves that to chance.
+    pub first_leader_distance: Option<u32>,
     /// The planted bugs.
     pub bugs: Bugs,
 }
@@ -478,6 +480,7 @@ impl BrokerConfig {
             unstable_versions: false,
             given: Vec::new(),
             short_listings: false,
+            first_leader_distance: None,
             bugs: Bugs::NONE,
         }
     }

@@ -149,8 +149,17 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
         cfg.start_without_eligible_leaders();
     }
     cfg.short_listings = true;
+    cfg.first_leader_distance = first_leader_distance(cluster, seed);
     cfg.bugs = cluster.with_weaknesses(planted(bugs));
     cfg
+}
+
+/// A fault does more harm to a leader that is also the active controller, and a few seeds could miss that by chance. So the
+/// seeds of a prediction take the brokers in turn, and seed 1 has the controller itself.
+fn first_leader_distance(cluster: &Cluster, seed: u64) -> Option<u32> {
+    let brokers = u64::from(cluster.first_brokers().max(1));
+    let distance = (seed % brokers + brokers - 1) % brokers;
+    cluster.predicts_kafka().then_some(distance as u32)
 }
 
 pub(super) fn planted(bugs: &[Bug]) -> Bugs {

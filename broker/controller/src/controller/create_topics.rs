@@ -36,6 +36,19 @@ struct NewTopic {
     assignments: Vec<Vec<i32>>,
 }
 
+/// Places a topic again until its first partition has this leader. Each draw is a placement that Kafka could have made.
+fn draw_until_led_by(leader: i32, mut draw: impl FnMut() -> Result<NewTopic, Refused>) -> Result<NewTopic, Refused> {
+    /// Several times the brokers of the largest cluster.
+    const MOST_DRAWS: u32 = 1_000;
+    for _ in 1..MOST_DRAWS {
+        let new = draw()?;
+        if new.assignments[0][0] == leader {
+            return Ok(new);
+        }
+    }
+    draw()
+}
+
 impl Controller {
     /// Serves CreateTopics. `next_offset` is the offset of the first record, which becomes part of the topic's id.
     pub(super) fn create_topics(
@@ -53,9 +66,14 @@ impl Controller {
         }
         let mut records = Vec::new();
         let twice = named_twice(request.topics.iter().map(|topic| &topic.name));
+        let mut first_leader = self.first_leader(cfg);
         let topics = once(&request.topics, |topic| &topic.name).map(|topic| {
             let new = self.check_name(&topic.name, twice.contains(&topic.name));
-            let new = new.and_then(|()| self.new_topic(topic, MAX_RECORDS - records.len(), cfg, choose));
+            let mut draw = || self.new_topic(topic, MAX_RECORDS - records.len(), cfg, choose);
+            let new = new.and_then(|()| match first_leader.take() {
+                Some(leader) if topic.assignments.is_empty() => draw_until_led_by(leader, draw),
+                _ => draw(),
+            });
             match new {
                 Err(why) => refused(&topic.name, why),
                 Ok(new) => {
@@ -74,6 +92,18 @@ impl Controller {
             records.clear();
         }
         (records, response.into())
+    }
+
+    /// The broker that is to lead the first partition of a cluster without topics, if the configuration chooses one.
+    fn first_leader(&self, cfg: &BrokerConfig) -> Option<i32> {
+        let distance = cfg.first_leader_distance? as usize;
+        if self.image.topics().next().is_some() {
+            return None;
+        }
+        let active =
+            Vec::from_iter(self.image.brokers().map(|broker| broker.id).filter(|id| self.image.is_active(*id)));
+        let own_place = active.iter().position(|id| *id == cfg.node_id)?;
+        Some(active[(own_place + distance) % active.len()])
     }
 
     fn check_name(&self, name: &Str, duplicate: bool) -> Result<(), Refused> {

@@ -11,7 +11,7 @@ use tribunal_protocol::{ErrorCode, MetadataRecord};
 use super::brokers::Reason;
 use super::{Caller, Contact, Controller, MAX_BROKER_ID, MetadataWriter, start_session};
 use crate::METADATA_VERSION;
-use crate::broker::{BrokerRegistration, RESERVED_DIRECTORIES};
+use crate::broker::RESERVED_DIRECTORIES;
 
 /// The metadata versions that a broker is assumed to support if it does not report them.
 const OLDEST_METADATA: (i16, i16) = (7, 7);

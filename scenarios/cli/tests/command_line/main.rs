@@ -9,6 +9,7 @@ mod ci;
 mod client;
 mod comparisons;
 mod compatibility;
+mod controller_roles;
 mod cycles;
 mod dense_hunts;
 mod deterministic;

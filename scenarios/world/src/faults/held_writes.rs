@@ -30,6 +30,10 @@ impl Faults {
         let stall = Fault::DiskStall { node, stalled: true };
         if what.writes == Some(false) || change_host(kernel, node, HostChange::StalledWrites) {
             self.impose(kernel, [stall], until);
+        } else if plan.cluster.predicts_kafka() && self.is_active_controller(kernel, node) {
+            // Kafka's active controller appends a record twice a second, so it blocks at once. Its own broker learns of no
+            // successor, and is fenced.
+            self.impose(kernel, [stall, Fault::Pause { node }], until);
         } else if self.is_broker_like_kafka(plan, node) {
             self.impose_with_appends(kernel, node, stall, until);
         } else {
@@ -54,6 +58,10 @@ impl Faults {
         } else {
             self.impose(kernel, [latency], until);
         }
+    }
+
+    fn is_active_controller(&self, kernel: &SimKernel, node: NodeId) -> bool {
+        kernel.observer().cluster.controller(kernel, &self.brokers) == Some(node)
     }
 
     fn is_broker_like_kafka(&self, plan: &Plan, node: NodeId) -> bool {
