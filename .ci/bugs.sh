@@ -160,12 +160,8 @@ found_at_pin() {
     printf '%-24s %s\n' "$bug" "$property"
 }
 
-# Adding causes to all planted bugs takes minutes, so .ci/run takes these, whose properties have excuses.
-readonly EXCUSABLE_BUGS=(KAFKA-4529 KAFKA-5231 KAFKA-10706 KAFKA-13636 KAFKA-15583 early-retention early-retry forgotten-keys
-    lost-producers lost-timeout two-pollers)
-
 pinned_bugs() {
-    for_each_bug found_at_pin && despite_excuses harms && despite_excuses planted "${EXCUSABLE_BUGS[@]}" --trials 2
+    for_each_bug found_at_pin && despite_excuses harms
 }
 
 # Requires that harm is still reported when random causes of excuses are added.

@@ -14,6 +14,11 @@ part_documentation() {
     check cargo xtask pages
 }
 
+# Every page works in a browser, and every export opens in its reader. .ci/run has the page of a run and its figures.
+part_reports() {
+    check bash tests/reports/run.sh "$release"
+}
+
 builds[dependencies]=none
 # Checks licences, bans and sources of dependencies by deny.toml. Advisories need a clone of RustSec's database, which is no
 # package, so only `cargo xtask deny advisories` checks them.

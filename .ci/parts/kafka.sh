@@ -31,6 +31,11 @@ part_figures() {
     check phases "$((DAY * 3))..$((DAY * 3 + 3))" --kafka --java
 }
 
+# No scenario without options passes that fails on Kafka.
+part_plain_scenarios() {
+    check python3 tests/accuracy/plain.py "$release" "$work" "$((DAY * 10))..$((DAY * 10 + 10))"
+}
+
 # Drills give the same answer on Apache Kafka: the deciding failure of each known cluster, and each failure of three clusters.
 part_drills() {
     local cluster

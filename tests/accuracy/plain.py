@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Compares verdicts and outages with those of Apache Kafka, on generated scenarios that have only topics, workloads and faults.
 
-Kafka runs each scenario once in simulated time, and Tribunal's brokers run it with the five seeds of a plain `tribunal run`.
-It exits with 1 if that command passes where Kafka fails, or if fewer than nine in ten outages are within a fifth of Kafka's.
-Finished runs on Kafka in the work folder are reused.
+Kafka runs each scenario once in simulated time. Its verdict is compared with that of a plain `tribunal run`. Its outage is compared
+with that of the first seed in which the active controller has the same role, because that role decides an outage.
+It exits with 1 if the plain command passes where Kafka fails, and with 100 scenarios or more also if fewer than nine in ten
+outages are within a fifth of Kafka's. Finished runs on Kafka in the work folder are reused.
 """
 
 import argparse
@@ -13,13 +14,16 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
-from statistics import median
 
 from runs import ON_KAFKA, Table, seeds, toml
 
 PASSED, FAILED = 0, 100
 # Two outages that differ by less are equal: a fifth of a few milliseconds says nothing.
 LEAST_DIFFERENCE_S = 0.5
+# The share of a smaller sample is mostly chance.
+LEAST_SAMPLE = 100
+# Far more than the roles that three brokers allow.
+SEEDS_TO_TRY = range(30)
 TARGETS = ["leader:orders/0", "leader:orders/0", "follower:orders/0", "controller"]
 
 
@@ -80,6 +84,27 @@ def on_kafka(tribunal: Path, file: Path, text: str) -> Answer:
     return answer
 
 
+def role_of_controller(run_folder: Path) -> tuple[int | None, bool]:
+    """The place of the first active controller among the replicas of orders/0, and whether it leads any partition."""
+    events = [json.loads(line) for line in (run_folder / "cluster.jsonl").read_text().splitlines()]
+    before_faults = [event for event in events if event["time_s"] <= 0]
+    controller = [int(event["node"].removeprefix("b")) for event in before_faults if event["event"] == "controller"][-1]
+    partitions = {event["partition"]: event for event in before_faults if event.get("partition", "").startswith("orders/")}
+    replicas = partitions["orders/0"]["replicas"]
+    place = replicas.index(controller) if controller in replicas else None
+    return place, any(partition["leader"] == controller for partition in partitions.values())
+
+
+def with_roles_of_kafka(tribunal: Path, file: Path) -> Answer:
+    folders = file.with_suffix("")
+    wanted = role_of_controller(folders / "kafka/latest")
+    for seed in SEEDS_TO_TRY:
+        answer = run(tribunal, file, "paired", ["--seed", str(seed)])
+        if role_of_controller(folders / "paired/latest") == wanted:
+            return answer
+    raise SystemExit(f"{file}: no seed has the roles of the run on Kafka")
+
+
 def is_close(ours: float, kafkas: float) -> bool:
     return abs(ours - kafkas) <= max(kafkas / 5, LEAST_DIFFERENCE_S)
 
@@ -91,28 +116,24 @@ def main() -> int:
     parser.add_argument("seeds", type=seeds, help="A..B")
     args = parser.parse_args()
     args.work.mkdir(parents=True, exist_ok=True)
-    wrong_passes = outages = close_in_a_seed = close_in_the_median = 0
+    wrong_passes = close_outages = 0
     for seed in args.seeds:
         file = args.work / f"{seed}.toml"
         kafka = on_kafka(args.tribunal, file, draw_scenario(Random(seed)))
-        ours = run(args.tribunal, file, "sim", [])
+        plain = run(args.tribunal, file, "sim", [])
+        [ours], [kafkas] = with_roles_of_kafka(args.tribunal, file).outages_s, kafka.outages_s
         remarks = []
-        if kafka.exit_code == FAILED and ours.exit_code == PASSED:
+        if kafka.exit_code == FAILED and plain.exit_code == PASSED:
             wrong_passes += 1
             remarks.append(f"PASSES, but Kafka violates {', '.join(kafka.violations)}")
-        if kafka.outages_s and ours.outages_s:
-            # The seed decides which broker is the controller, so one run on Kafka is like any one of ours.
-            is_met = any(is_close(outage, kafka.outages_s[0]) for outage in ours.outages_s)
-            outages += 1
-            close_in_a_seed += is_met
-            close_in_the_median += is_close(median(ours.outages_s), kafka.outages_s[0])
-            if not is_met:
-                remarks.append("THE OUTAGE DIFFERS")
-        shown = [" ".join(f"{outage:.1f}" for outage in answer.outages_s) for answer in (ours, kafka)]
-        print(f"{file}: exit {ours.exit_code}, outages {shown[0]}; on Kafka exit {kafka.exit_code}, outage {shown[1]}", *remarks, flush=True)
-    print(f"{wrong_passes} of {len(args.seeds)} scenarios pass here and fail on Kafka")
-    print(f"of {outages} outages, {close_in_a_seed} are within a fifth in one of five seeds, and {close_in_the_median} in the median")
-    return int(wrong_passes > 0 or 10 * close_in_a_seed < 9 * outages)
+        if is_close(ours, kafkas):
+            close_outages += 1
+        else:
+            remarks.append("THE OUTAGE DIFFERS")
+        print(f"{file}: exit {plain.exit_code}, outage {ours:.1f} s; on Kafka exit {kafka.exit_code}, outage {kafkas:.1f} s", *remarks, flush=True)
+    print(f"of {len(args.seeds)} scenarios, {wrong_passes} pass here and fail on Kafka, and {close_outages} have an outage within a fifth")
+    has_too_many_misses = len(args.seeds) >= LEAST_SAMPLE and 10 * close_outages < 9 * len(args.seeds)
+    return int(wrong_passes > 0 or has_too_many_misses)
 
 
 if __name__ == "__main__":

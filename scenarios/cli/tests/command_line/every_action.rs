@@ -48,7 +48,7 @@ fn every_action_has_a_row() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "it takes minutes; `.ci/nightly madsim` runs it"]
 fn every_action_takes_effect_or_is_refused() {
     let (folder, rows) = (scratch("every-action"), rows());
     let worlds = [Sim, Turmoil].into_iter().chain(env::var_os(MADSIM).map(|_| Madsim));

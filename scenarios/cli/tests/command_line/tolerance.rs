@@ -32,7 +32,7 @@ fn each_counterexample_of_a_topic_shows_as_a_scenario() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn the_exit_code_follows_the_tolerated_faults_and_the_limit() {
     let folder = scratch("tolerated");
     let text = "name = \"one\"\ntopic = [{ name = \"t\", replication = 2 }]\n";

@@ -93,7 +93,7 @@ fn a_poll_loop_is_explained_by_its_group() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_long_run_has_whole_files_and_an_explanation() {
     let producer = "[[workload]]\nkind='producer'\ntopic='t'\nrate='200/s'\nfor='100s'\n";
     let scenario = format!("{TOPIC}{producer}{GROUP}from='latest'\nstart='2s'\n[expect]\nalso_never=['group-skipped']");
