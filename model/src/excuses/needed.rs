@@ -33,7 +33,8 @@ impl Excuses {
         let mut needed = NeededExcuses::default();
         for &violation in violations {
             let mut uses = Vec::new();
-            if lenient.sift(&mut violation.clone(), truth, &mut uses) {
+            let remains_with_every_excuse = lenient.sift(&mut violation.clone(), truth, &mut uses);
+            if remains_with_every_excuse {
                 needed.uncovered.insert(violation.property);
             } else {
                 needed.excuses.extend(uses.iter().map(|one| one.rule));

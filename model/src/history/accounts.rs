@@ -152,11 +152,14 @@ struct Skip<'a> {
 }
 
 impl Skip<'_> {
+    /// Says that `reader` has skipped these records, at the place of the first one.
     fn violation(&self, analysis: &Analysis, reader: &str) -> Violation {
         let property = if self.group.is_some() { Property::GroupSkipped } else { Property::ReaderSkipped };
-        let (first, records) = (self.records[0], crate::groups::records(self.records.len() as u64));
-        let detail = format!("{reader} never polled {records}: {}", self.cause);
+        let first = self.records[0];
+        let count_in_words = crate::groups::records(self.records.len() as u64);
+        let detail = format!("{reader} never polled {count_in_words}: {}", self.cause);
         let mut violation = analysis.violation(property, first.partition, first.at, detail);
+        // A user can accept the harm by naming its excuse. That is matched record by record, so each one becomes a subject.
         if self.excuse.is_some() {
             let entity = self.group.map(|group| Entity::Group(group.into()));
             violation.subjects.extend(self.records.iter().map(|ack| {

@@ -82,7 +82,7 @@ impl SentWithoutAcks {
 /// All records that producers with `acks=0` have reported as sent.
 pub(super) fn sent_without_acks(analysis: &Analysis) -> Vec<SentWithoutAcks> {
     let (history, mut values, mut all) = (analysis.history, ById::new(), Vec::new());
-    if !history.ops().iter().any(|op| matches!(op.kind, OpKind::Acknowledged { offset: ..0, .. })) {
+    if !history.has_sends_without_acks() {
         return all;
     }
     for op in history.ops() {

@@ -322,6 +322,11 @@ impl History {
         &self.ops
     }
 
+    /// Whether a client has reported a record as sent without knowing its offset, as one with `acks=0` does.
+    pub fn has_sends_without_acks(&self) -> bool {
+        self.ops.iter().any(|op| matches!(op.kind, OpKind::Acknowledged { offset: ..0, .. }))
+    }
+
     /// Whether any client but `prober` has sent a record.
     pub fn has_send(&self, prober: NodeId) -> bool {
         self.ops.iter().any(|op| op.node != prober && matches!(op.kind, OpKind::Send { .. }))

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use regex_lite::{Captures, Regex};
+use regex_lite::Regex;
 use toml_edit::visit_mut::{VisitMut, visit_table_like_kv_mut, visit_value_mut};
 use toml_edit::{Array, DocumentMut, Item, KeyMut, Value};
 
@@ -19,6 +19,8 @@ const DISTINCTIVE: usize = 6;
 static IS_NAME: LazyLock<Regex> = LazyLock::new(|| Regex::new(&format!("(?i){NAME}$")).expect("the pattern is valid"));
 /// A URL without its query.
 static URL: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"[\w+.-]+://[^\s?;"']*"#).expect("the pattern is valid"));
+/// A reference or a variable of a shell, such as `${secret:NAME}`.
+static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\{[\w:]+\}").expect("the pattern is valid"));
 /// The one group that matches is a password: of a URL, an assignment, a flag, SQL, an HTTP header, curl or MySQL.
 static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let assigned = format!(
@@ -117,13 +119,17 @@ impl Secrets {
         let Ok(mut document) = scenario.parse::<DocumentMut>() else { return (secrets.hide(scenario), secrets) };
         let mut removal = Removal { secrets: &mut secrets, may_be_secret, path: Vec::new() };
         // The second pass finds a password that is used before it is marked as one.
-        (0..2).for_each(|_| removal.visit_document_mut(&mut document));
-        let line = |line: &str| if line.trim_start().starts_with('#') { secrets.hide(line) } else { line.to_owned() };
-        let notes = secrets
-            .settings
-            .iter()
-            .map(|name| format!("# {} is left out, because it may be a secret.\n", name.escape_debug()));
-        (notes.chain(document.to_string().split_inclusive('\n').map(line)).collect(), secrets)
+        removal.visit_document_mut(&mut document);
+        removal.visit_document_mut(&mut document);
+        let mut text = String::new();
+        for name in &secrets.settings {
+            text += &format!("# {} is left out, because it may be a secret.\n", name.escape_debug());
+        }
+        for line in document.to_string().split_inclusive('\n') {
+            let is_comment = line.trim_start().starts_with('#');
+            text += &if is_comment { secrets.hide(line) } else { line.to_owned() };
+        }
+        (text, secrets)
     }
 
     fn learn(&self) {
@@ -146,22 +152,12 @@ impl Secrets {
         self.replace_known(replace_marked(&mask_document(text), |_| HIDDEN.to_owned()), |_| HIDDEN.to_owned())
     }
 
-    fn replace_known(&self, text: String, by: fn(&str) -> String) -> String {
-        let known = self.variables.iter().filter(|(_, value)| value.len() >= DISTINCTIVE);
-        known.fold(text, |text, (name, value)| {
-            let Ok(word) =
-                Regex::new(&format!(r"\$\{{[\w:]+\}}|(^|[^\w/.-]){}($|[^\w/.-])", regex_lite::escape(value)))
-            else {
-                return text;
-            };
-            // The user, the host or the database of a URL may have the same name. Its password is marked, and is replaced already.
-            let is_in_url = |at: usize| URL.find_iter(&text).any(|url| url.range().contains(&at));
-            let replace = |found: &Captures<'_>| match found.get(1).filter(|before| !is_in_url(before.end())) {
-                Some(before) => format!("{}{}{}", before.as_str(), by(name), &found[2]),
-                None => found[0].to_owned(),
-            };
-            word.replace_all(&text, replace).into_owned()
-        })
+    /// Replaces the known passwords that stand as words of their own. `by` gives the replacement for a variable's name.
+    fn replace_known(&self, mut text: String, by: fn(&str) -> String) -> String {
+        for (name, password) in self.variables.iter().filter(|(_, password)| password.len() >= DISTINCTIVE) {
+            text = replace_word(&text, password, &by(name));
+        }
+        text
     }
 
     /// The reference to the variable that stands for this password.
@@ -198,44 +194,87 @@ impl Secrets {
         }
     }
 
+    /// The text with a reference in place of each password.
     fn with_variables(&mut self, text: &str) -> String {
-        let mut text = text.to_owned();
-        // An inherited URL is needed whole, because no variable has its password alone.
-        if !marked_in(&text).is_empty() {
-            for (name, url) in inherited().filter(|(_, value)| URL.is_match(value) && !marked_in(value).is_empty()) {
-                if text.contains(&url) {
-                    text = text.replace(&url, &self.variable(&name, &url));
-                }
-            }
-        }
+        let text = self.with_variables_for_inherited_urls(text);
         let text = replace_marked(&text, |password| self.unnamed(password));
         self.replace_known(text, reference)
     }
 
-    /// One word may mark the next as a password, as `--password` does.
+    /// An inherited URL with a password is replaced whole, because no variable has that password alone.
+    fn with_variables_for_inherited_urls(&mut self, text: &str) -> String {
+        let has_password = |text: &str| !marked_in(text).is_empty();
+        let mut text = text.to_owned();
+        if !has_password(&text) {
+            return text;
+        }
+        for (name, value) in inherited() {
+            let is_secret_url = URL.is_match(&value) && has_password(&value);
+            if is_secret_url && text.contains(&value) {
+                text = text.replace(&value, &self.variable(&name, &value));
+            }
+        }
+        text
+    }
+
+    /// Puts references in place of the passwords of a command. One word may mark the next, as `--password` does.
     fn clean_command(&mut self, words: &mut Array) {
-        let marked = marked_in(&Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" "));
+        let command_line = Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" ");
+        let passwords = marked_in(&command_line);
         let mut previous = String::new();
         for word in words.iter_mut() {
             let text = word.as_str().unwrap_or_default().to_owned();
-            let is_value = previous.starts_with('-') && !previous.contains('=') && IS_NAME.is_match(&previous);
-            let attached =
-                text.strip_prefix("-p").or_else(|| Some(text.split_once(':').filter(|_| previous == "-u")?.1));
-            let clean = match attached.filter(|rest| marked.iter().any(|password| password == rest)) {
-                Some(password) => {
-                    format!("{}{}", &text[..text.len() - password.len()], self.unnamed(password))
-                }
-                None if is_value && is_literal(&text) && !text.starts_with('-') => self.unnamed(&text),
-                // The shell has removed the quotes, so the password is all the rest of the word.
-                None if let Some((name, password)) = assigned_password(&text) => {
-                    format!("{name}={}", self.unnamed(password))
-                }
-                None => self.with_variables(&text),
-            };
-            set(word, clean);
+            set(word, self.clean_word(&text, &previous, &passwords));
             previous = text;
         }
     }
+
+    /// One word of a command, without a password. `passwords` are those that the whole command line marks.
+    fn clean_word(&mut self, word: &str, previous: &str, passwords: &[String]) -> String {
+        if let Some((start, password)) = split_attached(word, previous)
+            && passwords.iter().any(|known| known == password)
+        {
+            return format!("{start}{}", self.unnamed(password));
+        }
+        let follows_password_flag = previous.starts_with('-') && !previous.contains('=') && IS_NAME.is_match(previous);
+        if follows_password_flag && is_literal(word) && !word.starts_with('-') {
+            return self.unnamed(word);
+        }
+        // The shell has removed the quotes, so the password is all the rest of the word.
+        if let Some((name, password)) = assigned_password(word) {
+            return format!("{name}={}", self.unnamed(password));
+        }
+        self.with_variables(word)
+    }
+}
+
+/// Splits a word before what may be a password, as in MySQL's `-pPASSWORD` and curl's `-u USER:PASSWORD`.
+fn split_attached<'w>(word: &'w str, previous: &str) -> Option<(&'w str, &'w str)> {
+    if word.starts_with("-p") {
+        return Some(word.split_at("-p".len()));
+    }
+    if previous != "-u" {
+        return None;
+    }
+    let colon = word.find(':')?;
+    Some(word.split_at(colon + 1))
+}
+
+/// Replaces a word where it is no part of a longer name, of a path, of a `${…}` or of a URL. A URL's user or database may equal
+/// its password, which is replaced already.
+fn replace_word(text: &str, word: &str, replacement: &str) -> String {
+    let joins_words = |letter: char| letter.is_ascii_alphanumeric() || "_/.-".contains(letter);
+    let kept = Vec::from_iter(URL.find_iter(text).chain(PLACEHOLDER.find_iter(text)).map(|found| found.range()));
+    let (mut result, mut copied) = (String::new(), 0);
+    for (start, _) in text.match_indices(word) {
+        let end = start + word.len();
+        let stands_alone = !text[..start].ends_with(joins_words) && !text[end..].starts_with(joins_words);
+        if stands_alone && !kept.iter().any(|range| range.contains(&start)) {
+            result.extend([&text[copied..start], replacement]);
+            copied = end;
+        }
+    }
+    result + &text[copied..]
 }
 
 impl VisitMut for Removal<'_> {
@@ -381,6 +420,7 @@ mod tests {
             assert!(saved.contains(kept), "{kept}: {saved}");
         }
         assert_eq!(secrets.variables.len(), 7);
+        assert_eq!(secrets.hide("canary9 canary9"), "[hidden] [hidden]");
         assert_eq!(secrets.hide("svc --password x: canary9 is wrong"), "svc --password [hidden] [hidden] is wrong");
     }
 }

@@ -41,12 +41,16 @@ pub fn recall_secrets(plan: &Plan) {
     if missing_secret(&plan.live).is_none() || !path.is_file() {
         return;
     }
+    // Without a readable scenario, the replay asks for the variable.
     let Ok(source) = files::load(path) else { return };
-    let Ok((scenario, _)) = Scenario::parse_live(source.for_simulated_processes()) else { return };
-    let written = texts(&scenario.live);
-    for (place, stored) in texts(&plan.live) {
-        let found = written.get(&place).and_then(|written| values_in(stored, written));
-        lock(&RECALLED).extend(found.into_iter().flatten());
+    let with_programs = source.for_simulated_processes();
+    let Ok((scenario, _)) = Scenario::parse_live(with_programs) else { return };
+    let texts_of_scenario = texts(&scenario.live);
+    for (place, with_references) in texts(&plan.live) {
+        let Some(with_passwords) = texts_of_scenario.get(&place) else { continue };
+        if let Some(passwords_by_name) = values_in(with_references, with_passwords) {
+            lock(&RECALLED).extend(passwords_by_name);
+        }
     }
 }
 

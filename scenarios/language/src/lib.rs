@@ -10,7 +10,7 @@
 //! |---|---|
 //! | the keys of tables, with meaning, default and unit | `cluster.rs`, `assignment.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
 //! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
-//! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
+//! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs`, `lengths.rs` |
 //! | the tables of live clusters | `live_tables.rs` |
 //! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
@@ -47,6 +47,7 @@ mod images;
 mod kafka_action;
 mod key_by_name;
 pub(crate) mod keys;
+mod lengths;
 mod listener;
 mod live_tables;
 mod member_action;

@@ -93,7 +93,7 @@ impl Keys for ScenarioKeys {
         v.key("seeds", "Which seeds `run` uses, the end not included; \"0..5\" if left out.", &mut self.seeds);
         v.key(
             "duration",
-            "Length of the safety phase, in simulated time; to the end of the workloads if left out.",
+            "Length of the safety phase, in simulated time; to the end of the workloads and of the written faults if left out.",
             &mut self.duration,
         );
         v.key("time", "\"simulated\", as with --deterministic, or \"real\".", &mut self.time);
@@ -302,6 +302,15 @@ impl ScenarioKeys {
         ScenarioKeys { cluster: crate::Defaults::Kafka.cluster(), ..ScenarioKeys::default() }
     }
 
+    /// The time at which the workloads and the written faults are over.
+    fn end_of_faults(&self, workloads_end: Span) -> Span {
+        let ends = self.faults.iter().filter_map(|fault| match fault {
+            ScenarioFault::Once(fault) => Some(fault.latest_end(&self.cluster, workloads_end).min(LONGEST)),
+            ScenarioFault::Random(_) => None,
+        });
+        ends.fold(workloads_end, Span::max)
+    }
+
     /// A dead process keeps its partitions until its session ends, unless its app says otherwise.
     fn wait_for_sessions(&mut self, cx: &Context) {
         for (index, app) in self.live.apps.iter_mut().enumerate() {
@@ -356,7 +365,10 @@ impl ScenarioKeys {
             Workload::Producer(producer) => producer.start.0.saturating_add(producer.lasts.unwrap_or_default().0),
             Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => 0,
         });
-        let end = ends.max().filter(|&end| end > 0).map_or(DEFAULT_DURATION, Span);
+        let workloads_end = ends.max().filter(|&end| end > 0).map_or(DEFAULT_DURATION, Span);
+        // A program ends its own run, and its workloads last for `duration`.
+        let waits_for_faults = self.cluster.predicts_kafka() && self.live == Live::default();
+        let end = if waits_for_faults { self.end_of_faults(workloads_end) } else { workloads_end };
         Scenario {
             path: cx.source.name().to_owned(),
             name: self.name,

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tribunal_contract::{SortedMap, Span};
+use tribunal_contract::SortedMap;
 use tribunal_hosts::clock;
 use tribunal_hosts::clock::duration;
-use tribunal_language::{Action, After, Delivery, Live, Plan, Trigger};
+use tribunal_language::{Delivery, Live, Plan, Trigger};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::{Logged, RequestLog};
 
@@ -32,37 +32,10 @@ pub fn recovery_time(live: &Live) -> Duration {
 pub fn planned_time(plan: &Plan) -> Duration {
     let ends = plan.faults.iter().map(|fault| {
         let begins = if let Trigger::At(at) = fault.trigger { at } else { plan.duration };
-        duration(begins) + duration(fault.after) + duration(length(&fault.action, plan))
+        duration(begins) + duration(fault.after) + duration(fault.action.length(&plan.cluster))
     });
     let input = (!plan.workloads.is_empty()).then(|| duration(plan.duration));
     ends.chain(input).max().unwrap_or_default() + recovery_time(&plan.live)
-}
-
-/// The time after which a fault has ended. It is zero for one that is over at once, or never.
-pub(crate) fn length(action: &Action, plan: &Plan) -> Span {
-    match action {
-        Action::Clock(clock) => clock.lasts.unwrap_or_default(),
-        Action::Disk(disk) => disk.lasts.unwrap_or_default(),
-        Action::Crash { restart: After::Span(lasts), .. }
-        | Action::FullDisk { lasts, .. }
-        | Action::Kafka { lasts: Some(lasts), .. }
-        | Action::Partition { heal: After::Span(lasts), .. }
-        | Action::Pause { lasts, .. }
-        | Action::Process { lasts, .. }
-        | Action::Service { lasts, .. }
-        | Action::Shutdown { restart: After::Span(lasts), .. }
-        | Action::SlowCpu { lasts, .. }
-        | Action::SlowDisk { lasts, .. }
-        | Action::SlowLink { lasts, .. }
-        | Action::StallDisk { lasts, .. } => *lasts,
-        Action::Request(of) => {
-            let each = [of.delay, of.down, of.late, of.throttle].into_iter().flatten().max().unwrap_or_default();
-            each.times(of.times.max(1).into()).max(of.lasts.unwrap_or_default())
-        }
-        Action::RestartLoop(of) => (of.up + of.down).times(of.times.into()),
-        Action::RollingRestart(of) => (of.every + of.down).times(of.count.unwrap_or(plan.cluster.nodes()).into()),
-        _ => Span::ZERO,
-    }
 }
 
 /// The timeout that a client is waiting out now, if the requests show one.

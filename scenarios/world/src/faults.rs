@@ -268,6 +268,14 @@ impl Faults {
         self.schedule(kernel, at, Task::Fault { fault, subject });
     }
 
+    /// Drops the faults that have not begun. Those that have go on.
+    pub(super) fn cancel_unbegun(&mut self, kernel: &mut SimKernel) {
+        kernel.observer_mut().triggers = Default::default();
+        for task in &mut self.tasks {
+            task.take_if(|(_, task)| matches!(task, Task::Fault { .. }));
+        }
+    }
+
     /// Performs the task of a token that [`Kernel::at`] scheduled.
     pub(super) fn on_token(&mut self, plan: &Plan, kernel: &mut SimKernel, token: u64) {
         let Some((of, task)) = self.tasks.get_mut(token as usize).and_then(Option::take) else { return };

@@ -58,7 +58,7 @@ pub(super) fn folder(given: Option<&Path>) -> PathBuf {
 }
 
 /// Gives each plan the settings of a scenario file, or of the scenario of its name in a folder, and says what that changes.
-/// Also returns the regressions among them that must pass in variations too.
+/// Returns the runs, and the regressions among them.
 pub(super) fn with_settings(
     mut runs: Vec<RunRequest>,
     from: Option<&Path>,
@@ -127,8 +127,7 @@ fn save_as(plan: &Plan, folder: &Path, regression: &str) -> Result<String, RunEr
     Ok(path.display().to_string())
 }
 
-/// Replaces each regression that passes with a variation of it that still fails. Those that test Tribunal's own broker run as
-/// they are, and `variations.rs` varies those of programs that have kept their settings.
+/// Replaces each regression that passes with a variation of it that still fails, so that an unrelated edit hides no weakness.
 pub(super) fn vary(
     runs: &mut [RunRequest],
     regressions: &Regressions,
@@ -139,31 +138,39 @@ pub(super) fn vary(
     for run in runs {
         let Subject::Plan(plan, path) = &run.subject else { continue };
         let Some(regression) = regressions.get(path) else { continue };
-        let is_varied_later = world.starts_programs() && plan.found.is_some();
-        if !plan.cluster.predicts_kafka() || is_varied_later {
+        if !needs_variations(plan, world) {
             continue;
         }
-        let Some((plan, what)) = unless_interrupted(regression.failing_variation(plan, world, &how))?.flatten() else {
-            continue;
-        };
-        note(format!("note: the saved run of {} no longer fails, but {what} does", regression.file));
-        // The trace hash is that of the saved run.
-        let plan = Plan { found: None, ..plan };
-        let path = save_as(&plan, &options.out.join("varied"), &regression.file)?;
-        run.subject = Subject::Plan(Arc::new(plan), path);
+        let finished_search = unless_interrupted(regression.failing_variation(plan, world, &how))?;
+        let Some((mut variation, description)) = finished_search.flatten() else { continue };
+        note(format!("note: the saved run of {} no longer fails, but {description} does", regression.file));
+        // `found` describes the saved run, whose trace the variation does not have.
+        variation.found = None;
+        let path = save_as(&variation, &options.out.join("varied"), &regression.file)?;
+        run.subject = Subject::Plan(Arc::new(variation), path);
     }
     Ok(())
 }
 
+fn needs_variations(regression: &Plan, world: &dyn World) -> bool {
+    let tests_own_broker = !regression.cluster.predicts_kafka();
+    // New settings remove `found` from a plan.
+    let has_its_saved_settings = regression.found.is_some();
+    let is_left_to_variations_of_programs = world.starts_programs() && has_its_saved_settings;
+    !tests_own_broker && !is_left_to_variations_of_programs
+}
+
 impl Regression {
-    /// A run that shows the saved failure, and the words for it. `None` if the plan itself fails, or if nothing does.
+    /// A run that shows the saved failure, and its description. `None` if the plan itself still fails, or if nothing does.
     fn failing_variation(
         &self,
         plan: &Plan,
         world: &dyn World,
         how: &How<'_>,
     ) -> Result<Option<(Plan, String)>, ReportError> {
-        // A run with programs takes seconds, so it gets few variations.
+        /// The number of the first variation, which is the unchanged plan.
+        const UNCHANGED: u32 = 0;
+        // A run with programs takes seconds, so it gets only the few variations of seeds and times.
         let is_slow = world.starts_programs();
         let property = self.property.clone();
         let variations = if is_slow {
@@ -171,19 +178,29 @@ impl Regression {
         } else {
             Variations::with_other_targets(plan, property)
         };
-        match variations.first_failing(0, world, how)? {
-            Some((0, _)) => return Ok(None),
-            Some((_, varied)) => return Ok(Some((varied, "a run with its faults at nearby targets or times".into()))),
-            None => {}
+        match variations.first_failing(UNCHANGED, world, how)? {
+            Some((UNCHANGED, _)) => Ok(None),
+            Some((_, varied)) => Ok(Some((varied, "a run with its faults at nearby targets or times".into()))),
+            None if is_slow => Ok(None),
+            None => self.failing_seed_of_scenario(world, how),
         }
-        // Shrunk faults are as short as they can be, so they miss a cluster with longer timeouts. The scenario's own do not.
-        let Some(scenario) = self.scenario.as_ref().filter(|scenario| !scenario.faults.is_empty() && !is_slow) else {
+    }
+
+    /// Shrunk faults are as short as they can be, so they miss a cluster with longer timeouts. The scenario's own faults do not.
+    fn failing_seed_of_scenario(
+        &self,
+        world: &dyn World,
+        how: &How<'_>,
+    ) -> Result<Option<(Plan, String)>, ReportError> {
+        let Some(scenario) = &self.scenario else { return Ok(None) };
+        if scenario.faults.is_empty() {
             return Ok(None);
-        };
+        }
         for seed in (scenario.seeds.start..=u64::MAX).take(SEEDS_OF_SCENARIO) {
             let plan = Plan::generate(scenario, seed);
-            let [violations, ..] = judge(&plan.expect, run_caught(world, &plan, how)?.violations);
-            if violations.iter().any(|violation| violation.property.name() == self.property) {
+            let trial = run_caught(world, &plan, how)?;
+            let [failures, _expected, _allowed] = judge(&plan.expect, trial.violations);
+            if failures.iter().any(|failure| failure.property.name() == self.property) {
                 return Ok(Some((plan, format!("seed {seed:#x} of {}", scenario.path))));
             }
         }

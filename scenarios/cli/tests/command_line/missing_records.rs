@@ -104,6 +104,38 @@ fn records_that_no_reader_is_owed_may_go() {
 }
 
 #[test]
+fn a_written_fault_outlasts_the_workload() {
+    let head = "name = 's'\ncluster = { assignment = { t = [[3]] } }\ntopic = [{ name = 't' }]\n\
+        workload = [{ kind = 'producer', topic = 't', rate = '5/s', for = '4s' }]\n";
+    for fault in [
+        "at = '1s', rolling_restart = { every = '5s', down = '1s', stop = 'power-loss' }",
+        "at = '6s', crash = { broker = 'broker 3', power = 'lost' }, restart_after = '1s'",
+    ] {
+        let folder = with_scenario("missing-late", &format!("{head}fault = [{{ {fault} }}]"));
+        let ran = words(&folder, "run s.toml --seed 0 --no-report");
+        assert!(ran.status.code() == Some(100) && out(&ran).contains("lost 20"), "{}{}", out(&ran), err(&ran));
+    }
+}
+
+#[test]
+fn a_written_fault_outlasts_a_served_program() {
+    let text = format!(
+        "name = 's'\ntopic = [{KEPT}]\n\
+         cluster = {{ session_timeout = '2s', heartbeat_interval = '200ms' }}\n\
+         fault = [{{ when = {{ acknowledged = 't/0', at_least = 1 }}, partition = {{ isolate = 'leader:t/0' }}, heal_after = '1h' }}]\n"
+    );
+    let (served, first) = Served::start(serve(&scratch("missing-after-program"), &text, &[]));
+    // The program ends long before the isolated leader is replaced.
+    let (brokers, mut acknowledged) = (brokers(&first), 0);
+    while acknowledged < 5 {
+        acknowledged += brokers.iter().filter_map(|broker| produce_with(*broker, "a", 1)).count();
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    let output = served.interrupt();
+    assert_eq!(output.status.code(), Some(100), "{}", err(&output));
+}
+
+#[test]
 fn a_served_program_must_not_lose_a_write() {
     let text = format!(
         "name = 's'\ntopic = [{KEPT}]\n\

@@ -44,25 +44,28 @@ impl Scenario {
 }
 
 impl Plan {
-    /// The settings of brokers and topics that the simulator lacks and that can change this plan's result, each after its key.
+    /// The settings of brokers and topics that the simulator lacks and that can change this plan's result. Each comes with its
+    /// path in the file.
     pub fn decisive_unsimulated_settings(&self) -> Vec<(String, &'static Setting)> {
-        let mut all = Vec::new();
+        let mut decisive = Vec::new();
         if !self.cluster.predicts_kafka() {
-            return all;
+            return decisive;
         }
         for (name, value) in &self.cluster.settings.0 {
-            let known =
-                settings::broker(name).filter(|known| self.is_decisive(known, value, &self.topics) == Some(true));
-            all.extend(known.map(|known| (format!("cluster.settings.{name}"), known)));
+            let Some(setting) = settings::broker(name) else { continue };
+            if self.is_decisive(setting, value, &self.topics) == Some(true) {
+                decisive.push((format!("cluster.settings.{name}"), setting));
+            }
         }
         for (index, topic) in self.topics.iter().enumerate() {
             for (name, value) in &topic.settings.0 {
-                let topics = std::slice::from_ref(topic);
-                let known = settings::topic(name).filter(|known| self.is_decisive(known, value, topics) == Some(true));
-                all.extend(known.map(|known| (format!("topic[{index}].settings.{name}"), known)));
+                let Some(setting) = settings::topic(name) else { continue };
+                if self.is_decisive(setting, value, std::slice::from_ref(topic)) == Some(true) {
+                    decisive.push((format!("topic[{index}].settings.{name}"), setting));
+                }
             }
         }
-        all
+        decisive
     }
 
     /// Whether a value can change the result, if it applies to these topics. `None` for a setting that never can, or that the

@@ -29,9 +29,12 @@ pub(super) fn vary(mut plan: Plan, number: u32) -> Option<Plan> {
         aim_at_neighbours(&mut plan, number - NEIGHBOURS + 1);
     } else if number >= ROLES {
         // Every second variation has its faults at nearby times, and each combination gets both.
-        aim_at_replicas(&mut plan, (number - ROLES) / 2)?;
+        let combination = (number - ROLES) / 2;
+        let partition = draw_used_partition(&plan)?;
+        aim_at_replicas(&mut plan, &partition, combination);
     }
-    Plan::parse(Source::new(plan.path.clone(), plan.to_toml())).is_ok().then_some(plan)
+    let is_valid = Plan::parse(Source::new(plan.path.clone(), plan.to_toml())).is_ok();
+    is_valid.then_some(plan)
 }
 
 fn write_throughout(plan: &mut Plan) {
@@ -46,31 +49,39 @@ fn write_throughout(plan: &mut Plan) {
     }
 }
 
-/// Bit `n` of `leaders` says whether the `n`th of the different targets becomes the leader. `None` if no client has a topic.
-fn aim_at_replicas(plan: &mut Plan, leaders: u32) -> Option<()> {
+/// A partition that clients use, drawn from the plan's seed. `None` if no client has a topic.
+fn draw_used_partition(plan: &Plan) -> Option<Partition> {
     let is_used = |name: &String| plan.workloads.iter().any(|workload| workload.topics().contains(name));
     let used = Vec::from_iter(plan.topics.iter().filter(|topic| is_used(&topic.name)));
-    let draws = Seed(plan.seed).fork("targets");
-    let topic = used.get(draws.below(0, used.len().max(1) as u64) as usize)?;
-    let index = draws.below(1, topic.partitions.into()) as u32;
-    let partition = Partition { topic: topic.name.clone(), index };
-    let mut seen: Vec<Target> = Vec::new();
+    if used.is_empty() {
+        return None;
+    }
+    let draw_below = |purpose: u64, end: u64| Seed(plan.seed).fork("targets").below(purpose, end);
+    let (of_topic, of_partition) = (0, 1);
+    let topic = used[draw_below(of_topic, used.len() as u64) as usize];
+    let index = draw_below(of_partition, topic.partitions.into()) as u32;
+    Some(Partition { topic: topic.name.clone(), index })
+}
+
+/// Lets every fault of a broker hit a replica of this partition. Each different target gets one bit of `leader_bits`, in the
+/// order of their first use: with a 1 it becomes the leader, and with a 0 a follower.
+fn aim_at_replicas(plan: &mut Plan, partition: &Partition, leader_bits: u32) {
+    let mut old_targets: Vec<Target> = Vec::new();
     for target in plan.faults.iter_mut().flat_map(|fault| fault.action.targets_mut()) {
         match target {
-            Target::Followers(own) | Target::Isr(own) => own.clone_from(&partition),
+            Target::Followers(own) | Target::Isr(own) => own.clone_from(partition),
             Target::Any | Target::Broker(_) | Target::Follower(_) | Target::Leader(_) => {
-                if !seen.contains(target) {
-                    seen.push(target.clone());
+                let bit = old_targets.iter().position(|known| known == target).unwrap_or(old_targets.len());
+                if bit == old_targets.len() {
+                    old_targets.push(target.clone());
                 }
-                let nth = seen.iter().position(|known| known == target)? as u32;
-                let is_leader = leaders.unbounded_shr(nth) & 1 == 1;
+                let is_leader = leader_bits.unbounded_shr(bit as u32) & 1 == 1;
                 *target =
                     if is_leader { Target::Leader(partition.clone()) } else { Target::Follower(partition.clone()) };
             }
             _ => {}
         }
     }
-    Some(())
 }
 
 fn aim_at_neighbours(plan: &mut Plan, step: u32) {

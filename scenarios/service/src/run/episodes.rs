@@ -16,7 +16,6 @@ use tribunal_world::external::{Control, Signal};
 use super::context::Context;
 use super::further_input::Fed;
 use super::{further_input, places};
-use crate::waiting::length;
 
 /// The time for which a fault waits for its request or its place after all input is processed. Auto-commit takes 5 s.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -216,7 +215,7 @@ impl Context {
                     Action::Service { what: ServiceAction::Input(input), .. } => recovery.records += input.records,
                     action => {
                         recovery.longest_fault =
-                            Some(length(action, plan).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
+                            Some(action.length(&plan.cluster).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
                     }
                 }
             }

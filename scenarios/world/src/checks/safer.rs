@@ -41,19 +41,23 @@ impl SaferNotes {
     }
 }
 
-/// Why a run with these notes does not predict Kafka, and how to get Kafka's answer. `None` if it does, or is not meant to.
-/// The scenario of a run that `is_served` may lack the user's command, so only the options can be given.
-pub(crate) fn limit(plan: &Plan, notes: &[String], is_served: bool) -> Option<String> {
-    if notes.is_empty() || !plan.cluster.predicts_kafka() {
+/// The message that makes a prediction inconclusive: the `safer_paths` that its brokers took, and how to get Kafka's answer.
+/// `None` if they took none, or if the run tests our own broker.
+pub(crate) fn why_inconclusive(plan: &Plan, safer_paths: &[String], has_program: bool) -> Option<String> {
+    let tests_own_broker = !plan.cluster.predicts_kafka();
+    if safer_paths.is_empty() || tests_own_broker {
         return None;
     }
-    let world = plan.cluster.stated_release().and_then(Release::world);
-    let options = world.map_or(ON_KAFKA.to_owned(), |world| format!("--world {world} --deterministic"));
-    let advice = if is_served {
+    let options = match plan.cluster.stated_release().and_then(Release::world) {
+        Some(world) => format!("--world {world} --deterministic"),
+        None => ON_KAFKA.to_owned(),
+    };
+    // The command of a user's program may be missing from the plan, so only the options can be given.
+    let advice = if has_program {
         format!("add {options}")
     } else {
         let command = CommandLine::in_any_world("run").word(&plan.path).option("--seed", &format!("{:#x}", plan.seed));
         format!("run: {} {options}", command.finish())
     };
-    Some(format!("{}. For Kafka's answer, {advice}", notes.join("; ")))
+    Some(format!("{}. For Kafka's answer, {advice}", safer_paths.join("; ")))
 }

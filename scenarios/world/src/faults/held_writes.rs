@@ -19,6 +19,7 @@ pub(crate) fn holds_appends(plan: &Plan, action: &Action) -> bool {
 }
 
 impl Faults {
+    /// Stalls a node's syncs until a time, and its other writes too where that happens on Kafka.
     pub(super) fn stall_disk(
         &mut self,
         plan: &Plan,
@@ -27,22 +28,29 @@ impl Faults {
         what: &StallDisk,
         until: Time,
     ) {
-        let stall = Fault::DiskStall { node, stalled: true };
-        if what.writes == Some(false) || change_host(kernel, node, HostChange::StalledWrites) {
-            self.impose(kernel, [stall], until);
+        let stalled_syncs = Fault::DiskStall { node, stalled: true };
+        if what.writes == Some(false) {
+            return self.impose(kernel, [stalled_syncs], until);
+        }
+        // The host of a real program holds up writes by itself, for as long as its syncs stall.
+        let is_left_to_host = change_host(kernel, node, HostChange::StalledWrites);
+        if is_left_to_host {
+            self.impose(kernel, [stalled_syncs], until);
         } else if plan.cluster.predicts_kafka() && self.is_active_controller(kernel, node) {
             // Kafka's active controller appends a record twice a second, so it blocks at once. Its own broker learns of no
             // successor, and is fenced.
-            self.impose(kernel, [stall, Fault::Pause { node }], until);
+            self.impose(kernel, [stalled_syncs, Fault::Pause { node }], until);
         } else if self.is_broker_like_kafka(plan, node) {
-            self.impose_with_appends(kernel, node, stall, until);
-        } else {
+            self.impose_with_appends(kernel, node, stalled_syncs, until);
+        } else if what.writes == Some(true) {
             // A machine has one thread, so it stands still while a write waits.
-            let pause = (what.writes == Some(true)).then_some(Fault::Pause { node });
-            self.impose(kernel, [stall].into_iter().chain(pause), until);
+            self.impose(kernel, [stalled_syncs, Fault::Pause { node }], until);
+        } else {
+            self.impose(kernel, [stalled_syncs], until);
         }
     }
 
+    /// Slows a node's syncs until a time. Kafka's appends wait for a slow disk too, so those of a broker that predicts it do.
     pub(super) fn slow_disk(
         &mut self,
         plan: &Plan,
@@ -51,12 +59,17 @@ impl Faults {
         what: &SlowDisk,
         until: Time,
     ) {
-        let latency = Fault::SyncLatency { node, percent: what.factor.saturating_mul(100) };
+        let slow_syncs = Fault::SyncLatency { node, percent: what.factor.saturating_mul(100) };
         let slows_appends = what.factor > 1 && self.is_broker_like_kafka(plan, node);
-        if slows_appends && !change_host(kernel, node, HostChange::SlowWrites) {
-            self.impose_with_appends(kernel, node, latency, until);
+        if !slows_appends {
+            return self.impose(kernel, [slow_syncs], until);
+        }
+        // The host of a real broker slows its writes by itself, for as long as its syncs are slow.
+        let is_left_to_host = change_host(kernel, node, HostChange::SlowWrites);
+        if is_left_to_host {
+            self.impose(kernel, [slow_syncs], until);
         } else {
-            self.impose(kernel, [latency], until);
+            self.impose_with_appends(kernel, node, slow_syncs, until);
         }
     }
 

@@ -15,19 +15,26 @@ pub(crate) fn of(
     truth: &Truth,
     names: &Names,
 ) -> Option<String> {
-    let fails = |one: &&Violation| counts(expect, one.property, one.partition.and_then(|id| names.of_topic(id)));
-    let failing = Vec::from_iter(violations.iter().filter(fails).filter(|one| one.property != Property::Panic));
+    let fails_the_run = |one: &&Violation| {
+        let topic = one.partition.and_then(|id| names.of_topic(id));
+        counts(expect, one.property, topic)
+    };
+    let can_be_accepted = |one: &&Violation| one.property != Property::Panic;
+    let failing = Vec::from_iter(violations.iter().filter(fails_the_run).filter(can_be_accepted));
     if !failing.iter().any(|one| is_missing_record(one)) {
         return None;
     }
-    let mut needed = excuses.needed_for(&failing, truth);
-    if !needed.uncovered.is_empty() {
+    let needed = excuses.needed_for(&failing, truth);
+    let excuses_suffice = needed.uncovered.is_empty();
+    if !excuses_suffice {
         // One key is easier to copy than two, and `allow` can accept every case.
-        needed.uncovered.extend(failing.iter().map(|one| one.property));
-        if !needed.uncovered.is_disjoint(&crate::phases::named_properties(expect)) {
+        let mut properties = needed.uncovered;
+        properties.extend(failing.iter().map(|one| one.property));
+        let is_forbidden_by_name = !properties.is_disjoint(&crate::phases::named_properties(expect));
+        if is_forbidden_by_name {
             return None;
         }
-        let allowed = expect.allow.iter().chain(&needed.uncovered);
+        let allowed = expect.allow.iter().chain(&properties);
         return Some(sentence("allow", allowed.map(|property| property.name())));
     }
     let named = expect.excuses.iter().flatten().chain(&needed.excuses);

@@ -18,7 +18,9 @@ use crate::external::{FOREIGN, Serving};
 
 /// A wait that lets the nodes take the steps that are due.
 pub(super) const MOMENT: Span = Span::from_millis(1);
-/// The time that replicas get to catch up before their files are compared.
+/// The longest that a fault is awaited in simulated time. It outlasts each of Kafka's timeouts that a fault can reach.
+const AWAITED_IN_SIMULATION: Span = Span::from_secs(120);
+/// The time that replicas get to catch up before their logs are judged.
 const SETTLES_WITHIN: Span = Span::from_secs(20);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -176,8 +178,46 @@ impl Run<'_> {
             .then(|| lost.map(|(_, count)| count).sum::<u64>() + excused.count() as u64)
     }
 
+    /// Lets the written faults of brokers that have begun last as long as they are written, because a loss often shows only at
+    /// the failover that follows the program's end. Returns whether the run has had such a fault.
+    async fn finish_written_faults(&mut self) -> bool {
+        let plan = self.plan;
+        if !plan.cluster.predicts_kafka() || self.limit.is_some() || self.until.is_some() {
+            return false;
+        }
+        let mut last_end = None;
+        for happened in &self.faults.log.happened {
+            let fault = &plan.faults[happened.fault];
+            let is_written = !fault.is_drawn && !self.served.has_added(happened.fault);
+            let hits_brokers = fault.action.targets().iter().any(|target| target.is_broker() && target.app().is_none());
+            if is_written && hits_brokers {
+                last_end = last_end
+                    .max(Some(happened.began + fault.action.longest(&plan.cluster).min(self.longest_awaited_fault())));
+            }
+        }
+        let Some(end) = last_end else { return false };
+        // Faults that have not begun would meet no client.
+        self.faults.cancel_unbegun(&mut self.kernel);
+        let goes_on = |run: &Self| run.faults.log.happened.iter().any(|fault| fault.due > 0);
+        while goes_on(self) && self.kernel.now() < end && self.kernel.stop().is_none() {
+            self.run_to(self.kernel.now() + STEP).await;
+        }
+        true
+    }
+
+    /// In real time a user waits, so a fault is awaited only until a controller and then a leader can have been replaced.
+    fn longest_awaited_fault(&self) -> Span {
+        if self.can().has(Feature::Repeatable) {
+            return AWAITED_IN_SIMULATION;
+        }
+        let cluster = &self.plan.cluster;
+        let new_controller = cluster.fetch_timeout + cluster.election_timeout.times(2);
+        new_controller + cluster.session_timeout + cluster.heartbeat_interval
+    }
+
     /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.
     pub(super) async fn end_program(&mut self) {
+        let has_harmed_brokers = self.finish_written_faults().await;
         let (observer, plan) = (self.kernel.observer(), self.plan);
         let Some(reported) =
             observer.outside.reported.as_ref().filter(|_| self.limit.is_none() && self.until.is_none())
@@ -191,7 +231,9 @@ impl Run<'_> {
         let can_read = !self.served.is_partial
             && self.faults.buried.is_empty()
             && plan.topics.iter().all(|topic| id_of(&topic.name).is_some());
-        if serving.probes || has_deleted_keys && can_read {
+        // No response tells the offset of a record with acks=0, so only the final reads can miss it.
+        let may_have_lost_unanswered = has_harmed_brokers && observer.checks.history.has_sends_without_acks();
+        if serving.probes || (has_deleted_keys || may_have_lost_unanswered) && can_read {
             return self.liveness().await;
         }
         if has_deleted_keys {
@@ -201,7 +243,8 @@ impl Run<'_> {
             );
         }
         let compares_files = !self.can().has(Feature::Internals);
-        let Some(within) = serving.in_sync_within.or(compares_files.then_some(SETTLES_WITHIN)) else { return };
+        let must_settle = compares_files || has_harmed_brokers;
+        let Some(within) = serving.in_sync_within.or(must_settle.then_some(SETTLES_WITHIN)) else { return };
         self.faults.heal(plan, &mut self.kernel);
         self.kernel.observer_mut().triggers = Default::default();
         self.await_brokers().await;

@@ -77,8 +77,8 @@ impl Run<'_> {
         text.map(str::to_owned)
     }
 
-    /// The checks of these properties leave out the clients to which Kafka promises nothing. A file that forbids one by name means
-    /// all of its clients, so the key figure decides.
+    /// A violation for each of duplicates, redeliveries and reorderings that the run has and that its file forbids by name. Their
+    /// checks leave out clients to which Kafka promises nothing, but such a file means all clients, so the key figure decides.
     pub(super) fn forbidden_figures(
         &self,
         figures: &KeyFigures,
@@ -88,9 +88,9 @@ impl Run<'_> {
         let counts = [figures.duplicated.unwrap_or(0), figures.redelivered, figures.reordered];
         let mut violations = Vec::new();
         for ((property, noun), records) in COUNTED_BY_FIGURES.into_iter().zip(counts) {
-            let is_judged =
+            let is_judged_already =
                 found.iter().any(|one| one.property == property) || excused.iter().any(|one| one.property == property);
-            if records > 0 && named.contains(&property) && !is_judged {
+            if records > 0 && named.contains(&property) && !is_judged_already {
                 let detail = format!("the run has {}, and the scenario forbids `{property}`", count(records, noun));
                 violations.push(tribunal_model::Violation::new(Property::AtMost, None, self.kernel.now(), detail));
             }

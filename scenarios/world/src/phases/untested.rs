@@ -12,7 +12,8 @@ use crate::findings::cautions;
 use crate::run::untested::{Part, Untested};
 
 impl Run<'_> {
-    /// `absent` are the faults that did not happen. `unchecked_bounds` has a sentence for each bound of `at_most` without a figure.
+    /// What the plan asks for and this run has not tried. `absent` are the faults that did not happen, and `unchecked_bounds`
+    /// has a sentence for each bound of `at_most` without a figure.
     pub(super) fn untested(
         &self,
         absent: Vec<Absent>,
@@ -24,26 +25,13 @@ impl Run<'_> {
         if !self.plan.cluster.predicts_kafka() || self.is_cut_short() {
             return untested;
         }
-        let absent = absent.into_iter().chain(self.faults_of_unknown_clients());
-        for Absent { fault, why } in absent.filter(|one| !self.served.has_added(one.fault)) {
-            let line = self.plan.faults[fault].line;
-            let nth = self.plan.faults[..fault].iter().filter(|earlier| earlier.line == line).count();
-            untested.0.insert(Part::Fault { line, nth }, why);
-        }
-        if self.needs_records() && !self.kernel.observer().checks.history.has_acknowledgement(self.nodes.prober) {
+        self.add_absent_faults(&mut untested, absent);
+        let has_acknowledgement = self.kernel.observer().checks.history.has_acknowledgement(self.nodes.prober);
+        if self.needs_records() && !has_acknowledgement {
             untested.0.insert(Part::Records, "a run had no acknowledged record".to_owned());
         }
-        // A group that never rebalances has met that objective.
-        for objective in objectives.iter().filter(|one| !matches!(one.objective.measure, Measure::Rebalance)) {
-            if let Some(why) = without_samples(objective) {
-                untested.add_expectation(self.plan, objective.objective.measure.property().name(), why);
-            }
-        }
-        let is_unchecked = |property: &Property| self.serving().is_some_and(|serving| !serving.checks(*property));
-        for property in named_properties(&self.plan.expect).into_iter().filter(is_unchecked) {
-            let why = format!("`{property}` is not checked for a program's clients; add a [[workload]]");
-            untested.add_expectation(self.plan, property.name(), why);
-        }
+        self.add_unmeasured_objectives(&mut untested, objectives);
+        self.add_properties_that_programs_lack(&mut untested);
         if let Some(why) = unchecked_bounds.into_iter().next() {
             untested.add_expectation(self.plan, Property::AtMost.name(), why);
         }
@@ -51,6 +39,37 @@ impl Run<'_> {
             untested.add_expectation(self.plan, "the objectives of readers", why);
         }
         untested
+    }
+
+    /// Adds the written faults that did not happen. Those that a test has added while it ran do not count.
+    fn add_absent_faults(&self, untested: &mut Untested, absent: Vec<Absent>) {
+        for Absent { fault, why } in absent.into_iter().chain(self.faults_of_unknown_clients()) {
+            if self.served.has_added(fault) {
+                continue;
+            }
+            let line = self.plan.faults[fault].line;
+            let earlier_on_line = self.plan.faults[..fault].iter().filter(|earlier| earlier.line == line).count();
+            untested.0.insert(Part::Fault { line, nth: earlier_on_line }, why);
+        }
+    }
+
+    fn add_unmeasured_objectives(&self, untested: &mut Untested, objectives: &[Measured]) {
+        // A group that never rebalances has met that objective.
+        for objective in objectives.iter().filter(|one| !matches!(one.objective.measure, Measure::Rebalance)) {
+            if let Some(why) = without_samples(objective) {
+                untested.add_expectation(self.plan, objective.objective.measure.property().name(), why);
+            }
+        }
+    }
+
+    fn add_properties_that_programs_lack(&self, untested: &mut Untested) {
+        let Some(serving) = self.serving() else { return };
+        for property in named_properties(&self.plan.expect) {
+            if !serving.checks(property) {
+                let why = format!("`{property}` is not checked for a program's clients; add a [[workload]]");
+                untested.add_expectation(self.plan, property.name(), why);
+            }
+        }
     }
 
     /// Why Java's consumer may miss an objective that the built-in one has met.

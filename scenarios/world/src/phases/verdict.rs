@@ -175,7 +175,7 @@ impl Run<'_> {
         let saturations = self.kernel.saturations().filter(|one| final_reads.is_none_or(|at| one.since < at));
         notes.extend(saturation_note(self.plan, saturations, &self.names));
         let safer_notes = self.kernel.observer().tallies.safer.notes(self.plan, self.real().as_deref());
-        let unlike_kafka = crate::checks::safer::limit(self.plan, &safer_notes, self.serving().is_some());
+        let unlike_kafka = crate::checks::safer::why_inconclusive(self.plan, &safer_notes, self.serving().is_some());
         // A failed run does not show its limit.
         if unlike_kafka.is_none() || !violations.is_empty() {
             notes.extend(safer_notes);
