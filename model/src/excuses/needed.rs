@@ -32,9 +32,10 @@ impl Excuses {
         let lenient = Excuses { accepted: OF_MISSING_RECORDS.to_vec(), ..self.clone() };
         let mut needed = NeededExcuses::default();
         for &violation in violations {
-            let mut uses = Vec::new();
-            let remains_with_every_excuse = lenient.sift(&mut violation.clone(), truth, &mut uses);
-            if remains_with_every_excuse {
+            // Sifting removes the excused cases from a violation, and notes each excuse in `uses`.
+            let (mut rest, mut uses) = (violation.clone(), Vec::new());
+            let is_left_unexcused = lenient.sift(&mut rest, truth, &mut uses);
+            if is_left_unexcused {
                 needed.uncovered.insert(violation.property);
             } else {
                 needed.excuses.extend(uses.iter().map(|one| one.rule));

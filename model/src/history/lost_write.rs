@@ -98,7 +98,8 @@ pub(super) fn sent_without_acks(analysis: &Analysis) -> Vec<SentWithoutAcks> {
     all
 }
 
-/// Adds a violation for each partition of the scenario's topics that lacks such records. The auditor reads no other topic.
+/// Adds a violation for each partition that lacks records which were sent with `acks=0`. `audited` is what the final reads have
+/// returned. They cover only the scenario's own topics, which are those in `promises.kept`.
 fn check_sends_without_acks(
     analysis: &Analysis,
     promises: &Promises,
@@ -116,6 +117,7 @@ fn check_sends_without_acks(
         let (called, first) = (analysis.called(partition), analysis.names.seconds(times[0]));
         let records = crate::groups::records(times.len() as u64);
         let detail = format!("{called} lacks {records} with acks=0 at the end, the first one sent at {first} s");
+        // Cases are counted by their subjects, and these records have no offsets to tell them apart.
         let case = Subject { excuse: Some(Excuse::UnreplicatedWrite), ..Subject::default() };
         let violation = analysis.violation(Property::LostWrite, partition, times[0], detail);
         violations.push(Violation { subjects: vec![case; times.len()], ..violation });

@@ -115,7 +115,8 @@ impl Secrets {
 
     /// The scenario without its passwords, and without the settings of Kafka for whose name and value `may_be_secret` holds.
     pub fn remove_with(scenario: &str, may_be_secret: &dyn Fn(&str, &str) -> bool) -> (String, Secrets) {
-        let mut secrets = Secrets { taken: secrets_in(scenario).map(str::to_owned).collect(), ..Secrets::default() };
+        let names_of_own_references = secrets_in(scenario).map(str::to_owned).collect();
+        let mut secrets = Secrets { taken: names_of_own_references, ..Secrets::default() };
         let Ok(mut document) = scenario.parse::<DocumentMut>() else { return (secrets.hide(scenario), secrets) };
         let mut removal = Removal { secrets: &mut secrets, may_be_secret, path: Vec::new() };
         // The second pass finds a password that is used before it is marked as one.
@@ -125,6 +126,7 @@ impl Secrets {
         for name in &secrets.settings {
             text += &format!("# {} is left out, because it may be a secret.\n", name.escape_debug());
         }
+        // The passes have cleaned the values and the comments behind them, but not the comments on lines of their own.
         for line in document.to_string().split_inclusive('\n') {
             let is_comment = line.trim_start().starts_with('#');
             text += &if is_comment { secrets.hide(line) } else { line.to_owned() };

@@ -10,7 +10,8 @@ const LEADER_IS_CONTROLLER: u64 = 1;
 
 fn run(test: &str, replicas: u32, fault: &str, seed: u64) -> Value {
     let scenario = format!(
-        "name = 's'\ntopic = [{{ name = 't', replication = {replicas} }}]\n\
+        "name = 's'\ncluster = {{ defaults = 'kafka', behaviour = 'kafka', fault_atlas = false }}\n\
+         topic = [{{ name = 't', replication = {replicas} }}]\n\
          workload = [{{ kind = 'producer', topic = 't', rate = '4/s', for = '20s', acks = 1 }}]\n\
          fault = [{{ at = '2s', {fault} }}]"
     );

@@ -6,7 +6,7 @@
 //! - In a `text` block, a line after `$ ` is a shell command, and the lines below it are its output. `…` stands for any
 //!   text in a line; alone on a line, for any number of lines.
 //! - The commands of a `console` block are not run.
-//! - A command must fail exactly if the page shows a line that starts with `FAIL`, `SHRINK` or `error`.
+//! - A command must fail exactly if the page shows a line that starts with one of [`FAILING_WORDS`].
 //! - A block that runs a Kafka client after ` -- ` is left to `tests/interop/runner/readme.py`, which has the clients.
 //! - A block that runs Apache Kafka is left to an ignored test, because it needs Java and a download.
 
@@ -17,6 +17,8 @@ use std::{env, fs};
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TextMergeStream};
 
 use crate::support::{TRIBUNAL, err, out, repository, scratch, tribunal};
+
+const FAILING_WORDS: [&str; 4] = ["FAIL", "AT RISK", "SHRINK", "error"];
 
 #[test]
 #[ignore = "long; `.ci/run` runs it"]
@@ -116,8 +118,7 @@ fn run_blocks(page: &str, folder: &str, is_selected: fn(&str) -> bool) {
                         .output()
                         .unwrap();
                     let printed = out(&ran);
-                    let must_fail =
-                        shown.iter().any(|line| ["FAIL", "SHRINK", "error"].iter().any(|word| line.starts_with(word)));
+                    let must_fail = shown.iter().any(|line| FAILING_WORDS.iter().any(|word| line.starts_with(word)));
                     // Only a slow machine prints its progress.
                     let results: Vec<_> = printed.lines().filter(|line| !line.starts_with("progress after ")).collect();
                     if ran.status.success() == must_fail || !output_matches(shown, &results) {

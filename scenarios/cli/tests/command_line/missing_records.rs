@@ -105,7 +105,8 @@ fn records_that_no_reader_is_owed_may_go() {
 
 #[test]
 fn a_written_fault_outlasts_the_workload() {
-    let head = "name = 's'\ncluster = { assignment = { t = [[3]] } }\ntopic = [{ name = 't' }]\n\
+    let head = "name = 's'\ncluster = { defaults = 'kafka', behaviour = 'kafka', fault_atlas = false, assignment = { t = [[3]] } }\n\
+        topic = [{ name = 't' }]\n\
         workload = [{ kind = 'producer', topic = 't', rate = '5/s', for = '4s' }]\n";
     for fault in [
         "at = '1s', rolling_restart = { every = '5s', down = '1s', stop = 'power-loss' }",
@@ -121,7 +122,7 @@ fn a_written_fault_outlasts_the_workload() {
 fn a_written_fault_outlasts_a_served_program() {
     let text = format!(
         "name = 's'\ntopic = [{KEPT}]\n\
-         cluster = {{ session_timeout = '2s', heartbeat_interval = '200ms' }}\n\
+         cluster = {{ behaviour = 'kafka', fault_atlas = false, session_timeout = '2s', heartbeat_interval = '200ms' }}\n\
          fault = [{{ when = {{ acknowledged = 't/0', at_least = 1 }}, partition = {{ isolate = 'leader:t/0' }}, heal_after = '1h' }}]\n"
     );
     let (served, first) = Served::start(serve(&scratch("missing-after-program"), &text, &[]));

@@ -38,7 +38,7 @@ fn a_fault_that_happens_in_no_seed_is_inconclusive_in_every_command() {
 
 #[test]
 fn an_objective_that_java_may_miss_is_inconclusive() {
-    let scenario = "name = 's'\ncluster = { offsets_partitions = 1 }\n\
+    let scenario = "name = 's'\ncluster = { defaults = 'kafka', behaviour = 'kafka', fault_atlas = false, offsets_partitions = 1 }\n\
         topic = [{ name = 't', replication = 3, min_insync = 2 }]\n\
         workload = [{ kind = 'producer', topic = 't', rate = '4/s', for = '12s', acks = 1 }, \
             { kind = 'group', group = 'g', topics = ['t'], members = 1, protocol = 'consumer' }]\n\

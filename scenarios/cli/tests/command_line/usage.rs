@@ -12,7 +12,7 @@ fn a_new_scenario_validates_and_is_never_overwritten() {
     assert_eq!(out(&made), "wrote orders-survive.toml\nnext: tribunal run orders-survive.toml\n");
     let checked = tribunal(&folder, &["validate", "orders-survive.toml"]);
     assert_eq!(checked.status.code(), Some(0), "{}", err(&checked));
-    assert_eq!(out(&checked), "PASS orders-survive.toml: orders-survive, seeds 0..10, 20s simulated\n");
+    assert_eq!(out(&checked), "PASS orders-survive.toml: orders-survive, seeds 0..10, 25s simulated\n");
     let again = tribunal(&folder, &["new", "orders-survive.toml"]);
     assert_eq!(again.status.code(), Some(1));
     assert!(err(&again).contains("orders-survive.toml: "), "{}", err(&again));

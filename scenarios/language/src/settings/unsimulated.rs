@@ -17,6 +17,8 @@ const ALWAYS_NOTED: [&str; 5] =
 const CONNECTIONS_PER_NODE: u32 = 4;
 /// An index of this size is full only after 32 MiB of records.
 const AMPLE_INDEX_BYTES: f64 = 65_536.0;
+/// A shorter delay of a failover is less than the difference between two seeds.
+const NOTICEABLE_MS: f64 = 1_000.0;
 const MIB: f64 = 1_048_576.0;
 
 pub(super) fn is_connect_timeout(name: &str) -> bool {
@@ -71,6 +73,7 @@ impl Plan {
     /// Whether a value can change the result, if it applies to these topics. `None` for a setting that never can, or that the
     /// simulator has.
     fn is_decisive(&self, setting: &Setting, value: &str, topics: &[Topic]) -> Option<bool> {
+        // A value that is no number is neither above nor below any limit.
         let number = |text: &str| text.trim().parse::<f64>().unwrap_or(f64::NAN);
         let (given, default) = (number(value), number(setting.default.unwrap_or_default()));
         let is_off = value.eq_ignore_ascii_case("false");
@@ -82,7 +85,7 @@ impl Plan {
             }
             "connections.max.idle.ms" => self.is_shorter_than_failover(given),
             "controller.quorum.append.linger.ms" | "controller.quorum.election.backoff.max.ms" => {
-                has_faults && given > default + 1_000.0
+                has_faults && given > default + NOTICEABLE_MS
             }
             "controller.socket.timeout.ms"
             | "initial.broker.registration.timeout.ms"
@@ -112,7 +115,9 @@ impl Plan {
             "replica.selector.class" => self.workloads.iter().any(|workload| workload.rack().is_some()),
             "socket.request.max.bytes" => self.workloads.iter().any(|workload| match workload {
                 Workload::Producer(own) => {
-                    given < MIB.min(own.max_request_size as f64) || given < own.value_size.max as f64
+                    // A producer fills no request beyond 1 MiB, unless a single record is larger.
+                    let fullest_request = MIB.min(own.max_request_size as f64);
+                    given < fullest_request.max(own.value_size.max as f64)
                 }
                 Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => false,
             }),
@@ -146,7 +151,7 @@ impl Plan {
         names
     }
 
-    /// Whether a setting without an effect may change the result, although no world refuses it.
+    /// Whether a setting without an effect needs a note: it may change the result, but the run is not refused for it.
     fn may_matter(&self, name: &str) -> bool {
         if ALWAYS_NOTED.iter().any(|start| name.starts_with(start)) {
             return true;
@@ -157,9 +162,14 @@ impl Plan {
         if let Some((known, value)) = Scope::Broker.known(name).zip(self.cluster.settings.0.get(name)) {
             // The plan does not say what a user's program does.
             let has_programs = !self.live.commands().is_empty();
-            let is_decisive = self.is_decisive(known, value, &self.topics);
-            return is_decisive.is_some_and(|is| is || has_programs && known.default != Some(value));
+            let is_changed = known.default != Some(value);
+            return match self.is_decisive(known, value, &self.topics) {
+                Some(true) => true,
+                Some(false) => has_programs && is_changed,
+                None => false,
+            };
         }
+        // A run is refused for a topic's setting that can change its result.
         if self.topics.iter().any(|topic| topic.settings.0.contains_key(name)) {
             return false;
         }

@@ -260,7 +260,7 @@ fn all_mistakes_are_reported_in_the_order_of_the_file() {
     let text = GOOD
         .replace("brokers = 3", "brokerz = 3")
         .replace("min_insync = 2", "min_insync = 4")
-        .replace("at = \"3s\"", "at = \"30s\"")
+        .replace("at = \"3s\"", "at = \"3 o'clock\"")
         .replace("[\"lost-write\"]", "[\"lost-wrote\"]");
     let found = parse(&text).unwrap_err();
     let lines: Vec<usize> = found.0.iter().map(|d| d.position().line).collect();

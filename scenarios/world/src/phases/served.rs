@@ -182,14 +182,16 @@ impl Run<'_> {
     /// the failover that follows the program's end. Returns whether the run has had such a fault.
     async fn finish_written_faults(&mut self) -> bool {
         let plan = self.plan;
-        if !plan.cluster.predicts_kafka() || self.limit.is_some() || self.until.is_some() {
+        let is_ended_early = self.limit.is_some() || self.until.is_some();
+        if !plan.cluster.predicts_kafka() || is_ended_early {
             return false;
         }
         let mut last_end = None;
         for happened in &self.faults.log.happened {
             let fault = &plan.faults[happened.fault];
             let is_written = !fault.is_drawn && !self.served.has_added(happened.fault);
-            let hits_brokers = fault.action.targets().iter().any(|target| target.is_broker() && target.app().is_none());
+            let is_node_of_cluster = |target: &&Target| !target.is_client() && target.app().is_none();
+            let hits_brokers = fault.action.targets().iter().any(is_node_of_cluster);
             if is_written && hits_brokers {
                 last_end = last_end
                     .max(Some(happened.began + fault.action.longest(&plan.cluster).min(self.longest_awaited_fault())));
@@ -198,8 +200,8 @@ impl Run<'_> {
         let Some(end) = last_end else { return false };
         // Faults that have not begun would meet no client.
         self.faults.cancel_unbegun(&mut self.kernel);
-        let goes_on = |run: &Self| run.faults.log.happened.iter().any(|fault| fault.due > 0);
-        while goes_on(self) && self.kernel.now() < end && self.kernel.stop().is_none() {
+        let has_scheduled_tasks = |run: &Self| run.faults.log.happened.iter().any(|fault| fault.due > 0);
+        while has_scheduled_tasks(self) && self.kernel.now() < end && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
         }
         true

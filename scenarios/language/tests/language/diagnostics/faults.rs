@@ -24,9 +24,20 @@ fn targets_of_faults_must_exist() {
 }
 
 #[test]
+fn a_fault_must_begin_before_a_written_duration_ends() {
+    let limited = GOOD.replace("[cluster]", "duration = \"20s\"\n[cluster]");
+    for (trigger, expected) in [
+        ("at = \"20s\"", "20:6 a fault at 20s is after the end | the run ends at 20s"),
+        ("at = \"19s\"\nafter = \"2s\"", "21:9 a fault after the end | the run ends at 20s"),
+    ] {
+        let diagnostics = parse(&limited.replace("at = \"3s\"", trigger)).unwrap_err();
+        assert_eq!(brief(&diagnostics), [expected]);
+    }
+}
+
+#[test]
 fn times_are_positive_and_within_the_run() {
     for (old, new, expected) in [
-        ("at = \"3s\"", "at = \"20s\"", "19:6 a fault at 20s is after the end | the run ends at 20s"),
         (
             "at = \"3s\"",
             "at = \"-3s\"",
@@ -53,7 +64,6 @@ fn times_are_positive_and_within_the_run() {
             "23:73 expected a duration or a range of them, such as \"1ms..4ms\", found \"5s..1s\" \
              | the range ends (1s) before it begins (5s)",
         ),
-        ("at = \"3s\"", "at = \"19s\"\nafter = \"2s\"", "20:9 a fault after the end | the run ends at 20s"),
         ("for = \"20s\"", "for = \"0s\"", "14:7 a time of zero | must be more than 0"),
         (
             "rate = \"200/s\"",
