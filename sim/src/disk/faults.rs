@@ -12,6 +12,10 @@ use crate::{DiskOp, Repeat};
 #[derive(Clone, Debug)]
 pub(super) struct Faults {
     injected: Vec<(DiskOp, DiskError, Repeat)>,
+    /// The kinds of operations that an injected error has met.
+    pub(super) failed: Vec<DiskOp>,
+    /// Whether a write has not fitted.
+    pub(super) has_been_full: bool,
     /// Sync latency in percent of the configured one.
     pub(super) sync_percent: u32,
     /// The time at which the last sync that began on a slow disk completes, in nanoseconds.
@@ -30,6 +34,8 @@ impl Default for Faults {
     fn default() -> Faults {
         Faults {
             injected: Vec::new(),
+            failed: Vec::new(),
+            has_been_full: false,
             sync_percent: 100,
             slow_until: 0,
             stalled: false,
@@ -103,6 +109,9 @@ impl Faults {
         let (_, error, repeat) = self.injected[found];
         if repeat == Repeat::Once {
             self.injected.remove(found);
+        }
+        if !self.failed.contains(&op) {
+            self.failed.push(op);
         }
         Err(error)
     }

@@ -162,6 +162,16 @@ impl NodeDisk {
             || self.may_rot && self.files.iter().flatten().any(|file| file.named && file.is_rotten())
     }
 
+    /// Whether an injected error has met an operation of this kind.
+    pub fn has_failed(&self, op: DiskOp) -> bool {
+        self.faults.failed.contains(&op)
+    }
+
+    /// Whether a write has exceeded the capacity.
+    pub const fn has_been_full(&self) -> bool {
+        self.faults.has_been_full
+    }
+
     /// Bytes in use by all files.
     pub const fn used(&self) -> u64 {
         self.used
@@ -235,6 +245,7 @@ impl Disk for NodeDisk {
         let fits = data.len() as u64 <= room;
         if !fits {
             data.truncate(room as usize);
+            self.faults.has_been_full = true;
         }
         let written = data.len() as u64;
         let position = self.file(file)?.append(data.clone());

@@ -62,6 +62,19 @@ fn random_faults_that_are_never_drawn_are_inconclusive() {
 }
 
 #[test]
+fn a_fault_of_a_disk_is_tested_only_if_an_operation_fails() {
+    for (fault, code, text) in [
+        ("disk = { broker = 'broker 2', fail = 'rename' }", 120, "had no such operation"),
+        ("disk = { broker = 'broker 2', fail = 'append' }", 0, "PASS"),
+        ("full_disk = { broker = 'broker 2', free = 1000000 }", 120, "all writes fitted"),
+        ("full_disk = { broker = 'broker 2', free = 0 }", 0, "PASS"),
+    ] {
+        let rest = format!("{WRITER}fault = [{{ at = '1s', for = '500ms', {fault} }}]");
+        ends("disk", &rest, "run s.toml --no-report", code, text);
+    }
+}
+
+#[test]
 fn a_fault_that_happens_in_some_seeds_is_tested() {
     let crashes = "{ at = '500ms', crash = { broker = 'any' }, restart_after = '1s' },
         { at = '600ms', crash = { broker = 'broker 1' }, restart_after = '1s' }";

@@ -30,16 +30,7 @@ pub(super) enum DiskState {
 impl Faults {
     /// Makes operations of a disk fail from now on.
     pub(crate) fn fail_disk(&mut self, kernel: &mut SimKernel, node: NodeId, disk: &DiskFault) {
-        let op = match disk.fail {
-            DiskOperation::Append => DiskOp::Append,
-            DiskOperation::Create => DiskOp::Create,
-            DiskOperation::Open => DiskOp::Open,
-            DiskOperation::Read => DiskOp::Read,
-            DiskOperation::Remove => DiskOp::Remove,
-            DiskOperation::Rename => DiskOp::Rename,
-            DiskOperation::Sync => DiskOp::Sync,
-            DiskOperation::Truncate => DiskOp::Truncate,
-        };
+        let op = kernel_operation(disk.fail);
         let error = match disk.error {
             DiskErrorKind::Io => DiskError::Io,
             DiskErrorKind::NoSpace => DiskError::NoSpace,
@@ -151,6 +142,19 @@ impl Faults {
             let bits = 1 << draws.below(2, 8);
             kernel.apply(KernelFault::DiskCorrupt { node, path, position, bits });
         }
+    }
+}
+
+pub(super) fn kernel_operation(operation: DiskOperation) -> DiskOp {
+    match operation {
+        DiskOperation::Append => DiskOp::Append,
+        DiskOperation::Create => DiskOp::Create,
+        DiskOperation::Open => DiskOp::Open,
+        DiskOperation::Read => DiskOp::Read,
+        DiskOperation::Remove => DiskOp::Remove,
+        DiskOperation::Rename => DiskOp::Rename,
+        DiskOperation::Sync => DiskOp::Sync,
+        DiskOperation::Truncate => DiskOp::Truncate,
     }
 }
 

@@ -5,6 +5,7 @@ use tribunal_language::{Action, Crash, DiskLoss, Election, Partition, Plan, Powe
 use tribunal_reports::words::list;
 use tribunal_sim::Mode;
 
+use crate::faults::disk_faults::kernel_operation;
 use crate::faults::{Faults, SimKernel};
 
 /// What a fault may change at once.
@@ -48,6 +49,24 @@ impl Faults {
         if let Some(one) = self.log.current() {
             one.changed_nothing = why.is_some() && (moves_partition || before.lacks_process(action, &nodes));
             one.hit_nothing = why;
+        }
+    }
+
+    /// Notes in the log, at the end of a run, the faults of disks that have failed no operation.
+    pub(crate) fn note_unmet_disk_faults(&mut self, plan: &Plan, kernel: &SimKernel) {
+        // The kernel does not see the operations of real brokers.
+        if kernel.observer().outside.real.is_some() {
+            return;
+        }
+        for fault in &mut self.log.happened {
+            let is_as_written = !fault.nodes.is_empty() && fault.weakened.is_empty();
+            if !is_as_written {
+                continue;
+            }
+            if let Some(why) = why_unmet(kernel, &plan.faults[fault.fault].action, &fault.nodes) {
+                fault.changed_nothing = true;
+                fault.hit_nothing = Some(why.to_owned());
+            }
         }
     }
 
@@ -98,5 +117,21 @@ impl Faults {
             }
             _ => None,
         }
+    }
+}
+
+/// Why a fault of these nodes' disks has failed no operation. `None` if it has failed one, or is another kind of fault.
+fn why_unmet(kernel: &SimKernel, action: &Action, nodes: &[NodeId]) -> Option<&'static str> {
+    let mut disks = nodes.iter().map(|node| kernel.disk(*node));
+    match action {
+        Action::Disk(fault) => {
+            let was_met = disks.any(|disk| disk.has_failed(kernel_operation(fault.fail)));
+            (!was_met).then_some("changed nothing: its disk had no such operation while it lasted")
+        }
+        Action::FullDisk { .. } => {
+            let was_met = disks.any(|disk| disk.has_been_full());
+            (!was_met).then_some("changed nothing: all writes fitted into the free space")
+        }
+        _ => None,
     }
 }

@@ -212,6 +212,9 @@ impl Run<'_> {
         measures.missed.retain(|one| one.violation.is_some());
         violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
         notes.extend(measured.iter().filter_map(super::untested::without_samples));
+        if predicts_kafka {
+            self.faults.note_unmet_disk_faults(self.plan, &self.kernel);
+        }
         let deviations = self.faults.deviations(self.plan, &self.kernel.observer().requests.borrow().triggered);
         let untested = self.untested(deviations.absent, &measured, unchecked_bounds, whole);
         notes.extend(deviations.protected);
