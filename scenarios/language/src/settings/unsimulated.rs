@@ -1,6 +1,6 @@
 //! Which of the settings that the simulator lacks can change the result of a run that predicts Kafka.
 //!
-//! Most cannot: threads, buffers, metrics, security, and the details of features that need Kafka anyway. A few can, with some
+//! Most cannot: threads, metrics, security, and the details of features that need Kafka anyway. A few can, with some
 //! values and in some plans. A world that lacks one of those refuses the plan.
 
 use tribunal_common::settings::{self, Setting, items};
@@ -112,6 +112,9 @@ impl Plan {
                 given < f64::from(CONNECTIONS_PER_NODE) * f64::from(self.connecting_nodes())
             }
             "max.connections.per.ip" => given < f64::from(CONNECTIONS_PER_NODE),
+            "replica.socket.receive.buffer.bytes" | "socket.receive.buffer.bytes" | "socket.send.buffer.bytes" => {
+                given != default && self.is_slowed_by_socket_buffer(given)
+            }
             "replica.selector.class" => self.workloads.iter().any(|workload| workload.rack().is_some()),
             "socket.request.max.bytes" => self.workloads.iter().any(|workload| match workload {
                 Workload::Producer(own) => {
@@ -139,6 +142,13 @@ impl Plan {
             }
             if !self.faults.is_empty() && is_short(MAX_IDLE) {
                 return Some(MAX_IDLE);
+            }
+            let buffer = match workload {
+                Workload::Producer(_) => "send.buffer.bytes",
+                _ => "receive.buffer.bytes",
+            };
+            if given.get(buffer).is_some_and(|bytes| self.is_slowed_by_socket_buffer(bytes)) {
+                return Some(buffer);
             }
         }
         None
@@ -187,6 +197,20 @@ impl Plan {
         (0.0..failover.as_millis() as f64).contains(&millis)
     }
 
+    /// Whether the producers write more than a socket buffer holds in one round trip of the slowest link. TCP carries no more than
+    /// that. A negative size leaves the choice to the operating system.
+    fn is_slowed_by_socket_buffer(&self, buffer_bytes: f64) -> bool {
+        let mut slowest = self.cluster.latency.max;
+        for fault in &self.faults {
+            if let Action::SlowLink { what, .. } = &fault.action {
+                slowest = slowest.max(what.latency.max);
+            }
+        }
+        let round_trip_seconds = 2.0 * slowest.as_secs_f64();
+        let written_per_second: f64 = self.workloads.iter().filter_map(value_bytes_per_second).sum();
+        (0.0..written_per_second * round_trip_seconds).contains(&buffer_bytes)
+    }
+
     /// Whether a jitter moves the time at which a segment of these topics rolls during the run.
     fn is_roll_within_jitter(&self, jitter_ms: f64, topics: &[Topic]) -> bool {
         let mut limits = topics.iter().filter_map(|topic| topic.segment_ms);
@@ -203,6 +227,14 @@ impl Plan {
         });
         clients.fold(self.cluster.nodes(), u32::saturating_add)
     }
+}
+
+/// The mean load of a producer that has a rate.
+fn value_bytes_per_second(workload: &Workload) -> Option<f64> {
+    let Workload::Producer(producer) = workload else { return None };
+    let rate = producer.rate?;
+    let mean_size = f64::midpoint(producer.value_size.min.into(), producer.value_size.max.into());
+    Some(mean_size * f64::from(rate.count) / rate.per.as_secs_f64())
 }
 
 fn is_transactional(workload: &Workload) -> bool {

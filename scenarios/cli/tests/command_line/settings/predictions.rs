@@ -80,6 +80,24 @@ fn only_a_decisive_setting_is_refused() {
 }
 
 #[test]
+fn a_socket_buffer_is_refused_where_it_limits_throughput() {
+    let of_brokers = "settings = { 'socket.receive.buffer.bytes' = 8192 }";
+    let of_producer = ", settings = { 'send.buffer.bytes' = 8192 }";
+    for (cluster, producer) in [(of_brokers, ""), ("", of_producer)] {
+        for (latency, code) in [("1ms", 0), ("50ms", 96)] {
+            let text = format!(
+                "name = 's'\ncluster = {{ latency = '{latency}', {cluster} }}\ntopic = [{{ name = 't' }}]\n\
+                 workload = [{{ kind = 'producer', topic = 't', rate = '20/s', value_size = 10000, for = '1s'{producer} }}]"
+            );
+            let folder = scratch("socket-buffer");
+            fs::write(folder.join("s.toml"), &text).unwrap();
+            let output = tribunal(&folder, &["run", "s.toml", "--seed=0", "--no-report"]);
+            assert_eq!(output.status.code(), Some(code), "{text}\n{}", err(&output));
+        }
+    }
+}
+
+#[test]
 fn a_client_file_has_javas_defaults() {
     let folder = scratch("client-file");
     fs::write(folder.join("c"), "client.id=shop\n").unwrap();
