@@ -21,14 +21,16 @@ static IS_NAME: LazyLock<Regex> = LazyLock::new(|| Regex::new(&format!("(?i){NAM
 static URL: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"[\w+.-]+://[^\s?;"']*"#).expect("the pattern is valid"));
 /// A reference or a variable of a shell, such as `${secret:NAME}`.
 static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\{[\w:]+\}").expect("the pattern is valid"));
-/// The one group that matches is a password: of a URL, an assignment, a flag, SQL, an HTTP header, curl or MySQL.
+/// The one group that matches is a password: of a URL, an assignment, a flag, a login, SQL, an HTTP header, curl or MySQL.
 static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let assigned = format!(
         r#"(?:{NAME}(?: ?= ?|": ?)|password: |--[\w-]*{NAME} +)(?:"([^"]+)"|'([^']+)'|([^\s"';&=-][^\s"';&]*))"#
     );
     let others = r#"://[^\s:/@]*:([^\s/]+)@|:([^\s:]+)@tcp\(|password '([^']+)'|authorization: \w+ ([^\s"']+)|\bcurl\b.*? -u [^\s:]+:([^\s"']+)|\bmysql\b.*? (?-i:-p)([^\s"']+)"#;
+    // Without a letter it is a port or a group's id, and with a leading slash the rest of a URL.
+    let login = r#"--[\w-]*(?:user|auth|login|credentials?)[ =]["']?[^\s:$]+:([^\s"'/]*[a-z][^\s"']*)"#;
     // A reference is matched first, so that it stays whole.
-    Regex::new(&format!(r"(?i)(\$\{{secret:\w+\}})|{assigned}|{others}")).expect("the pattern is valid")
+    Regex::new(&format!(r"(?i)(\$\{{secret:\w+\}})|{assigned}|{login}|{others}")).expect("the pattern is valid")
 });
 
 /// The name of a reference to a password that only its surroundings mark as one.
@@ -250,12 +252,12 @@ impl Secrets {
     }
 }
 
-/// Splits a word before what may be a password, as in MySQL's `-pPASSWORD` and curl's `-u USER:PASSWORD`.
+/// Splits a word before what may be a password, as in MySQL's `-pPASSWORD` and in `--user USER:PASSWORD`.
 fn split_attached<'w>(word: &'w str, previous: &str) -> Option<(&'w str, &'w str)> {
     if word.starts_with("-p") {
         return Some(word.split_at("-p".len()));
     }
-    if previous != "-u" {
+    if !previous.starts_with('-') {
         return None;
     }
     let colon = word.find(':')?;
@@ -393,6 +395,16 @@ pub fn secrets_in(text: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_login_in_an_argument_loses_its_password() {
+        let logins = r#"serve.setup = ["load", "--user", "bob:c1", "--basic-auth=bob:c2"]"#;
+        let (saved, _) = Secrets::remove(logins);
+        assert!(saved.contains(r#""bob:${secret:PASSWORD}", "--basic-auth=bob:${secret:PASSWORD_2}""#), "{saved}");
+        let others =
+            r#"serve.setup = ["load", "--user", "1000:1000", "--auth", "http://host", "--login", "${secret:L}"]"#;
+        assert_eq!(Secrets::remove(others).0.trim(), others);
+    }
 
     #[test]
     fn passwords_leave_and_the_rest_stays() {
