@@ -31,8 +31,23 @@ pub(super) struct Request<'r> {
     pub(super) output: OutputArgs,
     /// Runs the scenario files.
     pub(super) world: &'r dyn World,
-    /// Whether the standard output has only the path of the page, for scripts.
-    pub(super) prints_only_path: bool,
+    pub(super) purpose: Purpose,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The standard output has only the path of the page, for scripts.
+    Page,
+    /// The standard output has the figures, and a run that fails makes the command fail.
+    Verdict,
+}
+
+/// What the runs of scenario files have shown beside their figures.
+#[derive(Default)]
+struct Findings {
+    /// The name and the notes of each file.
+    notes: Vec<(String, Vec<String>)>,
+    has_violation: bool,
 }
 
 #[derive(Serialize)]
@@ -65,9 +80,9 @@ impl Conclusion {
 
 pub(super) fn compare(request: &Request<'_>) -> Exit {
     let out = request.out.map_or_else(|| Path::new(DEFAULT_OUT).join("compare"), Path::to_owned);
-    let mut notes = Vec::new();
+    let mut findings = Findings::default();
     let comparison = match request.paths.iter().all(|path| is_scenario(path)) {
-        true => of_scenarios(request, &out, &mut notes),
+        true => of_scenarios(request, &out, &mut findings),
         false if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) => {
             let why = "compare either scenario files, with --seeds if you like, or folders of runs";
             Err(complain(&Wrong::Usage(why.to_owned()), request.output))
@@ -75,13 +90,13 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
         false => Result::<Vec<_>, _>::from_iter(request.paths.iter().map(|run| recording::as_run(run, request.output)))
             .and_then(|runs| Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))),
     };
-    let notes = merged_notes(&notes);
+    let notes = merged_notes(&findings.notes);
     let aside = notes.iter().map(|text| format!("note: {}", shown_note(text)));
     let written = comparison.and_then(|comparison| {
         let answer = [doubts(&comparison), comparison.conclusions()].concat();
         match request.output.message_format {
             MessageFormat::Json => aside.for_each(note),
-            MessageFormat::Human if request.prints_only_path => answer.into_iter().chain(aside).for_each(note),
+            MessageFormat::Human if request.purpose == Purpose::Page => answer.into_iter().chain(aside).for_each(note),
             MessageFormat::Human => {
                 let answer = String::from_iter(answer.iter().map(line_of));
                 print(
@@ -113,6 +128,9 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
                     };
                     json::print(&json::Tagged { r#type: "written", value });
                 }
+            }
+            if findings.has_violation && request.purpose == Purpose::Verdict {
+                return Exit::Violation;
             }
             exit(&comparison)
         },
@@ -146,8 +164,8 @@ fn is_scenario(path: &Path) -> bool {
         || !path.exists() && select::files(&[path.to_owned()]).is_ok()
 }
 
-/// Runs the seeds of each file, and adds its name and notes to `notes`. The mistakes of all files are reported before anything runs.
-fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<String>)>) -> Result<Comparison, Exit> {
+/// Runs the seeds of each file, and adds to `findings`. The mistakes of all files are reported before anything runs.
+fn of_scenarios(request: &Request<'_>, out: &Path, findings: &mut Findings) -> Result<Comparison, Exit> {
     let jobs = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let sweep_of = |path: &PathBuf| -> Result<(SweepRequest, u64, Vec<String>), Wrong> {
         let source = worlds::for_world(select::files(std::slice::from_ref(path))?.remove(0));
@@ -168,7 +186,8 @@ fn of_scenarios(request: &Request<'_>, out: &Path, notes: &mut Vec<(String, Vec<
             say_error(error, request.output);
             Exit::Failed
         })?;
-        notes.push((path.display().to_string(), [of_keys, outcome.notes].concat()));
+        findings.has_violation |= Exit::of(&outcome.summary) == Exit::Violation;
+        findings.notes.push((path.display().to_string(), [of_keys, outcome.notes].concat()));
         groups.extend(outcome.comparison.groups.into_iter().map(|group| (group, path)));
     }
     bar.finish_and_clear();

@@ -28,7 +28,7 @@ pub(super) fn report(args: &ReportArgs) -> Exit {
             options,
             output,
             world: &tribunal_world::KernelWorld,
-            prints_only_path: true,
+            purpose: comparison::Purpose::Page,
         });
     }
     let runs: Vec<PathBuf> = match args.runs.iter().map(|run| recording::as_run(run, args.output)).collect() {

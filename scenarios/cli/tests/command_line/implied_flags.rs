@@ -49,7 +49,7 @@ fn other_commands_take_a_file_with_programs() {
     assert!(drilled.status.success() && out(&drilled).contains("starts none of the file's programs"), "{drilled:?}");
     fs::write(folder.join("plain.toml"), own_broker(PLAIN.replace("'s'", "'plain'"))).unwrap();
     let compared = words(&folder, "compare plain.toml s.toml --seed 0");
-    assert!(compared.status.code() == Some(120) && out(&compared).contains("the command has failed"), "{compared:?}");
+    assert!(compared.status.code() == Some(100) && out(&compared).contains("the command has failed"), "{compared:?}");
 }
 
 #[test]

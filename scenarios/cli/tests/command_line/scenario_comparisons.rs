@@ -114,7 +114,8 @@ fn a_violation_on_one_side_is_in_the_conclusion() {
         .unwrap();
     let done = words(&folder, "compare slow.toml s.toml --seed 0");
     assert!(out(&done).starts_with("strict against slow: only strict violates outage-objective"), "{}", out(&done));
-    assert_eq!(done.status.code(), Some(0), "the run has reached its end");
+    assert_eq!(done.status.code(), Some(100));
+    assert_eq!(words(&folder, "report --compare slow.toml s.toml --seed 0").status.code(), Some(0));
 }
 
 #[test]

@@ -106,7 +106,7 @@ pub(super) fn compare(args: &CompareArgs, sim: &dyn World, chosen: &Chosen<'_>) 
             options,
             output,
             world: chosen.deterministic().map_or(&tribunal_world::KernelWorld, |world| world),
-            prints_only_path: false,
+            purpose: comparison::Purpose::Verdict,
         });
     }
     let other = chosen.world();
