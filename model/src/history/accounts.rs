@@ -184,13 +184,15 @@ impl Reading<'_> {
         let excuse = match cause {
             DELETED | TOPIC_DELETED => Excuse::DeletedUnread,
             BEGAN_LATER | RESET if self.may_seek => return None,
-            // Real brokers do not show when a log start has moved.
+            // The time at which a real broker has moved its log start is unknown. So a skipped record that is now below it counts
+            // as deleted before the reader came.
             BEGAN_LATER | RESET if self.is_from_earliest && analysis.is_below_start(ack.partition, ack.offset) => {
                 Excuse::DeletedUnread
             }
             BEGAN_LATER | RESET => Excuse::ResetToEnd,
             _ => return None,
         };
+        // The first jump is where the reader began. A reader that never got a position was owed nothing.
         let &(first_position, ..) = self.jumps.first()?;
         let is_wanted = self.is_from_earliest || first_position <= ack.offset;
         let is_superseded = analysis.is_compacted(ack.partition, ack.offset, analysis.end);

@@ -41,7 +41,7 @@ pub(crate) struct Happened {
     /// Whether the console has ended it.
     pub(crate) is_withdrawn: bool,
     /// The number of its tasks that are still scheduled.
-    pub(crate) due: u32,
+    pub(crate) pending_tasks: u32,
 }
 
 /// One stop in a series.
@@ -101,7 +101,7 @@ impl FaultLog {
             hit_nothing: None,
             changed_nothing: false,
             is_withdrawn: false,
-            due: 0,
+            pending_tasks: 0,
         });
     }
 
@@ -120,7 +120,7 @@ impl FaultLog {
     pub(crate) fn resume(&mut self, of: Option<usize>) {
         self.current = of;
         if let Some(fault) = of.and_then(|of| self.happened.get_mut(of)) {
-            fault.due -= 1;
+            fault.pending_tasks -= 1;
         }
     }
 
@@ -132,7 +132,7 @@ impl FaultLog {
     /// Notes that a task of the current fault is scheduled. Returns the fault.
     pub(crate) fn goes_on(&mut self) -> Option<usize> {
         let current = self.current?;
-        self.happened[current].due += 1;
+        self.happened[current].pending_tasks += 1;
         Some(current)
     }
 
@@ -193,7 +193,7 @@ impl FaultLog {
     /// Notes that no fault is being performed any more. A fault without further tasks ends here.
     pub(crate) fn pause(&mut self, now: Time) {
         let Some(fault) = self.current.take().and_then(|current| self.happened.get_mut(current)) else { return };
-        if fault.due == 0 && fault.began < now {
+        if fault.pending_tasks == 0 && fault.began < now {
             fault.ended = Some(now);
         }
     }
@@ -203,17 +203,19 @@ impl FaultLog {
     pub(crate) fn heal(&mut self, plan: &Plan, now: Time) {
         for fault in self.happened.iter_mut().filter(|fault| !fault.is_left_out()) {
             let action = &plan.faults[fault.fault].action;
-            if fault.due > 0 || !(is_momentary(action) || outlasts_healing(action)) {
+            if fault.pending_tasks > 0 || !(is_momentary(action) || outlasts_healing(action)) {
                 fault.ended.get_or_insert(now);
             }
-            fault.due = 0;
+            fault.pending_tasks = 0;
         }
     }
 
     /// Notes the end of the faults that have no task to end them.
     pub(crate) fn end_lasting(&mut self, plan: &Plan, now: Time) {
-        let lasting =
-            self.happened.iter_mut().filter(|one| one.due == 0 && !is_momentary(&plan.faults[one.fault].action));
+        let lasting = self
+            .happened
+            .iter_mut()
+            .filter(|one| one.pending_tasks == 0 && !is_momentary(&plan.faults[one.fault].action));
         lasting.filter(|one| !one.is_left_out()).for_each(|one| _ = one.ended.get_or_insert(now));
     }
 

@@ -119,7 +119,7 @@ impl Faults {
     pub(crate) fn kept_down(&self, plan: &Plan) -> impl Iterator<Item = (usize, NodeId)> {
         let lasts = |one: &&Happened| !one.is_withdrawn && outlasts_healing(&plan.faults[one.fault].action);
         self.log.happened.iter().filter(lasts).flat_map(move |one| {
-            let down = one.nodes.iter().filter(move |node| one.due > 0 || self.buried.contains(node));
+            let down = one.nodes.iter().filter(move |node| one.pending_tasks > 0 || self.buried.contains(node));
             down.map(move |node| (one.fault, *node))
         })
     }
@@ -130,7 +130,7 @@ impl Faults {
             self.atlas.rise(node);
             self.atlas.spare(kernel, node);
         }
-        for fault in Vec::from_iter(self.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault)) {
+        for fault in Vec::from_iter(self.log.happened.iter().filter(|one| one.pending_tasks > 0).map(|one| one.fault)) {
             self.end_early(plan, kernel, fault);
         }
         self.tasks.iter_mut().for_each(|task| _ = task.take_if(|(_, task)| matches!(task, Task::Disarm(_))));

@@ -178,8 +178,8 @@ impl Run<'_> {
             .then(|| lost.map(|(_, count)| count).sum::<u64>() + excused.count() as u64)
     }
 
-    /// Lets the written faults of brokers that have begun last as long as they are written, because a loss often shows only at
-    /// the failover that follows the program's end. Returns whether the run has had such a fault.
+    /// Keeps the cluster running after the program's end, until the scenario's own broker faults that are under way have ended.
+    /// A loss often shows only at the failover that follows. Returns whether the run has had such a fault.
     async fn finish_written_faults(&mut self) -> bool {
         let plan = self.plan;
         let is_ended_early = self.limit.is_some() || self.until.is_some();
@@ -200,7 +200,7 @@ impl Run<'_> {
         let Some(end) = last_end else { return false };
         // Faults that have not begun would meet no client.
         self.faults.cancel_unbegun(&mut self.kernel);
-        let has_scheduled_tasks = |run: &Self| run.faults.log.happened.iter().any(|fault| fault.due > 0);
+        let has_scheduled_tasks = |run: &Self| run.faults.log.happened.iter().any(|fault| fault.pending_tasks > 0);
         while has_scheduled_tasks(self) && self.kernel.now() < end && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
         }

@@ -17,7 +17,7 @@ impl Run<'_> {
         let Some(last) = last else { return };
         // An early end counts from the workload's zero, which is not known yet.
         let until = self.until.take();
-        while (self.kernel.now() <= last || self.faults.log.happened.iter().any(|fault| fault.due > 0))
+        while (self.kernel.now() <= last || self.faults.log.happened.iter().any(|fault| fault.pending_tasks > 0))
             && self.kernel.stop().is_none()
             && self.limit.is_none()
         {

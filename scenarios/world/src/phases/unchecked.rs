@@ -77,8 +77,10 @@ impl Run<'_> {
         text.map(str::to_owned)
     }
 
-    /// A violation for each of duplicates, redeliveries and reorderings that the run has and that its file forbids by name. Their
-    /// checks leave out clients to which Kafka promises nothing, but such a file means all clients, so the key figure decides.
+    /// The violations for duplicates, redeliveries and reorderings that the scenario forbids by name.
+    ///
+    /// The usual checks skip clients to which Kafka promises nothing, such as producers without idempotence. A property that the
+    /// scenario names applies to every client, so this function judges it by the run's totals.
     pub(super) fn forbidden_figures(
         &self,
         figures: &KeyFigures,
@@ -92,6 +94,7 @@ impl Run<'_> {
                 found.iter().any(|one| one.property == property) || excused.iter().any(|one| one.property == property);
             if records > 0 && named.contains(&property) && !is_judged_already {
                 let detail = format!("the run has {}, and the scenario forbids `{property}`", count(records, noun));
+                // Kafka's own promise has held. What is broken is the user's bound of zero.
                 violations.push(tribunal_model::Violation::new(Property::AtMost, None, self.kernel.now(), detail));
             }
         }

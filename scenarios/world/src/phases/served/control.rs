@@ -215,7 +215,7 @@ impl Control<'_, '_> {
 
     /// The faults that have begun, and whose end is still due.
     pub fn lasting(&self) -> Vec<usize> {
-        self.0.faults.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault).collect()
+        self.0.faults.log.happened.iter().filter(|one| one.pending_tasks > 0).map(|one| one.fault).collect()
     }
 
     /// Gives such a client its name.
@@ -382,7 +382,7 @@ impl Run<'_> {
     /// The active faults, without those that stop a node for good.
     fn temporary(&self) -> SortedSet<usize> {
         let lasting = self.faults.log.happened.iter().filter(|one| {
-            one.due > 0
+            one.pending_tasks > 0
                 && !outlasts_healing(&self.whole_plan().faults[one.fault].action)
                 && self.why_idle(one).is_none()
         });

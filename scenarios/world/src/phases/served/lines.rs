@@ -200,7 +200,7 @@ impl Run<'_> {
             fault,
             kind: self.action(one.fault).name().to_owned(),
             began_s: seconds(one.began),
-            ended_s: (has_ended && one.due > 0).then_some(now).or(one.ended).map(seconds),
+            ended_s: (has_ended && one.pending_tasks > 0).then_some(now).or(one.ended).map(seconds),
             nodes: vec![self.objects(one.fault)],
             spared: one.spared.iter().map(|node| self.names.of_node(*node)).collect(),
             text: self.describe(one.fault) + &self.origin(one.fault),
