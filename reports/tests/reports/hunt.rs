@@ -139,7 +139,8 @@ fn an_interrupted_hunt_merges_with_its_continuation() {
 
 #[test]
 fn a_record_reads_back_and_another_format_is_refused() {
-    let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("hunt.json");
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("hunt.json");
     let written = record(1, &[11, 22, 5]);
     written.write(&path).unwrap();
     assert_eq!(HuntRecord::read(&path).unwrap(), written);
