@@ -162,7 +162,7 @@ tribunal_common::named! {
             LastValue = "last-value", "The output ends with the last input of each key, and has nothing of a deleted key.";
             OrderPerKey = "order-per-key", "The records of one key first arrive in order, and in one partition.";
             Program = "program", "The command succeeds in time, and the apps start and do not keep failing.";
-            SilentLoss = "silent-loss", "A command that succeeds has printed an error if it has given up a send, or a write for a record that it has committed.";
+            SilentLoss = "silent-loss", "A command loses no acknowledged record, hides no failed send from its caller, and commits no record whose write has failed.";
             Verify = "verify", "An app's verifier accepts the result.";
         }
     }

@@ -44,6 +44,11 @@ fn sum<'c>(all: impl Iterator<Item = &'c Counts>) -> Counts {
     all.fold(Counts::default(), Counts::plus)
 }
 
+/// An estimated time, rounded up to seconds or minutes.
+pub fn estimate(seconds: f64) -> String {
+    if seconds < 100.0 { format!("{:.0} s", seconds.ceil()) } else { format!("{:.0} min", (seconds / 60.0).ceil()) }
+}
+
 impl FaultCoverage {
     /// The generator of faults at Kafka requests.
     pub const REQUESTS: &str = "requests";
@@ -67,10 +72,14 @@ impl FaultCoverage {
         [(FaultCoverage::REQUESTS, &self.kinds)].into_iter().chain(others).filter(|(_, kinds)| !kinds.is_empty())
     }
 
-    /// The numbers of injected and of counted faults at Kafka requests.
-    pub fn of_requests(&self) -> (usize, usize) {
-        let all = sum(self.kinds.values());
-        (all.injected, all.possible())
+    /// The number of injected faults.
+    pub fn injected(&self) -> usize {
+        self.total().injected
+    }
+
+    /// The number of faults for which the hunt had no time.
+    pub fn untried(&self) -> usize {
+        self.total().left_out.saturating_sub(self.too_slow)
     }
 
     /// Counts one fault of a generator.
@@ -144,11 +153,8 @@ impl FaultCoverage {
 
     /// What the left-out faults need, if there are any.
     pub(crate) fn rest(&self) -> Option<String> {
-        let (slow, waiting) = (self.too_slow, self.total().left_out.saturating_sub(self.too_slow));
-        let time = match self.rest_s < 100.0 {
-            true => format!("{:.0} s", self.rest_s.ceil()),
-            false => format!("{:.0} min", (self.rest_s / 60.0).ceil()),
-        };
+        let (slow, waiting) = (self.too_slow, self.untried());
+        let time = estimate(self.rest_s);
         let parts = [
             // No trial has passed that would tell the time.
             (waiting > 0 && self.rest_s > 0.0).then(|| format!("{waiting} would need about {time} more")),

@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use tribunal_contract::StableSort;
 
 use crate::cases::{Case, Failure, Suite};
-pub use crate::fault_coverage::FaultCoverage;
+pub use crate::fault_coverage::{FaultCoverage, estimate};
 use crate::overview::{Cell, Grade, Overview, Row};
 use crate::words::count;
 
 /// The beginning of the note of an attempt that has shown the mistake of a finding again. Its signature follows.
 pub const SAME_AS: &str = "same as: ";
 
-/// The causes of the failures that harm no record in silence. All failures with one of them are one line of the summary.
+/// Accepts every failure of a command that ends at the error of a request, and harms no record.
 pub const PASSED_ON: &str = "error-passed-on";
-/// The signature of the summary line for failures in which no record was harmed.
+/// Accepts every other failure of a command that harms no record.
 pub const FRAGILE_TEST: &str = "fragile-test";
 
 const KIND: &str = "program";
@@ -72,6 +72,9 @@ pub struct ProgramHunt {
     /// The number of faults that they have injected.
     #[serde(default)]
     pub dense_faults: u64,
+    /// The tests of a suite that fail without faults.
+    #[serde(default)]
+    pub failing_tests: Vec<String>,
 }
 
 /// One schedule of faults.
@@ -150,11 +153,6 @@ impl Finding {
     /// Whether the violated property is `silent-loss`.
     pub fn is_silent_loss(&self) -> bool {
         self.property.as_deref() == Some("silent-loss")
-    }
-
-    /// Whether it stands for all failures in which the program has passed an error on, or no record was harmed.
-    pub fn is_summary_line(&self) -> bool {
-        [PASSED_ON, FRAGILE_TEST].contains(&self.signature.as_str())
     }
 }
 
@@ -274,8 +272,7 @@ impl ProgramHunt {
             .for_each(|text| *text = format!("{name}: {text}"));
         self.healthy_s = self.healthy_s.max(of_test.healthy_s);
         self.traffic.append(&mut of_test.traffic);
-        let is_told = |found: &Finding| self.findings.iter().any(|own| own.signature == found.signature);
-        of_test.findings.retain(|found| !(found.is_summary_line() && is_told(found)));
+
         self.findings.append(&mut of_test.findings);
         self.program_files.append(&mut of_test.program_files);
         self.take_trials(&mut of_test);
@@ -296,11 +293,6 @@ impl ProgramHunt {
     /// Whether any fault has a result.
     pub fn has_injected(&self) -> bool {
         self.count(Outcome::Passed) + self.count(Outcome::Failed) > 0 || self.dense_faults > 0
-    }
-
-    /// Whether it has a finding that is more than a line of the summary.
-    pub fn has_found_harm(&self) -> bool {
-        self.findings.iter().any(|found| !found.is_summary_line())
     }
 
     /// The other single faults that end in the mistake of a finding, in words.
@@ -328,8 +320,8 @@ impl ProgramHunt {
     /// The findings and outcomes, counted in a line.
     pub fn summary(&self) -> String {
         use Outcome::*;
-        let found = match self.findings.iter().filter(|found| !found.is_summary_line()).count() {
-            0 if !self.findings.is_empty() => "tests fail, but no record is harmed in silence,".to_owned(),
+        let found = match self.findings.len() {
+            0 if !self.failing_tests.is_empty() => "tests fail without faults, nothing else found".to_owned(),
             0 if self.problem.is_some() => "inconclusive".to_owned(),
             0 if self.coverage.is_low() => "most faults untried, nothing found".to_owned(),
             0 => "nothing found".to_owned(),
@@ -401,7 +393,11 @@ impl ProgramHunt {
                 Failure { kind: "no-verdict".into(), message, body: why.clone(), ..Failure::default() },
             )
         });
-        let mut cases: Vec<Case> = found.chain(problem).collect();
+        let failing_tests = self.failing_tests.iter().map(|name| {
+            let message = "it fails without faults".to_owned();
+            failed(name, Failure { kind: "command".into(), message, ..Failure::default() })
+        });
+        let mut cases: Vec<Case> = found.chain(failing_tests).chain(problem).collect();
         if cases.is_empty() {
             cases.push(Case { name: self.subject.clone(), ..Case::default() });
         }

@@ -4,8 +4,7 @@
 //! |---|---|---|---|
 //! | `long-fault` | A fault holds up the command's work. | From 4.5 s after its start to its end | The exit code of a command that was still waiting |
 //! | `lost-member` | A JoinGroup waits 5 s longer than without faults. | Until the lost member's session has ended | The same |
-//! | `set-up` | A test runner reports a failed fixture or hook before the tests, and no other failure. | That trial | The exit code. The hunt reads the report in `test_runners/set_up.rs` |
-//! | `refused-send` | A send is refused for good. | The rest of that trial | The records whose sends have failed |
+//! | `refused-send` | A send is refused for good, and the service stops or sends it again. | The rest of that trial | The records whose sends have failed |
 //! | `recovery` | An episode has faults or further input. | From their end until the service has caught up | A delay beyond `within` of at most [`Recovery::seconds`]. No loss and no duplicate |
 
 use std::fmt;
@@ -68,10 +67,7 @@ pub struct RefusedSend {
     pub has_stopped: bool,
     /// Whether the run has reached its time limit.
     pub hangs: bool,
-    /// Whether only stopping counts as a report, as with `--all-faults`.
-    pub must_stop: bool,
-    /// The number of lines about a failed send that it does not print without faults.
-    pub printed: usize,
+
     /// The number of records in failed sends and aborted transactions. `None` if the run was too large to count them.
     pub failed: Option<usize>,
     /// The most inputs that one delivery has lost.
@@ -111,8 +107,6 @@ impl Recovery {
 /// What a service has done about a refused send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reaction {
-    /// It has printed the error.
-    Printed,
     /// It has sent the record again, which may change the order.
     SentAgain,
     /// A process has ended.
@@ -164,27 +158,25 @@ impl FailedCommand {
 }
 
 impl RefusedSend {
-    /// The reaction for which the excuse `refused-send` applies. No retry helps after a refusal, so only silence is wrong.
+    /// The reaction for which the excuse `refused-send` applies. A service that goes on without the record has none.
     pub fn excused(&self) -> Option<Reaction> {
         let shows_gap = |property: &Property| [AtLeastOnce, DeliveryChecked, LastValue, Verify].contains(property);
         let is_explained = self.violated.iter().all(|property| shows_gap(property) || *property == OrderPerKey);
-        // A library may also fail the records that waited behind the refused ones. The service must then report each.
-        let is_too_large = self.failed.is_some_and(|failed| self.lost > failed.max(self.printed));
-        match () {
-            () if !is_explained || is_too_large => None,
-            () if self.has_stopped => Some(Reaction::Stopped),
-            () if self.must_stop => None,
-            () if self.printed > 0 => Some(Reaction::Printed),
-            () if self.hangs || self.violated.iter().any(shows_gap) => None,
-            () => Some(Reaction::SentAgain),
+        let has_lost_others = self.failed.is_some_and(|failed| self.lost > failed);
+        if !is_explained || has_lost_others {
+            return None;
         }
+        if self.has_stopped {
+            return Some(Reaction::Stopped);
+        }
+        let has_delivered_all = !self.hangs && !self.violated.iter().any(shows_gap);
+        has_delivered_all.then_some(Reaction::SentAgain)
     }
 }
 
 impl fmt::Display for Reaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let reaction = match self {
-            Reaction::Printed => "printed the error",
             Reaction::SentAgain => "sent the record again",
             Reaction::Stopped => "stopped",
         };

@@ -59,18 +59,13 @@ fn lost_member_ends_with_the_session() {
 
 #[test]
 fn refused_send_covers_only_failed_records() {
-    let printed =
-        RefusedSend { violated: vec![AtLeastOnce], printed: 1, failed: Some(2), lost: 2, ..Default::default() };
-    let stopped = RefusedSend { has_stopped: true, printed: 0, ..printed.clone() };
+    let dropped = RefusedSend { violated: vec![AtLeastOnce], failed: Some(2), lost: 2, ..Default::default() };
+    let stopped = RefusedSend { has_stopped: true, ..dropped.clone() };
     let reordered = RefusedSend { violated: vec![OrderPerKey], ..Default::default() };
     let cases = [
-        (printed.clone(), Some(Reaction::Printed)),
-        (RefusedSend { lost: 3, ..printed.clone() }, None),
-        (RefusedSend { lost: 3, printed: 3, ..printed.clone() }, Some(Reaction::Printed)),
-        (RefusedSend { printed: 0, ..printed.clone() }, None),
-        (RefusedSend { must_stop: true, ..printed.clone() }, None),
-        (RefusedSend { violated: vec![AtLeastOnce, FilteredOut], ..printed }, None),
-        (RefusedSend { must_stop: true, ..stopped.clone() }, Some(Reaction::Stopped)),
+        (dropped, None),
+        (stopped.clone(), Some(Reaction::Stopped)),
+        (RefusedSend { violated: vec![AtLeastOnce, FilteredOut], ..stopped.clone() }, None),
         (RefusedSend { lost: 3, ..stopped.clone() }, None),
         (RefusedSend { violated: vec![AtMostOnce], ..stopped }, None),
         (reordered.clone(), Some(Reaction::SentAgain)),

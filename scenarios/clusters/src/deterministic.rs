@@ -125,9 +125,15 @@ impl DeterministicWorld {
     /// # Errors
     /// If this machine cannot simulate processes.
     pub fn new(brokers: Option<Brokers>, options: Options) -> Result<DeterministicWorld, String> {
-        Processes::check_platform().map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        DeterministicWorld::check_platform().map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
         let brokers = brokers.map(Brokers::simulated).transpose()?;
         Ok(DeterministicWorld { brokers, options, shared: Arc::default() })
+    }
+
+    /// # Errors
+    /// Why this machine cannot simulate processes.
+    pub fn check_platform() -> Result<(), String> {
+        Processes::check_platform().map_err(|why| why.to_string())
     }
 
     /// The same world with other options.
@@ -270,7 +276,8 @@ impl DeterministicWorld {
         let mut restarts = Vec::new();
         let (mut ran, inspector) = loop {
             let follows = self.explains(how) || echo == Echo::OneStream;
-            let following = if follows { record_path::following(plan) } else { Default::default() };
+            let mut following = if follows { record_path::following(plan) } else { Default::default() };
+            let _copies = self.ask_for_callers(plan, &mut following)?;
             let inspection = Inspection { wants_stall: self.explains(how), following, ..Inspection::default() };
             let ran = self.run_as_it_is(&dated, how, echo, &inspection, unfit.as_deref())?;
             if !ran.is_void {

@@ -10,7 +10,7 @@ const LINES: usize = 12;
 /// The characters that are kept of a line.
 const WIDTH: usize = 400;
 /// The bytes at the end of an output that are searched.
-pub const SEARCHED: u64 = 4 << 20;
+const SEARCHED: u64 = 4 << 20;
 
 /// The last bytes of a file, without secrets, colours and other control characters.
 pub fn end_of(path: &Path, length: u64) -> io::Result<String> {

@@ -20,6 +20,7 @@
 //! | connections for Tribunal's own tasks | `connection.rs`, `local_streams.rs` |
 //! | the retries of brokers that are processes | `retries.rs` |
 //! | log lines and failed calls in a finding; stacks and files at a moment | `log_steps.rs`, `inspection.rs`, `stacks.rs` |
+//! | whether a test or the application is calling a client | `calling_code.rs` |
 //! | how PostgreSQL, MariaDB, Redis and the schema registry start | `servers.rs`, `image_defaults.rs`, `registry.rs` |
 //! | a command that prepares files for later runs | `preparation.rs` |
 //! | why two runs of a plan differ | `differences.rs` |
@@ -29,6 +30,7 @@ mod addresses;
 mod broker_access;
 pub mod cache;
 pub mod caller;
+pub mod calling_code;
 pub mod clock;
 mod cluster;
 mod connection;
@@ -76,7 +78,7 @@ pub use preparation::run_alone;
 pub use program::{Launch, Role};
 pub use programs::{Echo, Programs, SimulatedProcess};
 pub use registry::{RegistryOrders, registry_requests};
-pub use relay::{keep_output, kept_output};
+
 pub use request_names::{RequestNames, is_read, statement_name};
 pub use retries::Retries;
 pub use run_loop::{Notice, RunLoop};

@@ -84,23 +84,14 @@ impl Process {
     /// Like [`Process::start`], for a program whose output is ours. With `one_stream` all of it goes to standard output, which a
     /// hunt reads and masks.
     pub fn start_program(launch: &mut Launch, one_stream: bool) -> io::Result<Process> {
-        let is_relayed = (!one_stream && Relay::is_wanted() || Relay::keeps_output()) && Programs::current().is_none();
-        let mut both = None;
-        if one_stream && is_relayed {
-            let (reader, writer) = io::pipe()?;
-            launch.command.stdout(writer.try_clone()?).stderr(writer);
-            both = Some(reader);
-        } else if one_stream {
+        let is_relayed = !one_stream && Relay::is_wanted() && Programs::current().is_none();
+        if one_stream {
             launch.command.stderr(io::stdout());
         } else if is_relayed {
             launch.command.stdout(Stdio::piped()).stderr(Stdio::piped());
         }
         let mut process = Process::start(launch)?;
-        if both.is_some() {
-            // The pipe ends only when the command has dropped its own copies.
-            launch.command.stdout(Stdio::null()).stderr(Stdio::null());
-        }
-        process.relay = process.child().filter(|_| is_relayed).map(|child| Relay::start(child, both));
+        process.relay = process.child().filter(|_| is_relayed).map(Relay::start);
         Ok(process)
     }
 

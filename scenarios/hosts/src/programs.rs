@@ -280,13 +280,6 @@ impl Programs {
         self.output.borrow().dropped
     }
 
-    /// All kept lines of the command.
-    pub fn output_of_command(&self) -> String {
-        let output = self.output.borrow();
-        let own = output.kept.iter().filter(|(_, role, ..)| **role == Role::Command);
-        own.flat_map(|(.., text)| [text, "\n"]).collect()
-    }
-
     /// The last lines of the commands whose role `is_wanted`.
     pub fn last_output(&self, is_wanted: impl Fn(&Role) -> bool) -> String {
         let output = self.output.borrow();

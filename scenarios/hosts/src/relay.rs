@@ -1,4 +1,4 @@
-//! Passes on the output of a program in real time, without its secrets, and keeps it for the checks.
+//! Passes on the output of a program in real time, without its secrets.
 
 use std::io;
 use std::io::{Read, Write};
@@ -10,24 +10,10 @@ use std::time::Duration;
 use tribunal_host::lock;
 use tribunal_reports::secrets::MaskedStream;
 
-use crate::programs::KEPT_OUTPUT;
-
 /// The wait for the last output of a process that has ended. A daemon that it has left behind keeps the pipes open.
 const DRAINS_WITHIN: Duration = Duration::from_millis(500);
 
 static IS_WANTED: AtomicBool = AtomicBool::new(false);
-/// The end of what programs have printed. `None` unless a check reads it.
-static KEPT: Mutex<Option<Vec<u8>>> = Mutex::new(None);
-
-/// Keeps what later programs print, for [`kept_output`]. They get pipes in place of the terminal.
-pub fn keep_output() {
-    lock(&KEPT).get_or_insert_default();
-}
-
-/// What programs have printed since [`keep_output`]; empty if that was not called.
-pub fn kept_output() -> String {
-    String::from_utf8_lossy(lock(&KEPT).as_deref().unwrap_or_default()).into_owned()
-}
 
 /// The threads that copy the pipes of one child to the streams of this process. Dropping it waits for them.
 #[derive(Debug)]
@@ -44,14 +30,9 @@ impl Relay {
         IS_WANTED.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn keeps_output() -> bool {
-        lock(&KEPT).is_some()
-    }
-
-    /// `both` is a pipe for both streams, in place of the child's own.
-    pub(crate) fn start(child: &mut Child, both: Option<io::PipeReader>) -> Relay {
+    pub(crate) fn start(child: &mut Child) -> Relay {
         let (running, ended) = mpsc::channel();
-        both.into_iter().for_each(|pipe| copy(pipe, io::stdout(), running.clone()));
+
         child.stdout.take().into_iter().for_each(|pipe| copy(pipe, io::stdout(), running.clone()));
         child.stderr.take().into_iter().for_each(|pipe| copy(pipe, io::stderr(), running.clone()));
         Relay(ended.into())
@@ -68,13 +49,7 @@ fn copy(mut from: impl Read + Send + 'static, mut to: impl Write + Send + 'stati
     std::thread::spawn(move || {
         let (mut stream, mut chunk) = (MaskedStream::default(), [0; 1 << 13]);
         // A closed pipe of ours must not stop the program.
-        let mut write = |bytes: Vec<u8>| {
-            _ = to.write_all(&bytes).and_then(|()| to.flush());
-            if let Some(kept) = &mut *lock(&KEPT) {
-                kept.drain(..if kept.len() > KEPT_OUTPUT { kept.len() / 2 } else { 0 });
-                kept.extend(bytes);
-            }
-        };
+        let mut write = |bytes: Vec<u8>| _ = to.write_all(&bytes).and_then(|()| to.flush());
         loop {
             match from.read(&mut chunk) {
                 Ok(length @ 1..) => write(stream.push(&chunk[..length])),

@@ -35,7 +35,7 @@ const LIBRARY_PACKAGES: [&str; 16] = [
 ];
 
 /// Each thread's name and frames. A JVM also says which locks a frame has or waits for.
-fn threads(process: &ProcessStacks) -> Vec<(String, Vec<String>)> {
+pub(crate) fn threads(process: &ProcessStacks) -> Vec<(String, Vec<String>)> {
     let (mut all, mut function) = (Vec::<(String, Vec<String>)>::new(), "");
     let is_go = process.runtime == Some(Runtime::Go);
     for line in process.printed.lines() {
@@ -86,7 +86,7 @@ fn short(frame: &str) -> String {
 }
 
 /// A test for the frames of a program's own code, among the stacks that its runtime has printed.
-fn own_code(is_jvm: bool, printed: &str) -> impl Fn(&&String) -> bool + Copy {
+pub(crate) fn own_code(is_jvm: bool, printed: &str) -> impl Fn(&&String) -> bool + Copy {
     let go_root = printed.lines().find_map(|line| Some(line.strip_prefix('\t')?.split_once("runtime/proc.go")?.0));
     move |frame| match go_root {
         _ if is_jvm => !LIBRARY_PACKAGES.iter().any(|name| frame.starts_with(name)) && !frame.contains("$$"),
@@ -103,10 +103,10 @@ fn own_code(is_jvm: bool, printed: &str) -> impl Fn(&&String) -> bool + Copy {
 static LIBRARY_ROOT: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\([^ ()]*(-packages|node_modules|/pkg/mod)/").expect("it is valid"));
 static FILE_AND_LINE: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r#"([\w-]+\.[a-z]+)(?::|", line )(\d+)"#).expect("it is valid"));
+    LazyLock::new(|| Regex::new(r#"([\w.-]+\.[a-z]+)(?::|", line )(\d+)"#).expect("it is valid"));
 
 /// The files and lines of the innermost frames.
-fn places<'f>(frames: impl Iterator<Item = &'f String>) -> Option<String> {
+pub(crate) fn places<'f>(frames: impl Iterator<Item = &'f String>) -> Option<String> {
     let mut places = Vec::from_iter(
         frames.filter_map(|frame| FILE_AND_LINE.captures(frame)).map(|found| format!("{}:{}", &found[1], &found[2])),
     );
@@ -131,19 +131,27 @@ pub fn place_of_last_trace(output: &str) -> Option<String> {
     place_of_exception(frames)
 }
 
+pub(crate) fn is_in_library_folder(path: &str) -> bool {
+    LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder))
+}
+
+/// The name that a JVM gives the thread with this id.
+pub(crate) fn name_of_jvm_thread(process: &ProcessStacks, thread: i32) -> Option<&str> {
+    let ids = [format!(" nid={thread:#x} "), format!(" nid={thread} ")];
+    let heading = process.printed.lines().find(|line| ids.iter().any(|id| line.contains(id)))?;
+    heading.split('"').nth(1)
+}
+
 /// Where the program's own code makes the call that this thread is in. If a library's thread makes it, where that code stands meanwhile.
 pub fn place_of_call(process: &ProcessStacks, thread: i32) -> Option<String> {
     let (all, is_own) = (threads(process), own_code(process.runtime == Some(Runtime::Jvm), &process.printed));
-    let of_jvm = process
-        .printed
-        .lines()
-        .find(|line| [format!(" nid={thread:#x} "), format!(" nid={thread} ")].iter().any(|id| line.contains(id)));
+
     let caller = all.iter().find(|(name, frames)| match process.runtime {
         Some(Runtime::Go) => {
             (name.contains("[syscall") || name.contains("[running"))
                 && frames.iter().any(|frame| frame.starts_with("syscall."))
         }
-        Some(Runtime::Jvm) => of_jvm.and_then(|line| line.split('"').nth(1)) == name.strip_prefix("thread "),
+        Some(Runtime::Jvm) => name_of_jvm_thread(process, thread) == name.strip_prefix("thread "),
         _ => true,
     });
     let own = caller.and_then(|(_, frames)| places(frames.iter().filter(is_own)));

@@ -174,9 +174,13 @@ pub struct Serve {
     pub healthy_records: Option<BTreeMap<String, u32>>,
     /// The number of rows or keys that it then writes to each table.
     pub healthy_writes: Option<BTreeMap<String, u32>>,
-    /// Hashes of the lines that it then prints, and that look like errors.
+    /// Hashes of the errors that its calls to other servers then get.
     pub healthy_errors: Option<Vec<String>>,
-    /// Whether the command may fail if it has given up a record and has printed an error.
+    /// The time within which it then ends.
+    pub healthy_within: Option<Span>,
+    /// The topics to which only the test's own code sends.
+    pub test_topics: Option<Vec<String>>,
+    /// Whether the command may fail, as long as it loses no record in silence.
     pub allows_reported_loss: Option<bool>,
 }
 
@@ -429,10 +433,20 @@ impl Keys for Serve {
             "The rows or keys that it writes to each table without faults.",
             &mut self.healthy_writes,
         );
-        v.key("healthy_errors", "Hashes of the errors that it prints without faults.", &mut self.healthy_errors);
+        v.key(
+            "healthy_errors",
+            "Hashes of the errors that its calls to other servers get without faults.",
+            &mut self.healthy_errors,
+        );
+        v.key("healthy_within", "The time within which it ends without faults. If it reads on for longer after a refused send, the error has not reached it.", &mut self.healthy_within);
+        v.key(
+            "test_topics",
+            "The topics to which only the test's own code sends. A failed send there is no silent loss.",
+            &mut self.test_topics,
+        );
         v.key(
             "allows_reported_loss",
-            "With `healthy_records`: whether the command may fail if it has given up a record and has printed an error.",
+            "With `healthy_records`: whether the command may fail, as long as it loses no record in silence.",
             &mut self.allows_reported_loss,
         );
     }

@@ -67,18 +67,18 @@ pub enum Absence {
     Lost,
 }
 
-/// What a command has stored, read and printed.
+/// What a command has stored and read.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CommandRecords {
-    /// The values for `healthy_records`, `healthy_writes` and `healthy_errors`.
+    /// The number of records in each topic: the value for `healthy_records`.
     pub topics: BTreeMap<String, u32>,
     /// The number of rows or keys written to each table: the value for `healthy_writes`.
     pub writes: BTreeMap<String, u32>,
-    /// The hashes of the printed lines that look like errors: the value for `healthy_errors`.
+    /// The hashes of the errors of its calls to other servers: the value for `healthy_errors`.
     pub errors: Vec<String>,
     /// The numbers of fetched offsets, and of further fetches of them.
     pub fetched: (usize, usize),
-    /// The numbers of further copies of a record, and of records that are stored behind a later one.
+    /// The number of further copies of records.
     pub repeated: usize,
     /// The number of records that are stored behind a later one.
     pub overtaken: usize,
@@ -86,9 +86,17 @@ pub struct CommandRecords {
     pub missing: Option<String>,
     /// The call whose data the command has given up, such as `Produce orders`.
     pub given_up_at: Option<String>,
-    /// Whether the command's failure shows the error that its client has met.
-    pub passes_error_on: bool,
-    /// Why a failure or a loss is allowed.
+    /// The topic of that call, if it is a send.
+    pub lost_topic: Option<String>,
+    /// Whether the last attempt of a send, or of a call to another server, has failed.
+    pub has_failed_call: bool,
+    /// Whether a record that the test itself has sent is missing or repeated.
+    pub has_harmed_test_input: bool,
+    /// The code that uses each client, if the run has taken stacks for that.
+    pub uses: Vec<crate::checks::command::ClientUse>,
+    /// Whether the command has failed, and `allows_reported_loss` allows that.
+    pub is_failure_allowed: bool,
+    /// Why a failure or a missing record is allowed.
     pub excuse: Option<String>,
     /// The seconds that have passed since the command's end.
     pub(crate) counted_in: f64,

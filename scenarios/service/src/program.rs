@@ -101,12 +101,8 @@ async fn run_to_its_end(
 ) -> Result<Ending, String> {
     let Invocation { run, one_stream, timeout, places, .. } = invocation;
     let counts_records = run.is_some_and(|(_, live)| live.serve.healthy_records.is_some());
-    if counts_records && !clock::is_simulated() {
-        tribunal_hosts::keep_output();
-    }
-    let (run, mut environment) = (run.map(|(run, _)| run), invocation.environment.clone());
-    environment.extend(counts_records.then(command::pytest_options));
-    let invocation = Invocation { environment: &environment.clone(), ..invocation };
+
+    let (run, environment) = (run.map(|(run, _)| run), invocation.environment.clone());
     let (service, log) = match run {
         Some(run) => {
             let start = run.with(move |context, run| {
@@ -118,6 +114,7 @@ async fn run_to_its_end(
         }
         None => (Ok(None), None),
     };
+    let began = clock::now();
     let mut program = match service.and_then(|service| Program::start(&invocation, service)) {
         Ok(program) => program,
         Err(why) => return Ok(Ending::NotStarted(why)),
@@ -135,9 +132,7 @@ async fn run_to_its_end(
         let mut ending = program.run_to_end(hung).await?;
         at_end(&ending);
         if let Some(run) = run.filter(|_| counts_records) {
-            // The last lines of a real process arrive only when it is dropped.
-            program.command.take_if(|command| command.simulated().is_none());
-            command::judge(run, &mut ending).await;
+            command::judge(run, began, &mut ending).await;
         }
         if let Some(run) = run.filter(|_| ending == Ending::Passed) {
             run.workloads_ended().await;

@@ -17,7 +17,8 @@ pub fn mark(plan: &Plan, given: &[String], trial: &mut Trial) {
     let command = if given.is_empty() { plan.live.serve.command.as_deref() } else { Some(given) };
     let (is_timer, has_workloads) = (command.is_some_and(is_timer), !plan.workloads.is_empty());
     let is_only_of_workloads = plan.live.apps.is_empty() && (command.is_none() || is_timer && has_workloads);
-    if is_only_of_workloads || !trial.violations.is_empty() {
+    let has_only_apps = command.is_none() && plan.topics.is_empty();
+    if is_only_of_workloads || has_only_apps || !trial.violations.is_empty() {
         return;
     }
     // `serve` also provides a cluster to commands that need not use it.

@@ -14,9 +14,14 @@ pub struct Following {
     pub commands: Vec<String>,
     /// The calls at which stacks are taken, by [`Activity::call`] in an earlier run of the same plan.
     pub stacks_at: SortedSet<u64>,
+    /// Stacks are also taken at the first send to a broker that has each key.
+    pub key_for_stacks: Option<KeyOfSend>,
     /// The folder for the copies of the run that print them.
     pub copies: std::path::PathBuf,
 }
+
+/// Gives the key for the bytes of a send, or `None` if it needs no stacks. The runtime is that of the last stacks.
+pub type KeyOfSend = fn(&[u8], Option<crate::Runtime>) -> Option<u64>;
 
 /// What a run has noted.
 #[derive(Clone, Default)]
@@ -25,7 +30,7 @@ pub struct Followed {
     pub activities: Vec<Activity>,
     /// Whether later ones are left out for their size.
     pub is_cut: bool,
-    /// The stacks taken at the calls in [`Following::stacks_at`], by call number.
+    /// The stacks that [`Following`] asks for, by call number.
     pub stacks: SortedMap<u64, ProcessStacks>,
 }
 

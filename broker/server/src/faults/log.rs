@@ -1,5 +1,6 @@
 //! A log of the requests of clients. Payloads are kept only on demand.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
@@ -24,6 +25,8 @@ pub struct RequestLog {
     pub(super) names: Mutex<Names>,
     /// `None` unless somebody takes them.
     payloads: Mutex<Option<Vec<Payload>>>,
+    /// Whether it keeps more than [`MAX_REQUESTS`].
+    is_unlimited: AtomicBool,
     /// `None` for the machine's.
     clock: Option<fn() -> Instant>,
 }
@@ -113,7 +116,16 @@ impl RequestLog {
 
     /// Whether later requests are not logged.
     pub fn is_full(&self) -> bool {
-        lock(&self.requests).len() >= MAX_REQUESTS
+        self.is_full_with(lock(&self.requests).len())
+    }
+
+    fn is_full_with(&self, requests: usize) -> bool {
+        requests >= MAX_REQUESTS && !self.is_unlimited.load(Ordering::Relaxed)
+    }
+
+    /// Keeps every request, for a run that ends by itself and is judged by all of them.
+    pub fn lift_limit(&self) {
+        self.is_unlimited.store(true, Ordering::Relaxed);
     }
 
     /// The payloads since the last call. `go_on` says whether later ones are kept.
@@ -134,7 +146,7 @@ impl RequestLog {
     /// Adds a request, unless it is our own or the log is full.
     pub fn add(self: &Arc<Self>, request: Logged) -> Option<Entry> {
         let mut requests = lock(&self.requests);
-        if requests.len() >= MAX_REQUESTS || OURS.contains(&request.client.as_str()) {
+        if self.is_full_with(requests.len()) || OURS.contains(&request.client.as_str()) {
             return None;
         }
         lock(&self.names).note(&request.client, &request.topics, &request.groups);

@@ -39,8 +39,8 @@ pub(crate) struct HuntArgs {
     /// In place of --out, the folder in which the shards save and share their progress. A shard that starts again continues from there
     #[arg(long, value_name = "DIR", requires = "partition", help_heading = "Cluster")]
     pub(crate) shared: Option<PathBuf>,
-    /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes; up to 15m
-    /// for slow tests in simulated time]
+    /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes. A hunt in a
+    /// program goes on until --min-coverage]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
     /// Number of runs at a time [default: one for each core; on Apache Kafka also one for each 2 GiB of memory; 1 in real time]

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
+use tribunal_clusters::deterministic::DeterministicWorld;
+use tribunal_language::Containers;
 
 use clap::Args;
 use tribunal_clusters::processes::Brokers;
@@ -13,7 +15,7 @@ use tribunal_hosts::process::Reaper;
 use tribunal_language::files::LoadError;
 use tribunal_language::{Seeds, Source, files};
 use tribunal_program_hunt::{Accepted, ClusterFlags, Options, Problem, Template};
-use tribunal_reports::program_hunt::{FRAGILE_TEST, Finding, Outcome, PASSED_ON, ProgramHunt};
+use tribunal_reports::program_hunt::{Finding, Outcome, ProgramHunt};
 use tribunal_server::admin::NewTopic;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
@@ -22,6 +24,7 @@ use super::hunt_args::{HuntArgs, MachineArgs, MergeArgs, Part, parse_budget};
 use super::hunt_task::Task;
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{one_line, print_line};
+use super::real_time;
 use super::select::Wrong;
 use super::serve_args::listen_address;
 use super::worlds::Chosen;
@@ -30,6 +33,8 @@ use super::{Exit, broker_settings, compose_project, json, print, say_error, serv
 const ANY_PORT: &str = "127.0.0.1:0";
 const MAX_DELAY: Duration = Duration::from_secs(6);
 const MAX_JOBS: usize = 256;
+/// The percentage of its single faults that a hunt must inject by default.
+const MIN_COVERAGE: u8 = 80;
 /// The most further faults that the summary lists for a finding.
 const MOST_LISTED: usize = 8;
 
@@ -40,6 +45,12 @@ pub(crate) struct ProgramArgs {
     /// Start each trial from this scenario. One with an app and a delivery needs no command
     #[arg(long, value_name = "FILE", conflicts_with_all = ["brokers", "paths", "racks"])]
     pub(super) scenario: Option<PathBuf>,
+    /// Run the trials in real time, with faults only at Kafka requests [default: simulated time, if the program passes in it]
+    #[arg(long, conflicts_with_all = ["deterministic", "compose", "requests_only"], requires = "live")]
+    pub(super) real_time: bool,
+    /// Whether simulated time was chosen only as the default, so that real time may take its place.
+    #[arg(skip)]
+    pub(super) may_take_real_time: bool,
     /// Number of brokers [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=9), requires = "live")]
     brokers: Option<u16>,
@@ -64,11 +75,11 @@ pub(crate) struct ProgramArgs {
     /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
     #[arg(long, value_name = "NAME", value_parser = tribunal_language::variable_name, requires = "live")]
     bootstrap_env: Vec<String>,
-    /// Who answers Testcontainers: `stand-in` for the run's brokers and installed servers, or `docker` [default: docker if this
-    /// computer has an engine]
+    /// Who answers Testcontainers: `stand-in` for the run's brokers and installed servers, or `docker` [default: the stand-in; in real
+    /// time docker, if this computer has an engine]
     #[arg(long, value_name = "WHO", requires = "live")]
-    containers: Option<tribunal_language::Containers>,
-    /// With --deterministic: give the command the brokers, topics and databases of this Compose file; may be given several times
+    containers: Option<Containers>,
+    /// In simulated time: give the command the brokers, topics and databases of this Compose file; may be given several times
     /// [default: that of the working folder, for a command that fails without it]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["scenario", "brokers", "racks"], requires = "live")]
     compose: Vec<PathBuf>,
@@ -87,7 +98,7 @@ pub(crate) struct ProgramArgs {
     /// Time after which a trial counts as hung [default: derived from the runs without faults]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, requires = "live")]
     timeout: Option<Duration>,
-    /// Longest delay of a response. Delays past a longer client timeout are left out [default: 6s, or with --deterministic no
+    /// Longest delay of a response. Delays past a longer client timeout are left out [default: 6s, or in simulated time no
     /// limit]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, requires = "live")]
     max_delay: Option<Duration>,
@@ -97,19 +108,20 @@ pub(crate) struct ProgramArgs {
     /// Try only the faults at Kafka requests, without those at other calls, deploys, outages and unusual input
     #[arg(long, requires = "live")]
     requests_only: bool,
-    /// End without a verdict if nothing is found and less than this percentage of the single faults at Kafka requests was injected
+    /// The percentage of the single faults that must be injected. Without --budget the hunt goes on until then. Below it, a hunt that
+    /// finds nothing has no verdict [default: 80]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100), requires = "live")]
     min_coverage: Option<u8>,
     /// A file of known findings, each with a cause and a reason. They become warnings
     #[arg(long, value_name = "FILE", requires = "live")]
     accept: Option<PathBuf>,
-    /// Let the hunt pass if a command fails only with an error that it passes on, or with no harm to its records
-    #[arg(long, value_name = "CAUSE,…", value_delimiter = ',', value_parser = [PASSED_ON, FRAGILE_TEST], requires = "live")]
+    /// Accept the findings with this cause. `error-passed-on` and `fragile-test` together accept every failure that harms no record
+    #[arg(long, value_name = "CAUSE,…", value_delimiter = ',', requires = "live")]
     allow: Vec<String>,
     /// Continue the hunt of this record: retry its findings, and skip the faults that it has passed. A missing file starts a new hunt
     #[arg(long = "continue", value_name = "RECORD", requires = "live")]
     pub(super) earlier: Option<PathBuf>,
-    /// Also inject errors that clients do not retry, and faults of admin requests
+    /// Also inject errors that clients do not retry, faults of admin requests, and faults of a test's own clients
     #[arg(long, requires = "live")]
     all_faults: bool,
     /// Aim no fault at this client.id, such as that of a test's set-up code; may be given several times
@@ -125,6 +137,36 @@ pub(crate) struct ProgramArgs {
 impl ProgramArgs {
     pub(super) fn is_given(&self) -> bool {
         self.scenario.is_some() || !self.command.is_empty()
+    }
+
+    /// The first given flag that cannot be simulated.
+    fn flag_of_real_time(&self) -> Option<&'static str> {
+        let flags = [
+            (
+                "--listen at another address than 127.0.0.1:9092",
+                self.listen.is_some_and(|at| !serve_simulated::can_listen(at)),
+            ),
+            ("--advertised", self.advertised.is_some()),
+            ("--allow-remote", self.allow_remote),
+            ("--cluster-id", self.cluster_id.is_some()),
+            (serve_simulated::OTHER_REGISTRY, self.registry.is_some_and(|at| !serve_simulated::can_be_registry(at))),
+            ("TLS or SASL", !self.security.flags().is_empty()),
+        ];
+        flags.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag))
+    }
+
+    /// Why simulated time cannot serve these options on this machine.
+    pub(super) fn why_not_simulated(&self) -> Option<String> {
+        let wants_docker = self.containers == Some(Containers::Docker);
+        match self.flag_of_real_time().or(wants_docker.then_some("--containers docker")) {
+            Some(flag) => Some(format!("{flag} cannot be simulated")),
+            None => DeterministicWorld::check_platform().err(),
+        }
+    }
+
+    /// Whether a flag has a meaning only in simulated time.
+    pub(super) fn needs_simulated_time(&self) -> bool {
+        self.requests_only || !self.compose.is_empty()
     }
 }
 
@@ -217,6 +259,13 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         record.problem = task.is_none().then(|| record.problem.take().unwrap_or("the hunt was interrupted".to_owned()));
     }
     bar.finish_and_clear();
+    if let Some(why) = problem
+        .as_ref()
+        .filter(|_| program.may_take_real_time && task.is_none())
+        .and_then(|problem| failure_of_simulation(&record, problem))
+    {
+        return real_time::hunt_again(why, output);
+    }
     record.findings.iter().filter(|found| must_wait(found)).for_each(show);
     // The run of a finding is cancelled at Ctrl-C, and an earlier hunt may have left a folder.
     let has_run = runs_folder(args)
@@ -244,6 +293,13 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
     }
 }
 
+/// Why a program has failed without faults in every simulated run, if real time may help.
+fn failure_of_simulation<'p>(record: &ProgramHunt, problem: &'p Problem) -> Option<&'p str> {
+    let (Problem::Unhealthy(why) | Problem::Usage(why)) = problem else { return None };
+    let has_passed_once = !record.traffic.is_empty();
+    if has_passed_once || interrupt::has_come() { None } else { why.lines().next() }
+}
+
 /// The parent of the run folders of simulated findings.
 fn runs_folder(args: &HuntArgs) -> PathBuf {
     args.how.out.as_deref().map_or(DEFAULT_OUT.into(), |out| places(Some(out)).0)
@@ -251,17 +307,9 @@ fn runs_folder(args: &HuntArgs) -> PathBuf {
 
 fn simulated_template(args: &HuntArgs, scenario: Option<Source>, flags: &ClusterFlags) -> Result<Template, Wrong> {
     let program = &args.program;
-    serve_simulated::refuse(&[
-        (
-            "--listen at another address than 127.0.0.1:9092",
-            program.listen.is_some_and(|at| !serve_simulated::can_listen(at)),
-        ),
-        ("--advertised", program.advertised.is_some()),
-        ("--allow-remote", program.allow_remote),
-        ("--cluster-id", program.cluster_id.is_some()),
-        (serve_simulated::OTHER_REGISTRY, program.registry.is_some_and(|at| !serve_simulated::can_be_registry(at))),
-        ("TLS or SASL", !program.security.flags().is_empty()),
-    ])?;
+    if let Some(flag) = program.flag_of_real_time() {
+        serve_simulated::refuse(&[(flag, true)])?;
+    }
     let mut more = serve_simulated::of_flags(&program.command, &program.bootstrap_env)?;
     (more.seed, more.out, more.has_report) =
         (args.seeds.map(|seeds| seeds.start), runs_folder(args), !args.how.no_report);
@@ -317,7 +365,7 @@ fn options_for_scenario(
         true => simulated_template(args, scenario, &flags)?,
         false => Template::new(scenario, &flags).map_err(LoadError::from)?,
     };
-    let template = template.with_containers(program.containers, !program.command.is_empty());
+    let template = template.with_containers(program.containers, !program.command.is_empty(), is_simulated);
     broker_settings::warn_of_replicas(&flags.config, template.scenario.plan.cluster.brokers as usize);
     let live = template.scenario.live();
     let mistakes = [
@@ -374,7 +422,7 @@ fn options_for_scenario(
         regressions: args.regressions.clone().unwrap_or_else(|| super::regressions::DEFAULT.into()),
         single_faults: program.single_faults,
         requests_only: program.requests_only,
-        min_coverage: program.min_coverage.unwrap_or(0),
+        min_coverage: program.min_coverage.unwrap_or(MIN_COVERAGE),
         accepted: Accepted::default(),
         earlier: None,
         found_elsewhere: Arc::default(),
@@ -401,9 +449,6 @@ fn record_to_continue(path: &Path, options: &Options) -> Result<Option<ProgramHu
 }
 
 fn print_finding(found: &Finding) {
-    if found.is_summary_line() {
-        return;
-    }
     let mut found = found.clone();
     let faults = found.faults.iter_mut().flat_map(|(request, fault)| [request, fault]);
     for text in faults.chain(&mut found.next).chain(&mut found.remedies).chain([&mut found.detail, &mut found.replay]) {
@@ -411,22 +456,6 @@ fn print_finding(found: &Finding) {
     }
     print(&found.to_string());
     print_line(format!("  cause:  {}", found.signature));
-}
-
-/// The line for all failures with the cause of this one.
-fn summary_line(found: &Finding, others: usize) -> String {
-    let (what, help) = match &*found.signature {
-        PASSED_ON => ("records are missing, and the command fails with the error that its client has met", ""),
-        _ => {
-            ("the command fails, but no record is lost or repeated", "; --skip-client ID spares the test's own client")
-        }
-    };
-    let faults = Vec::from_iter(found.faults.iter().map(|(at, fault)| format!("{fault} at {at}"))).join(" and ");
-    let more = if others > 0 { format!(", and {others} more") } else { String::new() };
-    let Finding { signature, scenario, .. } = found;
-    format!(
-        "{signature}: {what}; fault: {faults} ({scenario}){more}. Accept all of them with --allow {signature}{help}"
-    )
 }
 
 /// Prints the summary, and writes the record, its page and the output for CI.
@@ -439,10 +468,7 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
             print(&format!("HUNT {:.0}s  {}\n", record.wall_s, record.summary()));
             for found in &record.findings {
                 let others = record.also_after(found);
-                if found.is_summary_line() {
-                    print_line(format!("  {}", summary_line(found, others.len())));
-                    continue;
-                }
+
                 others.first().into_iter().for_each(|_| print_line(format!("  `{}` also follows:", found.signature)));
                 others.iter().take(MOST_LISTED).for_each(|fault| print_line(format!("    {fault}")));
                 if let more @ 1.. = others.len().saturating_sub(MOST_LISTED) {
@@ -467,7 +493,7 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
     record.problem.iter().chain(written.as_ref().err()).for_each(|why| say_error(why, output));
     let exit = match () {
         () if record.findings.iter().any(|found| found.property.is_some()) => Exit::Violation,
-        () if !record.findings.is_empty() => Exit::CommandFailed,
+        () if !record.findings.is_empty() || !record.failing_tests.is_empty() => Exit::CommandFailed,
         () if written.is_err() => Exit::Failed,
         () if record.problem.is_some() => Exit::Inconclusive,
         () => Exit::AllHeld,

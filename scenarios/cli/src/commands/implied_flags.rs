@@ -12,6 +12,7 @@ use super::hunt_args::HuntArgs;
 use super::hunt_program::ProgramArgs;
 use super::outline::{Outline, agreed, files_of, is_real, values};
 use super::output::note;
+use super::real_time;
 use super::select;
 use super::worlds::{SIMULATORS, WorldArgs};
 
@@ -39,7 +40,6 @@ fn suggest_command(words: &[OsString], given: &ArgMatches) {
 
 /// The typed arguments of a command, and its files.
 struct Given<'g> {
-    name: &'g str,
     matches: &'g ArgMatches,
     files: Vec<Outline>,
 }
@@ -50,7 +50,7 @@ pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsStrin
     let Some((name, matches)) = parsed.subcommand() else { return Ok(()) };
     // A trial of a hunt has all of its flags.
     let files = if values(matches, "observed").is_empty() { files_of(matches) } else { Vec::new() };
-    let given = Given { name, matches, files };
+    let given = Given { matches, files };
     let takes_latest = ["export", "replay", "report", "shrink"].contains(&name);
     if takes_latest && !["run", "runs", "what"].into_iter().any(|id| given.has(id)) && !Path::new(LATEST_RUN).exists() {
         return Err(format!(
@@ -70,6 +70,7 @@ pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsStrin
         Command::Hunt(args) => {
             given.complete_hunt(args)?;
             given.complete_world(&mut args.world, args.program.scenario.is_some())?;
+            given.complete_time_of_program(args)?;
             if given.has("requests_only") && !args.world.deterministic {
                 return Err("--requests-only needs --deterministic: in real time a hunt has no other faults".to_owned());
             }
@@ -134,6 +135,29 @@ impl Given<'_> {
         Ok(())
     }
 
+    /// A hunt in a program takes simulated time, unless something else has chosen its time or needs real time.
+    fn complete_time_of_program(&self, args: &mut HuntArgs) -> Result<(), String> {
+        if !args.program.is_given() || args.world.deterministic || args.program.real_time {
+            return Ok(());
+        }
+        if is_real(agreed(&self.files, "time", "simulated")?) {
+            return Ok(());
+        }
+        let other_brokers = args.world.world.as_deref().filter(|name| *name != SIMULATORS[0]);
+        let obstacle = match other_brokers {
+            Some(name) => Some(format!("--world {name} is simulated only with --deterministic")),
+            None => args.program.why_not_simulated(),
+        };
+        match obstacle {
+            Some(why) => real_time::announce(&why),
+            None => {
+                args.world.deterministic = true;
+                args.program.may_take_real_time = !args.program.needs_simulated_time();
+            }
+        }
+        Ok(())
+    }
+
     /// A scenario `is_served` if it is the cluster for a program, as that of `--scenario` is.
     fn complete_world(&self, args: &mut WorldArgs, is_served: bool) -> Result<(), String> {
         match &args.world {
@@ -144,13 +168,17 @@ impl Given<'_> {
             self.note_unused("time", "simulated", "--deterministic decides");
             return Ok(());
         }
+        if self.has("real_time") {
+            self.note_unused("time", "real", "--real-time decides");
+            return Ok(());
+        }
         let time = agreed(&self.files, "time", "simulated")?;
         let brokers = args.world.as_ref().and_then(|name| Brokers::named(name, &args.kafka_home).ok()?);
         let is_simulator = args.world.as_deref().is_some_and(|name| SIMULATORS[1..].contains(&name));
         args.deterministic = !is_real(time)
             && !is_simulator
             && self.needs_simulated_time(args, (time, brokers.as_ref().map(Brokers::capabilities)), is_served);
-        let is_hunted = self.name == "hunt" && (is_served || self.has("command"));
+
         if args.deterministic && time.is_none() && (is_served || !self.has_programs()) {
             note("note: the scenario needs simulated time, so it runs as with --deterministic");
         } else if time == Some("real") && !is_served && brokers.is_none() {
@@ -160,10 +188,6 @@ impl Given<'_> {
                 }
                 None => args.world = Some("processes".to_owned()),
             }
-        } else if is_hunted && !args.deterministic && !is_real(time) {
-            note(
-                "note: in real time a hunt has only faults at Kafka requests; --deterministic tries more, and its findings repeat",
-            );
         }
         Ok(())
     }

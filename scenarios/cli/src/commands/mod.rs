@@ -37,6 +37,7 @@ mod other_build;
 mod outline;
 mod output;
 mod progress;
+mod real_time;
 mod recording;
 mod reference;
 #[cfg(feature = "registry")]

@@ -54,14 +54,15 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
 fn run_trials(args: &ServeArgs, world: &DeterministicWorld, result: &Path) -> Exit {
     let lines = args.more_trials.then(|| std::io::stdin().lines()).into_iter().flatten();
     let further = lines.map_while(|line| serde_json::from_str(&line.ok()?).ok());
-    for NextTrial { has_early_starts } in [NextTrial { has_early_starts: args.early_starts }].into_iter().chain(further)
-    {
+    let trials = [NextTrial { has_early_starts: args.early_starts }].into_iter().chain(further);
+    for (number, NextTrial { has_early_starts }) in trials.enumerate() {
         let plan = match plan(args, world) {
             Ok(plan) => plan,
             Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
         };
         let world = world.with(|options| {
             (options.images, options.has_early_starts) = (args.images.clone(), has_early_starts);
+            options.finds_callers = number == 0;
             (options.shares_starts, options.runs_beside_others) = (args.more_trials, args.beside_others);
         });
         let (observed, unfinished) = (world.trial(&plan, &distinct(&args.bugs)), result.with_extension("new"));
@@ -146,7 +147,8 @@ fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
     let template = Template::simulated(source.clone(), &flags, of_flags(&args.command, &args.bootstrap_env)?);
     let template = template.map_err(LoadError::from)?;
     // The scenario of a trial has the choice of its hunt.
-    let template = if args.observed.is_some() { template } else { template.with_containers(args.containers, false) };
+    let template =
+        if args.observed.is_some() { template } else { template.with_containers(args.containers, false, false) };
     let whole = source.with_text(template.text()).for_simulated_processes();
     let scenario = Scenario::parse(whole).map_err(LoadError::from)?;
     if scenario.live.serve.command.is_none() && scenario.live.apps.is_empty() {

@@ -31,6 +31,8 @@ pub struct Options {
     pub has_early_starts: bool,
     /// Whether the trials of one thread, or the runs that explain a run, continue from a checkpoint of their program's start.
     pub shares_starts: bool,
+    /// Whether a command's run without faults takes the stacks that show which code uses each client.
+    pub finds_callers: bool,
     /// Whether other runs of the program may change the same files at the same time.
     pub runs_beside_others: bool,
     /// Whether the runs are those of [`How::is_probe`](tribunal_world::run::How::is_probe).

@@ -1,13 +1,17 @@
 //! Gives the finding of a service the path of its harmed record. A replay adds the lines of the user's code.
 
+use std::collections::BTreeMap;
+use tempfile::TempDir;
 use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::Role;
+use tribunal_hosts::process::Watchdog;
 use tribunal_hosts::process::scratch;
 use tribunal_language::Plan;
 use tribunal_model::Property;
 use tribunal_process::{Following, ProcessStacks};
 use tribunal_reports::RecordPath;
+use tribunal_service::checks::command::key_for_stacks;
 use tribunal_service::path::Explanation;
 use tribunal_world::run::How;
 
@@ -39,6 +43,23 @@ pub(super) fn add_to_trial(ran: &mut Ran) -> Option<()> {
 }
 
 impl DeterministicWorld {
+    /// Has the first run of a command's hunt take the stacks that show which code uses each client. Returns the folder that this
+    /// needs during the run.
+    pub(super) fn ask_for_callers(
+        &self,
+        plan: &Plan,
+        following: &mut Following,
+    ) -> Result<Option<(TempDir, Watchdog)>, String> {
+        let has_no_counts_yet = plan.live.serve.healthy_records.as_ref().is_some_and(BTreeMap::is_empty);
+        if !self.options.finds_callers || !has_no_counts_yet || !plan.faults.is_empty() {
+            return Ok(None);
+        }
+        let copies = scratch()?;
+        following.key_for_stacks = Some(key_for_stacks);
+        following.copies = copies.0.path().to_owned();
+        Ok(Some(copies))
+    }
+
     /// `usual` has the complaints of a healthy run. Returns the paths of the first harmed records, if the run explains itself.
     pub(super) fn add_path(
         &self,

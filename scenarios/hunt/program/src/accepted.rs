@@ -1,6 +1,7 @@
 //! The file of `--accept`: known findings that do not fail a hunt, each with a reason.
 
 use std::path::Path;
+use tribunal_reports::program_hunt::{FRAGILE_TEST, PASSED_ON};
 
 use serde::Deserialize;
 use toml::Spanned;
@@ -52,7 +53,7 @@ impl Accepted {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.accept.is_empty()
+        self.entries().next().is_none()
     }
 
     /// The cause and the reason of each entry.
@@ -67,7 +68,9 @@ impl Accepted {
 
     /// A warning for each cause that is not among those that have `occurred`.
     pub(crate) fn absent(&self, occurred: &SortedSet<String>) -> Vec<String> {
-        let absent = self.accept.iter().map(|entry| entry.cause.get_ref()).filter(|cause| !occurred.contains(*cause));
+        let is_one_cause = |cause: &&str| ![FRAGILE_TEST, PASSED_ON].contains(cause);
+        let absent =
+            self.entries().map(|(cause, _)| cause).filter(is_one_cause).filter(|cause| !occurred.contains(*cause));
         absent.map(|cause| format!("the accepted `{cause}` did not occur; remove it if it is fixed")).collect()
     }
 }

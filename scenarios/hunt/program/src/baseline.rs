@@ -1,6 +1,7 @@
 //! The runs without faults that a hunt begins with.
 
 use std::time::{Duration, Instant};
+use tribunal_reports::words::list;
 
 use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::quoted;
@@ -12,11 +13,12 @@ use tribunal_service::unconnected::CONNECT;
 use tribunal_service::waiting::{planned_time, recovery_time};
 
 use crate::fault::Episode;
+use crate::generated_names::run_with_another_seed;
 use crate::healthy_records::HealthyRecords;
 use crate::options::{Options, Problem};
 use crate::program_files::ProgramFiles;
+use crate::requests::Owners;
 use crate::requests::{RequestClass, StableNames};
-use crate::test_runners::own_input;
 use crate::trial::{Course, Starts, Trial, scenario};
 
 /// A program that takes longer runs twice without faults, and a faster one three times. In seconds.
@@ -48,13 +50,11 @@ pub(crate) struct Baseline {
     pub(crate) longest_join: f64,
     /// The most processes of apps that have ended in a run.
     pub(crate) exits: usize,
-    /// The lines that look like the report of a refused send, although there was none.
-    pub(crate) send_errors: SortedSet<String>,
+
     pub(crate) warnings: Vec<String>,
     /// `None` unless the program is a command whose records are counted.
     pub(crate) records: Option<HealthyRecords>,
-    /// The topic to which its test sends the input.
-    pub(crate) own_input: Option<String>,
+
     /// Whether the program is a command, and a checkpoint saves each later trial its long build or start.
     pub(crate) has_slow_start: bool,
     /// The letters of each line that a healthy run has printed.
@@ -68,6 +68,18 @@ pub(crate) struct Baseline {
 impl Baseline {
     pub(crate) fn has_jvm(&self) -> bool {
         self.run.files.iter().any(|file| file.ends_with("libjvm.so"))
+    }
+
+    /// Each kind of request with its count, or without Kafka each place.
+    pub(crate) fn traffic(&self) -> Vec<(String, usize)> {
+        if !self.classes.is_empty() {
+            return self.classes.iter().map(|class| (class.selector.to_string(), class.occurrences.len())).collect();
+        }
+        let mut all = Vec::new();
+        for (app, places) in &self.run.survey.places {
+            all.extend(places.iter().map(|seen| (format!("{app}'s {}", seen.place), seen.count as usize)));
+        }
+        all
     }
 
     pub(crate) fn moves_records(&self) -> bool {
@@ -109,7 +121,7 @@ impl Baseline {
                 .map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
             .unwrap_or(Duration::from_secs(600) + planned_time(&options.template.scenario.plan));
         let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
-        let (mut send_errors, mut usual_lines, began) = (SortedSet::new(), SortedSet::new(), Instant::now());
+        let (mut usual_lines, began) = (SortedSet::new(), Instant::now());
         let mut walls = Vec::new();
         for run in 1..=3 {
             // The time limit of a simulated run does not bound its real time.
@@ -128,7 +140,7 @@ impl Baseline {
                 return overrun()
                     .map_or(Ok(None), |budget| Err(Problem::Unhealthy(too_long("over ", budget / run, budget))));
             };
-            send_errors.extend(trial.send_errors.iter().cloned());
+
             usual_lines.extend(trial.output.lines().map(letters));
             files.add_read(&trial);
             walls.push(trial.wall);
@@ -139,7 +151,7 @@ impl Baseline {
             let is_slow = trial.observed.seconds > if options.can_feed() { SLOW_SERVICE } else { SLOW };
             let is_last = run == 2 && (is_slow || options.is_simulated());
             match trial.failure() {
-                _ if !trial.observed.has_traffic()
+                _ if !trial.has_traffic
                     && trial.failure().is_none_or(|(kind, _)| kind != "failure" && runs.is_empty()) =>
                 {
                     let set_by = match given {
@@ -210,7 +222,13 @@ impl Baseline {
             });
         }
         let most = |of: fn(&Observed) -> f64| runs.iter().map(of).fold(0.0, f64::max);
-        let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs, &options.skipped_clients));
+        let seconds = most(|run| run.seconds);
+        let mut owners = Owners::of(&runs[0]);
+        owners.spares_test &= !options.all_faults;
+        let records = HealthyRecords::of(&runs, &owners, options.is_simulated());
+        let with_other_seed = run_with_another_seed(options, &runs[0], limit, is_cancelled);
+        let named_runs = Vec::from_iter(runs.iter().cloned().chain(with_other_seed));
+        let names = StableNames::of(&named_runs, &options.skipped_clients, owners);
         let produces = runs[0].requests.iter().filter(|request| request.api == "Produce");
         let patience = produces.filter_map(|request| request.timeout_ms).max().map_or(0.0, |ms| f64::from(ms) / 1e3);
         let longest_delay = options.max_delay.as_secs_f64().min(LONGEST_DELAY.max(patience));
@@ -227,26 +245,13 @@ impl Baseline {
         if options.is_simulated() && runs.windows(2).any(|two| times(&two[0]) != times(&two[1])) {
             warnings.push(DIFFERS.to_owned());
         }
-        let records = HealthyRecords::of(&runs);
-        let files = leanest.files.iter().cloned().chain(options.command.iter().map(Into::into));
-        let own_input = records.as_ref().and_then(|_| own_input(leanest, files));
-        warnings.extend(
-            own_input
-                .map(|topic| format!("the test seems to send its own input to {topic}, so no send is refused there")),
-        );
+        warnings.extend(spared_clients(&names.classes(leanest)));
         Ok(Some(Baseline {
-            own_input: own_input.and_then(|topic| {
-                let of_topic = |class: &RequestClass| {
-                    class.example.api == "Produce" && class.example.topics.first() == Some(topic)
-                };
-                names.classes(leanest).into_iter().find(of_topic)?.selector.topic
-            }),
             has_slow_start: options.counts_records()
                 && starts.has_checkpoints()
                 && walls.last().is_some_and(|last| walls[0] > *last + SLOW_START),
             records,
             warnings,
-            send_errors,
             usual_lines,
             exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
             apps: apps(options, leanest),
@@ -264,7 +269,7 @@ impl Baseline {
 #[cfg(test)]
 impl Baseline {
     pub(crate) fn of_run(options: &Options, run: Observed) -> Baseline {
-        let (names, (warnings, send_errors, usual_lines)) = (StableNames::of(&[], &[]), Default::default());
+        let (names, (warnings, usual_lines)) = (StableNames::of(&[], &[], Owners::default()), Default::default());
         let (classes, apps, timeout) = (names.classes(&run), apps(options, &run), Duration::from_secs(60));
         let (seconds, longest_join, exits, recovery) = Default::default();
         Baseline {
@@ -275,10 +280,8 @@ impl Baseline {
             seconds,
             longest_join,
             exits,
-            send_errors,
             warnings,
             records: None,
-            own_input: None,
             has_slow_start: false,
             usual_lines,
             timeout,
@@ -316,6 +319,19 @@ fn apps(options: &Options, healthy: &Observed) -> Vec<App> {
     live.apps.iter().cloned().chain(containers).chain(options.has_command().then_some(command)).collect()
 }
 
+/// Says what the test's own clients do, if it has any beside the application's.
+fn spared_clients(classes: &[RequestClass]) -> Option<String> {
+    let mut parts = SortedSet::new();
+    for class in classes.iter().filter(|class| class.is_spared) {
+        match (class.selector.api.as_str(), &class.selector.topic) {
+            ("Fetch", Some(topic)) => parts.insert(format!("its consumer of {topic}")),
+            ("Produce", Some(topic)) => parts.insert(format!("its producer for {topic}")),
+            _ => false,
+        };
+    }
+    (!parts.is_empty()).then(|| format!("no fault is aimed at the test's own clients: {}", list(parts)))
+}
+
 /// Says which faults mean less than their names suggest, given a run without faults.
 fn warnings(options: &Options, healthy: &Observed) -> Vec<String> {
     let cluster = &options.template.scenario.plan.cluster;
@@ -328,7 +344,7 @@ fn warnings(options: &Options, healthy: &Observed) -> Vec<String> {
     } else {
         [&healthy.diagnosis.warnings[..], &healthy.diagnosis.of_containers].concat()
     };
-    if cluster.brokers.min(cluster.controllers) < 3 {
+    if cluster.brokers.min(cluster.controllers) < 3 && healthy.has_traffic() {
         warnings.push(
             "with fewer than three brokers or controllers a failover may elect no new leader, and is then only an outage; \
              use three"

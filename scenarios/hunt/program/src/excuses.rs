@@ -49,16 +49,14 @@ pub(crate) fn has_recovered(run: &Observed) -> bool {
         && run.violations.iter().all(|(name, _)| Property::of_program(name).is_some_and(Property::awaits_output))
 }
 
-/// Why a command's failure shows only that it did not wait long enough, or did not get to its tests.
+/// Why a command's failure shows only that it did not wait long enough.
 /// A hang, a violation and a failed app have no excuse.
 pub(crate) fn waiting_excuse(options: &Options, baseline: &Baseline, trial: &Trial) -> Option<String> {
     let (run, (kind, why), hits) = (&trial.observed, trial.failure()?, trial.hits());
     if kind != "failure" || !options.has_command() || run.has_app_failed {
         return None;
     }
-    if let Some(report) = &trial.failed_set_up {
-        return Some(format!("excused by `set-up`: {report}"));
-    }
+
     // Its run has allowed what such a fault excuses.
     if options.counts_records() && hits.iter().any(|hit| hit.fault.is_refusal()) {
         return None;
@@ -90,20 +88,20 @@ pub(crate) fn waiting_excuse(options: &Options, baseline: &Baseline, trial: &Tri
     Some(format!("{excuse} ({})", options.template.hide(headline(&trial.output).unwrap_or(&why))))
 }
 
-/// Why a failed trial is no finding, if its fault is a refused send and the service was not silent about a record.
+/// Why a failed trial is no finding, if its fault is a refused send and the service has dropped no record.
 pub(crate) fn refusal_excuse(options: &Options, baseline: &Baseline, fault: &Fault, trial: &Trial) -> Option<String> {
     // The run of a command decides this itself.
     (!options.counts_records()).then_some(())?;
     let (Effect::Refused(error), run) = (fault.request.as_ref()?.effect, &trial.observed) else { return None };
-    // Exit code 0 does not tell of a lost record, and means nothing in a job that also ends without faults.
-    let has_exited = run.exits.len() > baseline.exits && !trial.proves_loss();
+    // A job may also end without faults.
+    let has_ended = run.has_app_failed || run.exits.len() > baseline.exits || matches!(run.ending, Ending::Failed(_));
     let refused = RefusedSend {
         // The properties of the brokers hold whatever the service does.
         violated: run.violations.iter().map(|(name, _)| Property::of_program(name)).collect::<Option<_>>()?,
-        has_stopped: run.has_app_failed || has_exited || matches!(run.ending, Ending::Failed(_)),
+        // A stop after the record's offset is committed comes too late.
+        has_stopped: has_ended && !trial.proves_loss(),
         hangs: matches!(run.ending, Ending::Hung(_)),
-        must_stop: options.all_faults,
-        printed: trial.send_errors.iter().filter(|line| !baseline.send_errors.contains(*line)).count(),
+
         failed: run.diagnosis.failed_records,
         lost: run.diagnosis.most_lost,
     };

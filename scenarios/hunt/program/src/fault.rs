@@ -5,6 +5,7 @@ use tribunal_language::{Action, Circumstance, PlaceEvent, ServiceAction};
 use tribunal_reports::program_hunt::{Attempt, FaultCoverage, Outcome};
 use tribunal_service::run::places::SeenPlace;
 
+use crate::requests::Effect;
 use crate::requests::Injection;
 
 /// The families that request faults have too.
@@ -157,6 +158,14 @@ impl Fault {
 
     pub(crate) fn is_refusal(&self) -> bool {
         self.request.as_ref().is_some_and(|at| at.effect.is_refusal())
+    }
+
+    /// Whether it disturbs the brokers, the network or the process, and not just the client of one request or call.
+    pub(crate) fn hits_every_client(&self) -> bool {
+        match &self.request {
+            Some(at) => matches!(at.effect, Effect::Below(..) | Effect::Failover { .. }),
+            None => self.at_place.is_none(),
+        }
     }
 
     /// Whether it is nothing but further input.

@@ -2,17 +2,54 @@
 
 use std::collections::BTreeMap;
 
+use tribunal_contract::SortedSet;
+use tribunal_model::Property;
 use tribunal_reports::program_hunt::{FRAGILE_TEST, PASSED_ON};
 use tribunal_service::diagnosis::CommandRecords;
 use tribunal_service::ending::Ending;
-use tribunal_service::run::observed::Observed;
+use tribunal_service::run::observed::{Observed, Request};
 
-use crate::fault::{Fault, requests_of};
-use crate::requests::Effect;
+use crate::requests::{Effect, OF_PRODUCERS, Owners};
 use crate::template::HealthyCounts;
+use crate::trial::{Hit, Trial};
 
 /// The seconds after a fault in which a client with default settings may still be backing off.
 const RECOVERY: f64 = 10.0;
+/// A command that ends within so many seconds of a failed request has ended because of it.
+const AT_ONCE: f64 = 1.0;
+/// A fault that lasts so many milliseconds can make a test miss a deadline, whatever the application does.
+const LONG_MS: u64 = 1_000;
+/// The seconds that `healthy_within` adds to the slowest run, in simulated and in real time.
+const SPREAD: (f64, f64) = (1.0, 4.0);
+
+/// What the failure of a command means, if its run has found no lost record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Meaning {
+    /// A send or a call has failed for good, and its caller was told. That is no finding.
+    ErrorReachedCaller,
+    /// The test has not waited for the recovery, or its own client has suffered. That is no finding.
+    TestGaveUp,
+    /// Records are repeated or reordered, which violates this property.
+    Harm(Property),
+    /// No record shows why the command has failed. `--allow` accepts all such failures by this name.
+    NoHarm(&'static str),
+}
+
+impl Meaning {
+    /// The summary's line for failures that are no finding.
+    pub(crate) fn why_no_finding(self) -> Option<&'static str> {
+        match self {
+            Meaning::ErrorReachedCaller => Some(ERROR_REACHES_CALLER),
+            Meaning::TestGaveUp => Some(
+                "a test gives up before its clients have recovered from a fault. No record is harmed, so that is no finding",
+            ),
+            Meaning::Harm(_) | Meaning::NoHarm(_) => None,
+        }
+    }
+}
+
+pub(crate) const ERROR_REACHES_CALLER: &str =
+    "if a send or a call fails for good, the command fails. The error reaches its caller, so that is no finding";
 
 /// The counts of runs without faults, which differ in real time.
 #[derive(Clone, Debug)]
@@ -21,79 +58,145 @@ pub(crate) struct HealthyRecords {
     pub(crate) counts: HealthyCounts,
     fewest_fetched: usize,
     most: Excess,
+    has_spared_clients: bool,
 }
 
-/// The numbers of all records and writes, and of records that are repeated, overtaken, fetched, or fetched again.
-type Excess = [usize; 5];
+/// What can happen to records more often than without faults.
+#[derive(Clone, Copy, Debug, Default)]
+struct Excess {
+    /// Records and rows together.
+    stored: usize,
+    repeated: usize,
+    overtaken: usize,
+    fetched_again: usize,
+}
 
-fn excess(run: &CommandRecords) -> Excess {
-    [
-        run.topics.values().chain(run.writes.values()).sum::<u32>() as usize,
-        run.repeated,
-        run.overtaken,
-        run.fetched.0,
-        run.fetched.1,
-    ]
+impl Excess {
+    fn of(run: &CommandRecords) -> Excess {
+        let stored = run.topics.values().chain(run.writes.values()).sum::<u32>() as usize;
+        Excess { stored, repeated: run.repeated, overtaken: run.overtaken, fetched_again: run.fetched.1 }
+    }
+
+    fn max(self, other: Excess) -> Excess {
+        Excess {
+            stored: self.stored.max(other.stored),
+            repeated: self.repeated.max(other.repeated),
+            overtaken: self.overtaken.max(other.overtaken),
+            fetched_again: self.fetched_again.max(other.fetched_again),
+        }
+    }
 }
 
 impl HealthyRecords {
     /// `None` unless the records of each run were counted.
-    pub(crate) fn of(runs: &[Observed]) -> Option<HealthyRecords> {
-        let runs = runs.iter().map(|run| run.diagnosis.records.as_ref()).collect::<Option<Vec<_>>>()?;
+    pub(crate) fn of(runs: &[Observed], owners: &Owners, is_simulated: bool) -> Option<HealthyRecords> {
+        let records = runs.iter().map(|run| run.diagnosis.records.as_ref()).collect::<Option<Vec<_>>>()?;
         let lowest = |of: fn(&CommandRecords) -> &BTreeMap<String, u32>| {
-            let lowest = |name, first| runs.iter().filter_map(|run| of(run).get(name)).fold(first, Ord::min);
-            of(runs[0]).iter().map(|(name, count)| (name.clone(), *lowest(name, count))).collect()
+            let lowest = |name, first| records.iter().filter_map(|run| of(run).get(name)).fold(first, Ord::min);
+            of(records[0]).iter().map(|(name, count)| (name.clone(), *lowest(name, count))).collect()
+        };
+        let slowest = runs.iter().map(|run| run.seconds).fold(0.0, f64::max);
+        let within = slowest + if is_simulated { SPREAD.0 } else { SPREAD.1 };
+        let counts = HealthyCounts {
+            topics: lowest(|run| &run.topics),
+            writes: lowest(|run| &run.writes),
+            errors: SortedSet::from_iter(records.iter().flat_map(|run| run.errors.iter().cloned())),
+            within_ms: Some((within * 1e3) as u64),
+            test_topics: owners.test_topics(&runs[0]),
         };
         Some(HealthyRecords {
-            fewest_fetched: runs.iter().map(|run| run.fetched.0).min()?,
-            counts: HealthyCounts {
-                topics: lowest(|run| &run.topics),
-                writes: lowest(|run| &run.writes),
-                errors: runs.iter().flat_map(|run| run.errors.iter().cloned()).collect(),
-            },
-            most: runs.iter().map(|run| excess(run)).reduce(|a, b| std::array::from_fn(|at| a[at].max(b[at])))?,
+            counts,
+            fewest_fetched: records.iter().map(|run| run.fetched.0).min()?,
+            most: records.iter().map(|run| Excess::of(run)).reduce(Excess::max)?,
+            has_spared_clients: owners.spares_test,
         })
     }
 
-    /// The line of the summary for a failure that has harmed no record in silence. `hits` are its faults with their times.
-    pub(crate) fn line_for(&self, run: &Observed, hits: &[(f64, &Fault)]) -> Option<&'static str> {
-        let has_lacked_schemas =
-            requests_of(hits.iter().map(|hit| hit.1)).iter().any(|one| one.effect == Effect::RegistryOutage);
-        let ends_in_recovery = hits.iter().any(|(at, fault)| at + fault.cost_ms as f64 / 1e3 + RECOVERY > run.seconds);
+    /// `None` unless the command has exited with an error, and its run has no violation.
+    pub(crate) fn meaning_of(&self, trial: &Trial) -> Option<Meaning> {
+        let (run, hits) = (&trial.observed, trial.hits());
         let records = run.diagnosis.records.as_ref()?;
-        let has_only_failed = matches!(run.ending, Ending::Failed(_)) && run.violations.is_empty();
-        (has_only_failed && self.harms(records).is_empty()).then_some(())?;
-        // A reader that has not waited for its client would have got the rest.
-        let has_read_all = records.fetched.0 >= self.fewest_fetched || ends_in_recovery;
-        match records.missing {
-            Some(_) if records.passes_error_on => Some(PASSED_ON),
-            // The application has not yet read the input from which the missing records would have come.
-            Some(_) => {
-                let unread = |topics: &BTreeMap<String, u32>, fetched| {
-                    (topics.values().sum::<u32>() as usize).saturating_sub(fetched)
-                };
-                let is_behind =
-                    unread(&records.topics, records.fetched.0) > unread(&self.counts.topics, self.fewest_fetched);
-                (ends_in_recovery && is_behind && records.given_up_at.is_none()).then_some(FRAGILE_TEST)
-            }
-            // A consumer may have stalled, or have skipped a record whose schema it did not get.
-            None => (records.passes_error_on || has_read_all && !has_lacked_schemas).then_some(FRAGILE_TEST),
+        if !matches!(run.ending, Ending::Failed(_)) || !run.violations.is_empty() || hits.is_empty() {
+            return None;
         }
+        let fatal_request = request_that_ended(run);
+        if records.has_failed_call || records.missing.is_some() && has_failed_before_sending(fatal_request, &hits) {
+            return Some(Meaning::ErrorReachedCaller);
+        }
+        if records.has_harmed_test_input {
+            return Some(Meaning::TestGaveUp);
+        }
+        if let Some(property) = self.violated_by(records) {
+            return Some(Meaning::Harm(property));
+        }
+        if fatal_request.is_none() && self.may_have_given_up(records, run.seconds, &hits) {
+            return Some(Meaning::TestGaveUp);
+        }
+        Some(Meaning::NoHarm(if fatal_request.is_some() { PASSED_ON } else { FRAGILE_TEST }))
     }
 
-    /// What has happened to records more often than without faults.
-    fn harms(&self, records: &CommandRecords) -> Vec<String> {
-        let words = ["stored or written", "stored again", "stored behind a later one", "fetched", "fetched again"];
-        let all = words.into_iter().zip(excess(records)).zip(self.most).filter(|((_, own), usual)| own > usual);
-        all.map(|((words, own), usual)| format!("{own} {words}, and without faults {usual}")).collect()
+    fn violated_by(&self, records: &CommandRecords) -> Option<Property> {
+        let own = Excess::of(records);
+        if own.repeated > self.most.repeated || own.stored > self.most.stored {
+            return Some(Property::AtMostOnce);
+        }
+        (own.overtaken > self.most.overtaken).then_some(Property::OrderPerKey)
+    }
+
+    /// Whether the test's own deadlines or clients can explain a failure at the time `ended`.
+    fn may_have_given_up(&self, records: &CommandRecords, ended: f64, hits: &[Hit<'_>]) -> bool {
+        let hits_every_client = hits.iter().any(|hit| hit.fault.hits_every_client());
+        if self.has_spared_clients && hits_every_client && records.missing.is_none() {
+            return true;
+        }
+        // A test that has seen a record twice has not been waiting for it.
+        let is_redelivered =
+            records.fetched.1 > self.most.fetched_again && hits.iter().any(|hit| hit.fault.rebalances());
+        if is_redelivered {
+            return false;
+        }
+        let is_unfinished = records.missing.is_some() || records.fetched.0 < self.fewest_fetched;
+        hits.iter().any(|Hit { fault, at, .. }| {
+            let is_recovering = ended < at + fault.cost_ms as f64 / 1e3 + RECOVERY;
+            is_recovering && (is_unfinished || fault.cost_ms >= LONG_MS)
+        })
     }
 
     /// How the records of a failed run differ, as a line of its finding.
     pub(crate) fn difference(&self, run: &Observed) -> Option<String> {
         let records = run.diagnosis.records.as_ref().filter(|_| run.violations.is_empty())?;
-        let (own, usual) = (records.fetched.0, self.fewest_fetched);
-        let unread = (own < usual).then(|| format!("{own} fetched, and without faults {usual}"));
-        let all = Vec::from_iter(records.missing.iter().cloned().chain(self.harms(records)).chain(unread));
-        (!all.is_empty()).then(|| format!("records: {}", all.join("; ")))
+        let (own, most) = (Excess::of(records), self.most);
+        let mut parts = Vec::from_iter(records.missing.clone());
+        for (words, own, usual) in [
+            ("stored or written", own.stored, most.stored),
+            ("stored again", own.repeated, most.repeated),
+            ("stored behind a later one", own.overtaken, most.overtaken),
+            ("fetched again", own.fetched_again, most.fetched_again),
+        ] {
+            if own > usual {
+                parts.push(format!("{own} {words}, and without faults {usual}"));
+            }
+        }
+        if records.fetched.0 < self.fewest_fetched {
+            parts.push(format!("{} fetched, and without faults {}", records.fetched.0, self.fewest_fetched));
+        }
+        (!parts.is_empty()).then(|| format!("records: {}", parts.join("; ")))
     }
+}
+
+/// The last request that a fault has made fail, if the command has ended right after it without a successful retry.
+fn request_that_ended(run: &Observed) -> Option<&Request> {
+    let has_succeeded = |request: &Request| request.response.as_deref() == Some("ok");
+    let place = run.requests.iter().rposition(|request| request.injected && !has_succeeded(request))?;
+    let (failed, later) = run.requests[place..].split_first()?;
+    let is_retried =
+        later.iter().any(|one| (&one.api, &one.client) == (&failed.api, &failed.client) && has_succeeded(one));
+    (!is_retried && run.seconds - failed.at < AT_ONCE).then_some(failed)
+}
+
+/// Whether a send can have failed before any Produce: at the producer's other requests, or at the schema registry.
+fn has_failed_before_sending(fatal_request: Option<&Request>, hits: &[Hit<'_>]) -> bool {
+    let is_of_registry =
+        |hit: &Hit<'_>| hit.fault.request.as_ref().is_some_and(|at| at.effect == Effect::RegistryOutage);
+    fatal_request.is_some_and(|request| OF_PRODUCERS.contains(&&*request.api)) || hits.iter().any(is_of_registry)
 }

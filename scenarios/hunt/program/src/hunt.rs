@@ -1,6 +1,7 @@
 //! The hunt in one command or service, from its runs without faults to its summary.
 
 use std::sync::Mutex;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -18,9 +19,9 @@ use crate::runner::Runner;
 use crate::template::HealthyCounts;
 use crate::trial::Starts;
 
-/// A simulated hunt of a slow command raises the default budget as far as this.
-pub(crate) const LONGEST_DEFAULT_BUDGET: Duration = Duration::from_secs(900);
-/// A command or a test gets faults for this multiple of the time of its runs without faults, as far as the budget allows.
+/// The time that the runs without faults may take if the user has set no budget.
+const LONGEST_BASELINE: Duration = Duration::from_secs(900);
+/// A test gets faults for this multiple of the time of its runs without faults, as far as the budget allows.
 const LEAST_SEARCH: u32 = 4;
 /// A slow start does not raise that time beyond this.
 const ENOUGH_SEARCH: Duration = Duration::from_secs(25);
@@ -30,12 +31,14 @@ const NOTHING_TO_HIT: &str =
 /// What the hunt in one test shares with those in the others.
 #[derive(Default)]
 pub(crate) struct Turn {
-    /// Its part of the budget, and all that is left of the budget.
-    pub(crate) time: Option<(Duration, Duration)>,
-    /// What is left of the budget, without the growth of a default one.
-    pub(crate) left: Duration,
-    /// Whether a test has been hunted that sends or fetches records.
-    pub(crate) has_moved_records: bool,
+    /// Its part of what is left of the budget.
+    pub(crate) share: Option<Duration>,
+    /// The time after which its runs without faults are given up, so that it can be put last.
+    pub(crate) patience: Option<Duration>,
+    /// Whether they have been given up.
+    pub(crate) is_slow: bool,
+    /// The longest time that those of an earlier test have taken.
+    pub(crate) slowest_start: Duration,
     /// The entries of `--accept` that have covered a failure.
     pub(crate) accepted: SortedSet<String>,
     /// The name of the present test.
@@ -48,6 +51,21 @@ pub(crate) struct Turn {
     pub(crate) has_containers: bool,
     /// Whether the last test that was hunted has had the Compose project.
     pub(crate) needs_project: bool,
+}
+
+impl Turn {
+    /// The budget of a test whose runs without faults have `spent` this time. That of `options` is what the suite has left.
+    fn budget(&self, options: &Options, baseline: &Baseline, spent: Duration) -> Option<Duration> {
+        let (share, left) = self.share.zip(options.budget)?;
+        if options.has_default_budget {
+            return Some(share);
+        }
+        let least_search = if baseline.moves_records() { ENOUGH_SEARCH.min(spent * LEAST_SEARCH) } else { spent / 4 };
+        let own = share.max(spent + least_search);
+        // What would not be enough for the start of another test is better spent on this one.
+        let is_rest_useless = own + spent > left;
+        Some(if is_rest_useless { left } else { own })
+    }
 }
 
 /// With a `turn`, the command is one test of a suite, and the suite judges the coverage. A command that gets to no fault is tried
@@ -112,8 +130,9 @@ fn hunt_in(
     } else {
         Starts::default()
     };
-    let may_grow = options.has_default_budget && options.is_simulated() && options.has_command();
-    let limit = if may_grow { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
+    let limit = if options.has_default_budget { Some(LONGEST_BASELINE) } else { options.budget };
+    let patience = turn.as_ref().and_then(|turn| turn.patience);
+    let is_too_slow = || patience.is_some_and(|patience| started.elapsed() > patience);
     let is_cut_by_finding = || options.fail_fast && !record.lock().findings.is_empty();
     let why_ended = |problem: &Option<Problem>| match () {
         () if is_interrupted() => "the hunt was interrupted",
@@ -124,26 +143,42 @@ fn hunt_in(
     let (mut problem, mut has_tried_all, mut accepted) = (None, true, SortedSet::new());
     let counting = if options.counts_records() { &options.comparing(&HealthyCounts::default()) } else { options };
     let mut failed = None;
-    match Baseline::measure(&Options { budget: limit, ..counting.clone() }, files, starts, &is_interrupted, &mut failed)
-    {
+    match Baseline::measure(
+        &Options { budget: limit, ..counting.clone() },
+        files,
+        starts,
+        &|| is_interrupted() || is_too_slow(),
+        &mut failed,
+    ) {
         Ok(Some(baseline)) => {
-            let (time, spent) = (turn.as_ref().map_or(options.budget.zip(limit), |turn| turn.time), started.elapsed());
-            let least = if baseline.moves_records() { ENOUGH_SEARCH.min(spent * LEAST_SEARCH) } else { spent / 4 };
-            let mut budget = time.map(|(share, most)| share.max(spent + least).min(most));
+            let mut budget = options.budget;
             if let Some(turn) = &mut turn {
-                // What would not be enough for the start of another test is better spent on this one.
-                budget = budget.map(|own| if own + spent > turn.left { own.max(turn.left) } else { own });
-                turn.has_moved_records |= baseline.moves_records();
+                budget = turn.budget(options, &baseline, started.elapsed());
+                turn.slowest_start = turn.slowest_start.max(started.elapsed());
             }
             let options =
                 baseline.records.as_ref().map_or_else(|| options.clone(), |healthy| options.comparing(&healthy.counts));
             let (options, baseline, saving) = (&Options { budget, ..options }, &baseline, Mutex::default());
-            let runner = Runner { options, baseline, record, files, starts, started, interrupted, saving };
+            let runner = Runner {
+                options,
+                baseline,
+                record,
+                files,
+                starts,
+                started,
+                interrupted,
+                saving,
+                covered_at: OnceLock::new(),
+            };
             let mut hunter = Hunter::new(&runner);
             problem = hunter.search().err();
             (has_tried_all, accepted) = hunter.finish(why_ended(&problem));
         }
-        Ok(None) => {}
+        Ok(None) => {
+            if let Some(turn) = &mut turn {
+                turn.is_slow = !is_interrupted();
+            }
+        }
         Err(wrong) => problem = Some(wrong),
     }
     let name = turn.as_ref().map_or("without-faults", |turn| &turn.name);
@@ -151,7 +186,9 @@ fn hunt_in(
     let failure = failed.map(|trial| {
         let said =
             String::from_iter(headline(&trial.output).into_iter().flat_map(|line| ["; its output says: ", line]));
-        (trial.failure().unwrap_or_default().1 + &said, keep_log(options, name, &trial.log))
+        let of_containers =
+            String::from_iter(trial.observed.diagnosis.of_containers.iter().flat_map(|note| ["; ", note]));
+        (trial.failure().unwrap_or_default().1 + &said + &of_containers, keep_log(options, name, &trial.log))
     });
     if let (Some((_, log)), Some(Problem::NoTraffic(why) | Problem::Unhealthy(why))) = (&failure, &mut problem) {
         why.extend(["\n", log]);

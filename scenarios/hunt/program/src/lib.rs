@@ -13,6 +13,7 @@
 //! |---|---|
 //! | a hunt from its start to its summary, and test by test | `hunt.rs`, `suites.rs` |
 //! | what it is asked to do | `options.rs`, `template.rs` |
+//! | the runs without faults | `baseline.rs`, `generated_names.rs` |
 //! | a fault, and an episode | `fault.rs` |
 //! | which faults there are | `generators/mod.rs`, `requests/mod.rs` |
 //! | which come next | `rounds.rs`, `queue/mod.rs` |
@@ -31,6 +32,7 @@ mod earlier;
 mod excuses;
 mod failures;
 mod fault;
+mod generated_names;
 mod generators;
 mod healthy_records;
 mod hunt;

@@ -13,6 +13,7 @@ use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::{Observed, Request};
 use tribunal_world::run::{How, HuntScope, SingleFault, World, cancellable};
 
+use crate::requests::Owners;
 use crate::requests::{Effect, Injection, RequestClass as Class, Scope, Selector, StableNames, suited};
 
 /// The real time after which a run without faults is given up.
@@ -73,7 +74,7 @@ fn classes(role: &Scenario, world: &dyn World) -> Result<Vec<Class>, String> {
         request.topics.clear();
         request.groups.fill(String::new());
     }
-    Ok(StableNames::of(&[], &[]).classes(&run))
+    Ok(StableNames::of(&[], &[], Owners::default()).classes(&run))
 }
 
 /// A library must also survive the retriable errors that a program is spared because some library does not.

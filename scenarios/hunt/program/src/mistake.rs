@@ -34,7 +34,7 @@ enum Site {
     Verifier(String),
     /// An exit code says nothing about records, so the name has the requests or peers at which the program has met its faults.
     Calls(Vec<String>),
-    /// A property of the brokers, or a line of the summary.
+    /// A property of the brokers.
     Cluster,
 }
 
@@ -42,9 +42,7 @@ impl Mistake {
     /// `None` if the trial has passed, or if only the faults that its failure needs tell the mistake.
     pub(crate) fn of_records(options: &Options, trial: &Trial) -> Option<Mistake> {
         let (symptom, diagnosis) = (trial.symptom()?, &trial.observed.diagnosis);
-        if let Some(line) = symptom.summary_line {
-            return Some(Mistake { harm: line.to_owned(), site: Site::Cluster });
-        }
+
         trial.observed.violations.first()?;
         let property = Property::of_program(&symptom.kind);
         if let (Some(SilentLoss), Some(records)) = (property, &diagnosis.records) {

@@ -14,7 +14,6 @@ use tribunal_sim::stable_hash;
 
 use crate::accepted::Accepted;
 use crate::template::{HealthyCounts, Template};
-use crate::test_runners::Runner;
 
 /// What to hunt, and how.
 #[derive(Clone, Debug)]
@@ -43,7 +42,7 @@ pub struct Options {
     pub fail_fast: bool,
     /// Whether failures are shrunk.
     pub shrink: bool,
-    /// Whether permanent errors and faults of admin requests are injected too.
+    /// Whether permanent errors, faults of admin requests and faults of a test's own clients are injected too.
     pub all_faults: bool,
     /// The client ids whose requests are no targets.
     pub skipped_clients: Vec<String>,
@@ -63,7 +62,7 @@ pub struct Options {
     pub found_elsewhere: Arc<Mutex<std::collections::BTreeSet<String>>>,
     /// Whether the user has left the number of jobs open.
     pub has_default_jobs: bool,
-    /// Whether the user has left the budget open.
+    /// Whether the user has left the budget open. The hunt then goes on beyond it until it has reached `min_coverage`.
     pub has_default_budget: bool,
     /// Whether a suite is hunted test by test, if its runner allows that.
     pub by_test: bool,
@@ -123,6 +122,13 @@ impl Options {
         !self.command.is_empty() || self.template.scenario.live().serve.command.is_some()
     }
 
+    /// Whether the scenario has only apps that talk to each other, so that they need not reach a broker.
+    pub(crate) fn has_only_apps(&self) -> bool {
+        let scenario = &self.template.scenario;
+        let creates_topics = scenario.live().serve.create.as_ref().is_some_and(|all| !all.is_empty());
+        !self.has_command() && scenario.plan.topics.is_empty() && !creates_topics
+    }
+
     /// Whether the program is a command that nothing else checks, so that its records are compared with those of healthy runs.
     pub fn counts_records(&self) -> bool {
         let live = self.template.scenario.live();
@@ -131,10 +137,7 @@ impl Options {
 
     /// The options of runs that compare their records with these.
     pub(crate) fn comparing(&self, healthy: &HealthyCounts) -> Options {
-        let words = Vec::from_iter(self.command.iter().map(|word| word.to_string_lossy().into_owned()));
-        let verbose = Runner::verbose(self.template.scenario.live().serve.command.as_ref().unwrap_or(&words));
-        let options = verbose.map_or_else(|| self.clone(), |command| self.with_command(command));
-        Options { template: options.template.with_healthy(healthy), ..options }
+        Options { template: self.template.clone().with_healthy(healthy), ..self.clone() }
     }
 
     pub(crate) fn with_command(&self, command: Vec<String>) -> Options {

@@ -22,6 +22,8 @@ struct Counts {
     combinations: usize,
     /// The faults that have passed in this round, and are not yet in the record.
     passed: usize,
+    /// How long the hunt will take, in words.
+    outlook: Option<String>,
 }
 
 impl<'p> Record<'p> {
@@ -39,8 +41,8 @@ impl<'p> Record<'p> {
     }
 
     /// All results so far are in the record.
-    pub(crate) fn set_counts(&self, singles: usize, combinations: usize) {
-        *lock(&self.counts) = Counts { singles, combinations, passed: 0 };
+    pub(crate) fn set_counts(&self, singles: usize, combinations: usize, outlook: Option<String>) {
+        *lock(&self.counts) = Counts { singles, combinations, passed: 0, outlook };
     }
 
     pub(crate) fn count_passed(&self, faults: usize) {
@@ -53,19 +55,23 @@ impl<'p> Record<'p> {
             (hunt.attempts.len(), counts.singles.saturating_sub(hunt.coverage.possible() + counts.passed));
         // The progress is the number of attempts.
         hunt.attempts.resize(settled + counts.passed, attempt(&[], Outcome::Passed, ""));
-        (self.progress)(hunt, singles + counts.combinations, activity);
+        let parts = counts.outlook.as_deref().into_iter().chain([activity]).filter(|part| !part.is_empty());
+        (self.progress)(hunt, singles + counts.combinations, &Vec::from_iter(parts).join("; "));
         hunt.attempts.truncate(settled);
     }
 }
 
-/// Why a finished hunt has no verdict, if it has injected less than this percentage of its single faults at requests.
+/// Why a finished hunt has no verdict, if it has injected less than this percentage of its single faults.
 pub(crate) fn shortfall(record: &ProgramHunt, least: u8) -> Option<String> {
-    let (injected, possible) = record.coverage.of_requests();
-    let percent = (100 * injected).checked_div(possible)?;
-    let flags = if record.coverage.too_slow > 0 { "--budget or --max-delay" } else { "--budget" };
-    (percent < usize::from(least)).then(|| {
-        format!(
-            "only {percent} % of the single faults at Kafka requests were injected, and --min-coverage asks for {least} %; raise {flags}"
-        )
-    })
+    let coverage = &record.coverage;
+    let percent = (100 * coverage.injected()).checked_div(coverage.possible())?;
+    if percent >= usize::from(least) {
+        return None;
+    }
+    let help = match (coverage.untried(), coverage.too_slow) {
+        (0, 0) => "the calls of the others did not come, so lower it",
+        (0, _) => "raise --max-delay",
+        (_, _) => "raise --budget, or leave it out",
+    };
+    Some(format!("only {percent} % of the single faults were injected, and --min-coverage asks for {least} %; {help}"))
 }

@@ -10,14 +10,13 @@ use crate::excuses::SLOW_RECOVERY;
 use crate::failures::{Explanation, Failures};
 use crate::fault::{Class, Episode, Fault, Position, attempt, numbered};
 use crate::generators::{BUSY, Profile};
+use crate::healthy_records::ERROR_REACHES_CALLER;
 use crate::options::Problem;
 use crate::queue::{ALONE_AFTER, Draft, Origin, Queue};
 use crate::runner::Runner;
 use crate::trial::{Hit, Trial};
 
 const SLOW: &str = "slow: a client or the program waited out a timeout";
-const TOLD_OF_REFUSAL: &str = "if Kafka keeps refusing a send, the command fails, prints the error or ends while it retries. \
-                               Such an error is passed on, and does not fail the hunt";
 
 /// For each fault of an episode, whether a later one could have hidden its harm.
 ///
@@ -78,7 +77,11 @@ pub(crate) fn settle(
             [one] if queue.is_open(one) => queue.settle(one, trial.timed(one.attempt(outcome, &note))),
             _ => {
                 // Each of them gets a trial of its own, which tells more.
-                let is_told = outcome != Outcome::Waiting || draft.origin != Origin::Singles;
+                let is_excused = matches!(outcome, Outcome::Passed | Outcome::Waiting);
+                let is_told = !is_excused || draft.origin == Origin::Combination;
+                if is_excused && is_dense {
+                    queue.combinations.overloads += 1;
+                }
                 runner.record.lock().attempts.extend(is_told.then(|| trial.timed(attempt(&blamed, outcome, &note))));
                 queue.set_back(&blamed);
             }
@@ -103,8 +106,10 @@ impl Results<'_, '_> {
         let has_hit = |fault: &Fault| hits.iter().any(|hit| std::ptr::eq(hit.fault, fault) && hit.is_whole);
         let excuse = trial.observed.diagnosis.records.as_ref().and_then(|records| records.excuse.as_deref());
         let note = excuse.unwrap_or(if is_slow { SLOW } else { "" });
-        if excuse.is_some() && faults.iter().any(Fault::is_refusal) {
-            self.runner.record.warn(TOLD_OF_REFUSAL.to_owned());
+        let has_allowed_failure =
+            trial.observed.diagnosis.records.as_ref().is_some_and(|records| records.is_failure_allowed);
+        if has_allowed_failure {
+            self.runner.record.warn(ERROR_REACHES_CALLER.to_owned());
         } else if let (Some(excuse), [one]) = (excuse, &faults[..]) {
             let warning = format!("{excuse}, for example after {} at {}", one.what, one.place);
             let warnings = &mut self.runner.record.lock().warnings;

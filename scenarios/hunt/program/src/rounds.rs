@@ -3,6 +3,7 @@
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_hunt::Search;
 use tribunal_reports::program_hunt::Outcome;
+use tribunal_reports::program_hunt::estimate;
 
 use crate::earlier::continue_from;
 use crate::failures::Failures;
@@ -61,8 +62,7 @@ impl<'h> Hunter<'h> {
     pub(crate) fn new(runner: &'h Runner<'h>) -> Hunter<'h> {
         let (baseline, mut record) = (runner.baseline, runner.record.lock());
         record.healthy_s = baseline.seconds;
-        record.traffic =
-            baseline.classes.iter().map(|class| (class.selector.to_string(), class.occurrences.len())).collect();
+        record.traffic = baseline.traffic();
         record.warnings.clone_from(&baseline.warnings);
         drop(record);
         let (queue, failures) = (Queue::new(runner), Failures::new(runner));
@@ -84,15 +84,32 @@ impl<'h> Hunter<'h> {
     /// entries of `--accept` that have covered a failure.
     pub(crate) fn finish(mut self, why: &str) -> (bool, SortedSet<String>) {
         let (has_tried_all, untried) = (self.queue.is_empty(), self.queue.leave_out(why));
-        let (seconds, settled) = self.passed;
-        let rest_s = if settled == 0 { 0.0 } else { seconds * untried as f64 / (settled * self.jobs()) as f64 };
+        let rest_s = self.seconds_for(untried).unwrap_or(0.0);
         self.runner.record.lock().coverage.rest_s = rest_s;
         (has_tried_all, self.failures.known.used_entries)
     }
 
+    /// The time that so many further single faults would take. `None` until a trial has passed.
+    fn seconds_for(&self, faults: usize) -> Option<f64> {
+        let (seconds, settled) = self.passed;
+        (settled > 0).then(|| seconds * faults as f64 / (settled * self.jobs()) as f64)
+    }
+
+    /// Whether the hunt goes on for its coverage, whatever the time.
+    fn awaits_coverage(&self) -> bool {
+        self.runner.options.has_default_budget && self.runner.covered_at.get().is_none()
+    }
+
     fn report(&self) {
-        self.runner.record.set_counts(self.queue.singles(), self.queue.combinations.waiting.len());
-        self.runner.record.report("");
+        let Runner { options, record, covered_at, started, .. } = self.runner;
+        let lacking = self.queue.lacking();
+        if lacking == 0 {
+            covered_at.get_or_init(|| started.elapsed());
+        }
+        let time_left = self.seconds_for(lacking).filter(|_| self.awaits_coverage());
+        let outlook = time_left.map(|seconds| format!("about {} to {} %", estimate(seconds), options.min_coverage));
+        record.set_counts(self.queue.singles(), self.queue.combinations.waiting.len(), outlook);
+        record.report("");
     }
 
     /// Trials that share something would disturb each other, so they run at once only if the user says so.
@@ -113,16 +130,12 @@ impl<'h> Hunter<'h> {
 
     /// The kind of trial that is furthest behind its share. `dense` is the number of dense trials before it.
     fn draw_one(&mut self, costs: Costs, dense: u64, may_combine: bool) -> Option<Draft> {
-        let (Runner { options, baseline, record, .. }, queue) = (self.runner, &mut self.queue);
-        // `--min-coverage` counts request faults, so they come first until it is met.
-        let is_short =
-            record.lock().coverage.of_requests().0 * 100 < queue.of_requests * usize::from(options.min_coverage);
-        if !is_short && let Some(opening) = queue.opening() {
+        let (baseline, queue) = (self.runner.baseline, &mut self.queue);
+        if let Some(opening) = queue.opening() {
             return Some(opening);
         }
         let shares = if queue.pool.faults.is_empty() { SHARES_OF_COMMAND } else { SHARES };
         let of_dense = match () {
-            () if is_short && !may_combine => u64::MAX,
             () if dense < if baseline.has_jvm() { DENSE_FIRST.1 } else { DENSE_FIRST.0 } => 0,
             () => costs.dense / shares.dense,
         };
@@ -130,9 +143,9 @@ impl<'h> Hunter<'h> {
         let mut kinds: [(u64, Drawer<'_, 'h>); 3] = [
             (of_dense, &|queue| queue.dense(dense)),
             (costs.fixed / shares.fixed + u64::from(queue.is_short_of_time()), &|queue| {
-                queue.with_fixed_input(is_short).or_else(|| may_combine.then(|| queue.combination())?)
+                queue.with_fixed_input().or_else(|| may_combine.then(|| queue.combination())?)
             }),
-            (costs.episodes / shares.episodes, &|queue| queue.in_episodes(is_short)),
+            (costs.episodes / shares.episodes, &|queue| queue.in_episodes()),
         ];
         kinds.stable_sort_by_key(|(spent, _)| *spent);
         kinds.into_iter().find_map(|(_, draw)| draw(queue))
@@ -153,21 +166,24 @@ impl Search for Hunter<'_> {
         let Runner { options, record, .. } = self.runner;
         let size = if options.is_simulated() { (self.taken / 2).clamp(TRIALS.0, TRIALS.1) } else { options.jobs };
         self.trials_before = record.lock().trials;
-        // A failure that harms no record must not hide a loss, so `--fail-fast` lets the single faults go on.
-        if options.fail_fast && self.queue.is_empty() && !record.lock().findings.is_empty() {
-            return Vec::new();
-        }
+
         let may_combine = !options.single_faults && self.queue.is_empty();
         if may_combine {
             // Combinations must not make up for the time in which they were not due.
             self.costs.fixed = self.costs.fixed.max(self.costs.dense / SHARES.dense);
         }
         let (mut drafts, mut costs, mut dense) = (Vec::new(), self.costs, record.lock().dense_trials);
+        // A round ends where the hunt may end.
+        let mut lacking = if self.awaits_coverage() { self.queue.lacking() } else { usize::MAX };
         while drafts.len() < size
+            && lacking > 0
             && let Some(draft) = self.draw_one(costs, dense, may_combine)
         {
             costs.add(&draft);
             dense += u64::from(draft.origin == Origin::Dense);
+            if draft.origin != Origin::Dense {
+                lacking = lacking.saturating_sub(draft.faults().count());
+            }
             drafts.push(draft);
         }
         drafts
@@ -216,7 +232,7 @@ impl Search for Hunter<'_> {
         for (draft, trial) in ran {
             self.costs.add(&draft);
             runner.record.lock().dense_trials += u64::from(draft.origin == Origin::Dense);
-            if result.is_ok() && (!runner.options.fail_fast || !runner.record.lock().has_found_harm()) {
+            if result.is_ok() && (!runner.options.fail_fast || runner.record.lock().findings.is_empty()) {
                 let count = || runner.record.lock().count(Outcome::Passed);
                 let (before, passed) =
                     (count(), trial.as_ref().ok().filter(|trial| trial.failure().is_none()).map(|trial| trial.wall));

@@ -1,8 +1,10 @@
 //! Runs the trials of one hunt, and knows how much time is left for them.
 
 use std::sync::Mutex;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use tribunal_service::run::observed::Observed;
 
 use tribunal_host::lock;
 
@@ -31,6 +33,8 @@ pub(crate) struct Runner<'r> {
     pub(crate) interrupted: &'r AtomicBool,
     /// The time of the runs that have saved and explained findings.
     pub(crate) saving: Mutex<Duration>,
+    /// The time at which the hunt has reached its coverage, or has run out of single faults.
+    pub(crate) covered_at: OnceLock<Duration>,
 }
 
 impl Runner<'_> {
@@ -40,10 +44,20 @@ impl Runner<'_> {
 
     pub(crate) fn run(&self, episodes: &[Episode], course: Course<'_>, is_cancelled: &dyn Fn() -> bool) -> Tried {
         let tried = self.run_file(&self.scenario(episodes), course, is_cancelled)?;
-        let Some(trial) = tried.map(|trial| Trial { episodes: episodes.to_vec(), ..trial }) else { return Ok(None) };
-        let hits = Vec::from_iter(trial.hits().iter().map(|hit| (hit.at, hit.fault)));
-        let summary_line = self.baseline.records.as_ref().and_then(|healthy| healthy.line_for(&trial.observed, &hits));
-        Ok(Some(Trial { summary_line, ..trial }))
+        let Some(mut trial) = tried else { return Ok(None) };
+        trial.episodes = episodes.to_vec();
+        trial.meaning = self.baseline.records.as_ref().and_then(|healthy| healthy.meaning_of(&trial));
+        self.remove_generated_names(&mut trial.observed);
+        Ok(Some(trial))
+    }
+
+    /// The call of a silent loss is part of its cause, which must be the same with every seed.
+    fn remove_generated_names(&self, run: &mut Observed) {
+        let call = run.diagnosis.records.as_ref().and_then(|records| records.given_up_at.as_ref());
+        let stable = call.map(|call| self.baseline.names.without_generated_topics(run, call));
+        if let Some(records) = &mut run.diagnosis.records {
+            records.given_up_at = stable;
+        }
     }
 
     /// A trial that examines a failure, even past the budget.
@@ -83,13 +97,19 @@ impl Runner<'_> {
 
     /// Whether something else than the budget ends the hunt.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.is_interrupted() || self.options.fail_fast && self.record.lock().has_found_harm()
+        self.is_interrupted() || self.options.fail_fast && !self.record.lock().findings.is_empty()
+    }
+
+    /// The budget, which by default lasts until the coverage is reached. `None` while no end is in sight.
+    fn planned_end(&self) -> Option<Duration> {
+        let budget = self.options.budget?;
+        if self.options.has_default_budget { Some(budget.max(*self.covered_at.get()?)) } else { Some(budget) }
     }
 
     /// The time after which the search ends. Saving a finding takes several runs, and must leave time to find a second bug.
     fn budget(&self) -> Option<Duration> {
         let saving = (*lock(&self.saving)).min(CONFIRMS_WITHIN / 3);
-        self.options.budget.map(|budget| budget + saving.min(budget / 2))
+        self.planned_end().map(|budget| budget + saving.min(budget / 2))
     }
 
     /// The time past the budget in which a trial may finish its episode.
@@ -117,7 +137,7 @@ impl Runner<'_> {
     pub(crate) fn confirms_until(&self) -> Option<Instant> {
         let is_patient = self.options.has_default_budget && self.options.is_simulated();
         let within = if is_patient { CONFIRMS_BY_DEFAULT_WITHIN } else { CONFIRMS_WITHIN };
-        self.started.checked_add(self.options.budget?.saturating_add(within))
+        self.started.checked_add(self.planned_end()?.saturating_add(within))
     }
 
     /// Whether not even a failure may be confirmed any more.

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 use std::slice::from_ref;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
+use tribunal_contract::SortedSet;
 
 use tribunal_contract::StableSort;
 use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_reports::words::count;
 
-use crate::hunt::{LONGEST_DEFAULT_BUDGET, Turn, hunt, keep_log};
+use crate::hunt::{Turn, hunt, keep_log};
 use crate::options::{Options, Problem, Progress};
 use crate::record::shortfall;
 use crate::test_runners::{Runner, Test};
@@ -18,6 +19,10 @@ use crate::trial::{Course, Starts, Trial, scenario};
 const WHOLE_SUITE: &str = "the whole suite";
 /// The most tests that the summary names for one reason.
 const NAMED: usize = 5;
+/// Without a budget, a test is put last if its runs without faults take longer than this.
+const DEFAULT_PATIENCE: Duration = Duration::from_secs(300);
+/// It must also take this multiple of the time of the slowest earlier test, or of the listing.
+const SLOWER_THAN_OTHERS: u32 = 4;
 
 /// A run of this command without faults.
 fn plain_run(options: &Options, command: Vec<String>, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
@@ -34,7 +39,7 @@ pub fn hunt_program(
 ) -> (ProgramHunt, Option<Problem>) {
     let (mut record, problem) =
         by_test(options, interrupted, progress).unwrap_or_else(|| hunt(options, None, interrupted, progress));
-    record.findings.stable_sort_by_key(|found| (!found.is_silent_loss(), found.is_summary_line()));
+    record.findings.stable_sort_by_key(|found| (!found.is_silent_loss(), found.property.is_none()));
     (record, problem)
 }
 
@@ -51,7 +56,7 @@ fn by_test(
         Runner::of(live.serve.command.as_ref().filter(|_| options.by_test && is_plain && options.is_simulated())?)?;
     let mut record = ProgramHunt::new(tribunal_language::build::id(), options.subject(), options.part);
     record.program_hash = options.program_hash();
-    let (turn, waiting, silent, set_aside) = Default::default();
+    let (turn, waiting, silent, put_last, set_aside) = Default::default();
     let mut suite = Suite {
         options,
         interrupted,
@@ -62,6 +67,7 @@ fn by_test(
         turn,
         waiting,
         silent,
+        put_last,
         set_aside,
     };
     suite.list();
@@ -81,23 +87,21 @@ struct Suite<'s> {
     waiting: VecDeque<Test>,
     /// The names of the tests that pass without a request.
     silent: Vec<String>,
+    /// The names of the tests that were too slow for their turn.
+    put_last: SortedSet<String>,
     /// The number of tests that cannot be hunted. A warning has the reason for each.
     set_aside: usize,
 }
 
 impl Suite<'_> {
-    /// The default budget grows until a test that moves records has got a fault.
-    fn limit(&self) -> Option<Duration> {
-        let may_grow = self.options.has_default_budget && !(self.record.has_injected() && self.turn.has_moved_records);
-        if may_grow { Some(LONGEST_DEFAULT_BUDGET) } else { self.options.budget }
-    }
-
     fn is_over(&self) -> bool {
-        self.interrupted.load(Ordering::Relaxed) || self.limit().is_some_and(|limit| self.started.elapsed() >= limit)
+        // Without a budget of the user's, every test gets its faults.
+        let limit = self.options.budget.filter(|_| !self.options.has_default_budget);
+        self.interrupted.load(Ordering::Relaxed) || limit.is_some_and(|limit| self.started.elapsed() >= limit)
     }
 
     fn is_cut_by_finding(&self) -> bool {
-        self.options.fail_fast && self.record.has_found_harm()
+        self.options.fail_fast && !self.record.findings.is_empty()
     }
 
     fn warn(&mut self, warning: String) {
@@ -108,6 +112,7 @@ impl Suite<'_> {
     fn list(&mut self) {
         (self.progress)(&self.record, 0, "listing the tests");
         let run = self.runner.listing().and_then(|command| plain_run(self.options, command, &|| self.is_over()));
+        self.turn.slowest_start = self.started.elapsed();
         self.waiting = self.runner.tests(run.as_ref().map_or("", |run| &run.log)).into();
         run.iter().for_each(|run| self.runner.find_files(self.waiting.make_contiguous(), &run.observed.files));
         // Node runs the tests to list them, and those that fail are set aside later.
@@ -116,6 +121,7 @@ impl Suite<'_> {
         {
             let log = keep_log(self.options, "listing", &run.log);
             self.set_aside += 1;
+            self.record.failing_tests.push("the listing of the tests".to_owned());
             self.warn(format!(
                 "the runner could not load all tests, and those that it has not listed get no faults; {log}"
             ));
@@ -136,8 +142,13 @@ impl Suite<'_> {
                 continue;
             }
             let (test, began) = (self.waiting[0].clone(), SystemTime::now());
+            self.turn.patience = self.patience();
             let (own, problem) =
                 self.hunt_in(&self.options.with_command(self.runner.only(from_ref(&test))), &test.name);
+            if std::mem::take(&mut self.turn.is_slow) {
+                self.put_first_last();
+                continue;
+            }
             let (failure, is_unhunted) = (self.turn.failure.take(), own.traffic.is_empty());
             if is_unhunted && failure.is_none() && self.is_over() {
                 break;
@@ -152,7 +163,9 @@ impl Suite<'_> {
                 (Some(Problem::NoTraffic(_) | Problem::Unhealthy(_)), Some(why)) if is_unhunted => {
                     let (name, others) = self.runner.without_failed(&test, began).unzip();
                     others.into_iter().for_each(|others| self.waiting.push_front(others));
-                    self.put_aside(&name.unwrap_or(test.name), &format!("it fails without faults: {why}"));
+                    let name = name.unwrap_or(test.name);
+                    self.put_aside(&name, &format!("it fails without faults: {why}"));
+                    self.record.failing_tests.push(name);
                 }
                 (Some(Problem::Unhealthy(why)), _) => {
                     self.record = std::mem::take(&mut self.record).with_test(&test.name, own);
@@ -172,6 +185,36 @@ impl Suite<'_> {
         self.hunt_in_whole()
     }
 
+    /// What is left of the budget.
+    fn time_left(&self) -> Option<Duration> {
+        self.options.budget.map(|budget| budget.saturating_sub(self.started.elapsed()))
+    }
+
+    /// The first waiting test's part of that.
+    fn share(&self) -> Option<Duration> {
+        Some(self.time_left()? / self.waiting.len().max(1) as u32)
+    }
+
+    /// The time after which the first waiting test is put last, if it has not passed without faults. `None` if that would help no
+    /// other test.
+    fn patience(&self) -> Option<Duration> {
+        let is_new = |test: &Test| !self.put_last.contains(&test.name);
+        if !is_new(&self.waiting[0]) || !self.waiting.iter().skip(1).any(is_new) {
+            return None;
+        }
+        let share = self.share().filter(|_| !self.options.has_default_budget).unwrap_or(DEFAULT_PATIENCE);
+        Some(share.max(self.turn.slowest_start * SLOWER_THAN_OTHERS))
+    }
+
+    fn put_first_last(&mut self) {
+        let (name, patience) = (self.waiting[0].name.clone(), self.turn.patience.unwrap_or_default());
+        self.warn(format!("{name} is put last, because it takes over {:.0} s without faults", patience.as_secs_f64()));
+        self.put_last.insert(name);
+        self.waiting.rotate_left(1);
+        // Every test may need that long, as with a slow framework.
+        self.turn.slowest_start = self.turn.slowest_start.max(patience / 2);
+    }
+
     fn put_aside(&mut self, name: &str, why: &str) {
         self.set_aside += 1;
         self.warn(format!("{name} is set aside, because {why}"));
@@ -182,29 +225,27 @@ impl Suite<'_> {
         if self.set_aside == 0 || self.is_over() || self.is_cut_by_finding() {
             return Ok(());
         }
+        self.turn.patience = None;
         let (whole, problem) = self.hunt_in(self.options, WHOLE_SUITE);
         if whole.traffic.is_empty() {
             return Ok(());
         }
         self.record = std::mem::take(&mut self.record).with_test(WHOLE_SUITE, whole);
         self.set_aside = 0;
+        self.record.failing_tests.clear();
         self.warn(format!("the tests that are set aside pass in {WHOLE_SUITE}, and have got their faults there"));
         problem.map_or(Ok(()), Err)
     }
 
     fn hunt_in(&mut self, options: &Options, name: &str) -> (ProgramHunt, Option<Problem>) {
-        let left = |budget: Duration| budget.saturating_sub(self.started.elapsed());
-        // A test that has begun gets its faults, even if its start has used up the default budget.
-        let most = if self.options.has_default_budget { Some(LONGEST_DEFAULT_BUDGET) } else { options.budget };
-        let shares = self.waiting.len().max(1) as u32;
-        self.turn.time = options.budget.zip(most).map(|(budget, most)| (left(budget) / shares, left(most)));
-        self.turn.left = options.budget.map_or(Duration::MAX, left);
+        self.turn.share = self.share();
+        let options = Options { budget: self.time_left(), ..options.clone() };
         name.clone_into(&mut self.turn.name);
         let (record, progress) = (&self.record, self.progress);
         let of_test = |own: &ProgramHunt, waiting, activity: &str| {
             progress(&record.clone().with_test(name, own.clone()), waiting, activity)
         };
-        let options = Options { budget: self.turn.time.map(|(_, most)| most), ..options.clone() };
+
         hunt(&options, Some(&mut self.turn), self.interrupted, &of_test)
     }
 
@@ -239,6 +280,7 @@ impl Suite<'_> {
                 .filter(|_| options.min_coverage > 0 || !record.has_injected())
                 .or(none.map(String::from))
                 .or(shortfall(record, options.min_coverage))
+                .or((self.set_aside > 0).then(|| "a test got no faults, for the reason in its warning".to_owned()))
                 .map(Problem::Unhealthy);
         }
         if problem.is_none() && self.waiting.is_empty() && self.set_aside == 0 {

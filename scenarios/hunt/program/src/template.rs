@@ -73,12 +73,14 @@ pub struct Simulated {
     pub record_folder: Option<PathBuf>,
 }
 
-/// The values of `healthy_records`, `healthy_writes` and `healthy_errors`.
+/// The values of the keys of `[serve]` that describe a command's run without faults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HealthyCounts {
     pub(crate) topics: BTreeMap<String, u32>,
     pub(crate) writes: BTreeMap<String, u32>,
     pub(crate) errors: SortedSet<String>,
+    pub(crate) within_ms: Option<u64>,
+    pub(crate) test_topics: SortedSet<String>,
 }
 
 impl Template {
@@ -100,11 +102,20 @@ impl Template {
     }
 
     /// The same with the choice of `--containers`, or with the default for a command. A saved finding stays as it was found.
-    pub fn with_containers(mut self, chosen: Option<Containers>, has_command: bool) -> Template {
+    /// A hunt that `prefers_stand_in` takes it even beside a Docker engine, whose containers no fault would reach.
+    pub fn with_containers(
+        mut self,
+        chosen: Option<Containers>,
+        has_command: bool,
+        prefers_stand_in: bool,
+    ) -> Template {
         let serve = &mut self.scenario.plan.live.serve;
         let is_open =
             serve.containers.is_none() && serve.variables.is_none() && (has_command || serve.command.is_some());
-        if let Some(chosen) = chosen.or_else(|| is_open.then(tribunal_service::containers::default_choice)?) {
+        let default = || {
+            if prefers_stand_in { Some(Containers::StandIn) } else { tribunal_service::containers::default_choice() }
+        };
+        if let Some(chosen) = chosen.or_else(|| is_open.then(default)?) {
             (serve.containers, self.document["serve"]["containers"]) = (Some(chosen), value(chosen.name()));
         }
         self
@@ -129,7 +140,23 @@ impl Template {
         if !healthy.errors.is_empty() {
             serve["healthy_errors"] = value(Array::from_iter(&healthy.errors));
         }
+        if let Some(millis) = healthy.within_ms {
+            serve["healthy_within"] = value(format!("{millis}ms"));
+        }
+        if !healthy.test_topics.is_empty() {
+            serve["test_topics"] = value(Array::from_iter(&healthy.test_topics));
+        }
         self
+    }
+
+    /// The same with another seed, whose runs compare no records.
+    pub(crate) fn with_other_seed(&self) -> Template {
+        let mut other = self.clone();
+        other.document["seeds"] = only_seed(self.scenario.plan.seed ^ 1);
+        if let Some(serve) = other.document["serve"].as_table_like_mut() {
+            serve.remove("healthy_records");
+        }
+        other
     }
 
     /// The scenario with the flags in it.
@@ -174,7 +201,7 @@ impl Template {
             serve["command"] = value(Array::from_iter(&more.command));
         }
         if let Some(seed) = simulated.as_ref().and_then(|more| more.seed) {
-            document["seeds"] = value(format!("{seed:#x}..{:#x}", seed.saturating_add(1)));
+            document["seeds"] = only_seed(seed);
         }
         if flags.registry {
             document["serve"]["registry"] = value(true);
@@ -207,6 +234,11 @@ impl Template {
     pub(crate) fn document(&self) -> DocumentMut {
         self.document.clone()
     }
+}
+
+/// The value of `seeds` for one seed.
+pub(crate) fn only_seed(seed: u64) -> Item {
+    value(format!("{seed:#x}..{:#x}", seed.saturating_add(1)))
 }
 
 /// Makes each `settings_file` absolute. The file is not copied, because it may have passwords.

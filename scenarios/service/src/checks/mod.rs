@@ -1,6 +1,6 @@
 //! Watches a started service until it has done its work, and checks its output.
 
-pub(crate) mod command;
+pub mod command;
 mod delivery;
 mod evidence;
 mod followed;

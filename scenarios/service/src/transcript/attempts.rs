@@ -93,6 +93,11 @@ impl RecordLog {
         (self.fetches.len(), self.fetches.values().map(|count| count - 1).sum())
     }
 
+    /// The name of each topic, by its id.
+    pub(crate) fn topic_names(&self) -> SortedMap<Uuid, String> {
+        self.topics.iter().map(|(name, id)| (*id, name.clone())).collect()
+    }
+
     /// The topics that a Produce has named.
     pub(crate) fn written_topics(&self) -> impl Iterator<Item = &str> {
         self.topics.keys().map(String::as_str).filter(|topic| self.sent_to(topic).next().is_some())

@@ -44,6 +44,9 @@ pub(crate) struct LiveHistory {
     limit: (u64, u64),
     /// A service may give its output the timestamps of its input.
     trusts_timestamps: bool,
+    /// Whether the run's history has reached its limit. The records of a command are still counted then.
+    is_cut: bool,
+    counts_records: bool,
     has_ended: bool,
     copies: Copies,
     /// The place in the log up to which OffsetFetch requests have been read.
@@ -78,10 +81,13 @@ fn with_records(message: &Message) -> Vec<Partition> {
 impl LiveHistory {
     pub(crate) fn new(log: Arc<RequestLog>, plan: &Plan) -> LiveHistory {
         log.take_payloads(true);
+        let counts_records = plan.live.serve.healthy_records.is_some();
+        if counts_records {
+            log.lift_limit();
+        }
         let times = if plan.expect.objectives.all().is_empty() { 1 } else { FOR_OBJECTIVES };
         let (mut transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
-        transcript.sends.log =
-            (plan.live.has_checks() || plan.live.serve.healthy_records.is_some()).then(RecordLog::default);
+        transcript.sends.log = (plan.live.has_checks() || counts_records).then(RecordLog::default);
         let compared =
             plan.live.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
         let (unread, open, ids, nodes, size) = Default::default();
@@ -95,6 +101,8 @@ impl LiveHistory {
             size,
             limit,
             trusts_timestamps: plan.live.apps.is_empty(),
+            is_cut: false,
+            counts_records,
             has_ended: false,
             copies: Copies::default(),
             searched: 0,
@@ -166,7 +174,9 @@ impl LiveHistory {
             _ => true,
         };
         while let Some(Payload { at, request, broker, message, .. }) = self.unread.pop_front_if(is_readable) {
-            if let Message::Request { body: RequestBody::Produce(request), .. } = &message {
+            if let Message::Request { body: RequestBody::Produce(request), .. } = &message
+                && !self.is_cut
+            {
                 run.produce(request);
             }
             self.stored.see(request, &message);
@@ -189,9 +199,14 @@ impl LiveHistory {
             self.read_offset_fetches(request, &topics, &workloads);
             self.transcript.read_of(conn.initiator, conn, &message, &topics);
             self.pass_on(run, at);
-            if self.size.0 > self.limit.0 || self.size.1 > self.limit.1 << 20 {
+            let is_too_large = self.size.0 > self.limit.0 || self.size.1 > self.limit.1 << 20;
+            if is_too_large && !self.is_cut {
                 run.cut_history(&self.limit_reached());
-                return self.end(run);
+                if !self.counts_records {
+                    return self.end(run);
+                }
+                self.is_cut = true;
+                self.nodes.drain(..).for_each(|client| run.forget(client));
             }
         }
         if self.unread.is_empty() {
@@ -238,6 +253,9 @@ impl LiveHistory {
             self.copies.see(&op);
             self.transcript.batches.each_record(&op, &mut self.ids, |operation, timestamp| {
                 self.transcript.sends.log.iter_mut().for_each(|log| log.observe(&operation));
+                if self.is_cut {
+                    return;
+                }
                 if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
                     self.size = (
                         self.size.0 + 1,

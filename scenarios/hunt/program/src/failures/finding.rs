@@ -20,7 +20,9 @@ use tribunal_sim::stable_hash;
 
 use super::portable::Portable;
 use super::steps::consequences;
+use super::steps::harmed_call;
 use crate::fault::{Class, Fault, Position, requests_of};
+use crate::healthy_records::Meaning;
 use crate::mistake::Mistake;
 use crate::options::Problem;
 use crate::requests::Effect;
@@ -97,10 +99,6 @@ impl<'f> Findings<'f> {
         let is_cut_short = self.runner.shrinks() && self.runner.is_too_late() && faults.len() > 1;
         let mut saved = match self.save_without_search(faults, trial)? {
             Some(saved) => saved,
-            // It is only an example of its kind.
-            None if trial.summary_line.is_some() => {
-                self.save((trial.scenario.clone(), self.runner.options.template.scenario.plan.seed), faults, trial)?
-            }
             None => {
                 let scenario = self.portable.search(trial);
                 self.save(scenario, faults, trial)?
@@ -124,7 +122,6 @@ impl<'f> Findings<'f> {
     /// that explains one then shows enough, if it fails in the same way.
     fn save_without_search(&self, faults: &[Fault], trial: &Trial) -> Result<Option<Saved>, Problem> {
         let guess = match faults {
-            _ if trial.summary_line.is_some() => None,
             _ if !trial.observed.is_repeatable || self.runner.is_too_late() || self.runner.baseline.has_slow_start => {
                 None
             }
@@ -188,7 +185,10 @@ impl<'f> Findings<'f> {
         }
         // A replay builds and starts the program again. Only a hang needs it, for its stacks.
         let is_costly = self.runner.baseline.has_slow_start && !matches!(trial.observed.ending, Ending::Hung(_));
-        (trial.summary_line.is_none() && !is_costly).then(|| self.replay(&mut saved, seed)).transpose().map(|_| saved)
+        if !is_costly {
+            self.replay(&mut saved, seed)?;
+        }
+        Ok(saved)
     }
 
     /// The arguments with which `replay` runs the saved scenario of a simulated finding.
@@ -263,8 +263,13 @@ impl<'f> Findings<'f> {
                     .flat_map(|one| one.stacks.iter().flat_map(Stack::lines).chain(one.known_bug.clone()));
                 let path = run.diagnosis.path.iter().flat_map(RecordPath::lines);
                 let records = self.runner.baseline.records.as_ref().and_then(|healthy| healthy.difference(run));
-                let next =
-                    at_place.chain(consequences(run, &requests_of(faults))).chain(records).chain(path).chain(stacks);
+                let next = harmed_call(&self.runner.baseline.names.owners, run)
+                    .into_iter()
+                    .chain(at_place)
+                    .chain(consequences(run, &requests_of(faults)))
+                    .chain(records)
+                    .chain(path)
+                    .chain(stacks);
                 let is_told = is_service && run.diagnosis.output.is_none();
                 (
                     next.collect(),
@@ -278,7 +283,7 @@ impl<'f> Findings<'f> {
         };
         Finding {
             signature: mistake.to_string(),
-            property: (!run.violations.is_empty()).then(|| kind.to_owned()),
+            property: violated_property(trial),
             detail,
             faults: faults.iter().map(|one| described_as_met(one, trial)).collect(),
             reproduced: saved
@@ -286,11 +291,28 @@ impl<'f> Findings<'f> {
                 .map_or(reproduced, |has_failed| (reproduced.0 + u32::from(has_failed), reproduced.1 + 1)),
             next: next.iter().map(|line| secrets.hide(line)).collect(),
             output: secrets.hide(&output),
-            remedies: remedies(faults, trial),
+            remedies: remedies(faults, trial).into_iter().chain(acceptance(mistake, faults)).collect(),
             scenario: saved.path.display().to_string(),
             replay: saved.replay,
         }
     }
+}
+
+/// `None` if the command has failed or hung, and no record shows why.
+fn violated_property(trial: &Trial) -> Option<String> {
+    match trial.meaning {
+        Some(Meaning::Harm(property)) => Some(property.name().to_owned()),
+        _ => trial.observed.violations.first().map(|(name, _)| name.clone()),
+    }
+}
+
+/// How to accept a record that is dropped after a refused send.
+fn acceptance(mistake: &Mistake, faults: &[Fault]) -> Option<String> {
+    let cause = CommandLine::new("hunt").option("--allow", &mistake.to_string()).finish();
+    faults
+        .iter()
+        .any(Fault::is_refusal)
+        .then(|| format!("if such records may be dropped, accept this cause: {cause} …"))
 }
 
 /// What the run suggests, and how to rule out what the faults assume.

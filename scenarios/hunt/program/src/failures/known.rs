@@ -6,6 +6,7 @@ use tribunal_reports::program_hunt::SAME_AS;
 
 use crate::accepted_by_fault;
 use crate::fault::{Episode, Fault};
+use crate::healthy_records::Meaning;
 use crate::mistake::Mistake;
 use crate::options::Problem;
 use crate::queue::Queue;
@@ -50,22 +51,13 @@ impl<'k> Known<'k> {
     /// The note for a failure that needs these faults, if it is known. An entry of `--accept` may name the faults.
     pub(super) fn with_faults(&mut self, queue: &Queue<'_>, faults: &[Fault], trial: &Trial) -> Option<String> {
         let (mistake, accepted) = (Mistake::of(self.runner.options, trial, faults), &self.runner.options.accepted);
-        // An entry may cover a part of the failures that share a line of the summary.
-        let single = trial.summary_line.map(|_| Mistake::at_calls(trial, faults));
-        if let Some(entry) =
-            single.as_ref().and_then(|single| accepted.entries().find(|(cause, _)| single.is_named(cause)))
+        if let Some(Meaning::NoHarm(name)) = trial.meaning
+            && let Some(entry) = accepted.entry(name)
         {
-            return Some(self.accept(entry, single.as_ref()?, trial));
+            return Some(self.accept(entry, &mistake, trial));
         }
         let entry = accepted_by_fault::covering(accepted, &queue.profile, &queue.all, (faults, trial));
-        match entry.or_else(|| {
-            accepted_by_fault::at_same_request(
-                accepted,
-                &queue.all,
-                (faults, trial),
-                single.as_ref().unwrap_or(&mistake),
-            )
-        }) {
+        match entry.or_else(|| accepted_by_fault::at_same_request(accepted, &queue.all, (faults, trial), &mistake)) {
             Some(entry) => Some(self.accept_by_fault(entry, &mistake, trial)),
             None => self.note(&mistake, trial),
         }

@@ -80,9 +80,11 @@ impl<'f> Failures<'f> {
             record.warn(note.clone());
             return Ok(Explanation::Faults(faults, Outcome::Passed, note));
         }
-        let is_excused = waiting_excuse(options, baseline, failed).is_some();
+        // Each of several faults gets a trial of its own, because an excuse covers only the fault that it is about.
+        if let Some((outcome, note)) = self.excuse(failed) {
+            return Ok(Explanation::Faults(faults, outcome, note));
+        }
         let known = match faults.len() {
-            _ if is_excused => None,
             1 => self.known.with_faults(queue, &faults, failed),
             _ => Mistake::of_records(options, failed).and_then(|mistake| self.known.note(&mistake, failed)),
         };
@@ -93,11 +95,10 @@ impl<'f> Failures<'f> {
             faults.first().filter(|_| is_likely).into_iter().for_each(|likeliest| queue.postpone(likeliest));
             return Ok(Explanation::Faults(faults, Outcome::Failed, note));
         }
-        let _saved = (!is_excused && failed.summary_line.is_none()).then(|| self.findings.announce(failed));
+        let _saved = self.findings.announce(failed);
         record.report("shrinking a failure");
         let mut shrinker = Shrinker::new(runner, queue.profile, failed, reached, &suspects);
-        // An excuse covers only the fault that it is about.
-        shrinker.shrink(runner.shrinks() || is_excused || failed.is_fixed() && !is_fair(&requests_of(&faults)))?;
+        shrinker.shrink(runner.shrinks() || failed.is_fixed() && !is_fair(&requests_of(&faults)))?;
         if shrinker.trial.observed.has_started_early && !runner.is_too_late() {
             return Ok(Explanation::EarlyStart);
         }
@@ -108,12 +109,23 @@ impl<'f> Failures<'f> {
             None => return Ok(Explanation::FurtherInput),
         };
         match &blamed[..] {
-            _ if outcome == Outcome::Unconfirmed => {}
+            _ if matches!(outcome, Outcome::Passed | Outcome::Unconfirmed) => {}
             [one] => queue.postpone(one),
             [.., last] => queue.pool.faults.retain(|one| (&one.subject, one.class) != (&last.subject, last.class)),
             [] => {}
         }
         Ok(Explanation::Faults(blamed, outcome, note))
+    }
+
+    /// The result of a failure that is no finding, with a note.
+    fn excuse(&self, failed: &Trial) -> Option<(Outcome, String)> {
+        let Runner { options, baseline, record, .. } = self.runner;
+        if let Some(excuse) = waiting_excuse(options, baseline, failed) {
+            return Some((Outcome::Waiting, excuse));
+        }
+        let line = failed.why_no_finding()?;
+        record.warn(line.to_owned());
+        Some((Outcome::Passed, line.to_owned()))
     }
 
     /// The result of a shrunk failure, with a note. `None` if further input alone explains it, and the service need not take that.
@@ -122,22 +134,15 @@ impl<'f> Failures<'f> {
         queue: &mut Queue<'_>,
         mut shrinker: Shrinker<'_>,
     ) -> Result<Option<(Outcome, String)>, Problem> {
-        let runner @ Runner { options, baseline, record, .. } = self.runner;
+        let runner @ Runner { options, record, .. } = self.runner;
         let (faults, trial) = (shrinker.faults(), &shrinker.trial);
-        match waiting_excuse(options, baseline, trial) {
-            Some(excuse) if let Some(report) = &trial.failed_set_up => {
-                record.warn(format!("a fault has made the suite's set-up fail ({report}), which the excuse `set-up` allows; such faults count as not injected"));
-                return Ok(Some((Outcome::NotInjected, excuse)));
-            }
-            Some(excuse) => return Ok(Some((Outcome::Waiting, excuse))),
-            None if trial.is_fixed() && !is_fair(&requests_of(&faults)) && trial.observed.violations.is_empty() => {
-                queue.combinations.overloads += 1;
-                return Ok(Some((
-                    Outcome::Unconfirmed,
-                    format!("{TOO_MANY}: {}", trial.failure().unwrap_or_default().1),
-                )));
-            }
-            None => {}
+        if let Some(excused) = self.excuse(trial) {
+            return Ok(Some(excused));
+        }
+        if trial.is_fixed() && !is_fair(&requests_of(&faults)) && trial.observed.violations.is_empty() {
+            queue.combinations.overloads += 1;
+            let note = format!("{TOO_MANY}: {}", trial.failure().unwrap_or_default().1);
+            return Ok(Some((Outcome::Unconfirmed, note)));
         }
         if let Some(note) = self.known.with_faults(queue, &faults, trial) {
             return Ok(Some((Outcome::Failed, note)));
@@ -198,7 +203,8 @@ impl<'f> Failures<'f> {
         let (started, mut failed, mut runs) = (Instant::now(), 1, 1);
         while runs < RUNS && 2 * (runs - failed) < RUNS {
             let Some(trial) = runner.run_again(&first.episodes)? else { break };
-            let is_same = trial.symptom() == first.symptom() && waiting_excuse(options, baseline, &trial).is_none();
+            let is_excused = trial.why_no_finding().is_some() || waiting_excuse(options, baseline, &trial).is_some();
+            let is_same = trial.symptom() == first.symptom() && !is_excused;
             (failed, runs) = (failed + u32::from(is_same), runs + 1);
             if failed == runs && (started.elapsed() + trial.wall > REPEAT_FOR || runner.is_over()) {
                 break;

@@ -14,6 +14,7 @@ use tribunal_process::inherited_variables;
 
 use crate::options::Problem;
 use crate::runner::Runner;
+use crate::template::only_seed;
 use crate::trial::{Course, Symptom, Trial};
 
 /// After this time, and that of a few trials, a finding is saved as it is.
@@ -45,7 +46,7 @@ pub(super) struct Surroundings {
 impl Surroundings {
     fn applied_to(&self, scenario: &str, seed: u64) -> DocumentMut {
         let mut document: DocumentMut = scenario.parse().expect("the template has written it as TOML");
-        document["seeds"] = value(format!("{seed:#x}..{:#x}", seed.saturating_add(1)));
+        document["seeds"] = only_seed(seed);
         let serve = &mut document["serve"];
         // What the user has written stays.
         serve["variables"].or_insert(value(Array::from_iter(&self.variables)));
@@ -155,7 +156,7 @@ impl Search<'_> {
             return Ok(true);
         }
         let trial = self.run(&with.applied_to(&self.runner.scenario(&[]), self.seed))?;
-        Ok(trial.is_some_and(|trial| trial.failure().is_none() && trial.observed.has_traffic()))
+        Ok(trial.is_some_and(|trial| trial.failure().is_none() && trial.has_traffic))
     }
 
     /// The first of these seeds, counted from the hunt's, with which the finding fails.

@@ -4,7 +4,6 @@ use tribunal_contract::StableSort;
 use tribunal_hunt::shrink::reduce_fully;
 use tribunal_language::Circumstance;
 
-use crate::excuses::waiting_excuse;
 use crate::fault::{Episode, Fault, Step};
 use crate::generators::Profile;
 use crate::options::Problem;
@@ -40,7 +39,7 @@ pub(super) struct Shrinker<'s> {
     episodes: &'s [Episode],
     /// The suspects, the likeliest first.
     suspects: Vec<Placed>,
-    was_excused: bool,
+
     course: Course<'static>,
     /// The scenarios that have not failed in this way.
     passed: Vec<String>,
@@ -68,7 +67,7 @@ impl<'s> Shrinker<'s> {
             episodes: &failed.episodes[..reached],
             fewest: suspects.clone(),
             suspects,
-            was_excused: waiting_excuse(runner.options, runner.baseline, failed).is_some(),
+
             course: Course::Whole,
             passed: Vec::new(),
             trial: failed.clone(),
@@ -115,11 +114,8 @@ impl<'s> Shrinker<'s> {
         // With the scenario's own input, there may be no later record that proves a loss.
         let needs_proof =
             self.trial.proves_loss() && (self.trial.is_fixed() || !episodes.iter().all(Episode::is_fixed));
-        let is_same = |again: &Trial| {
-            again.symptom() == self.trial.symptom()
-                && (again.proves_loss() || !needs_proof)
-                && (self.was_excused || waiting_excuse(runner.options, runner.baseline, again).is_none())
-        };
+        // Fewer faults count even if their failure is no finding, because the others then harm nothing that the test needs.
+        let is_same = |again: &Trial| again.symptom() == self.trial.symptom() && (again.proves_loss() || !needs_proof);
         let Some(again) = tried.filter(is_same) else {
             self.passed.push(scenario);
             return Ok(false);
@@ -132,8 +128,7 @@ impl<'s> Shrinker<'s> {
     fn guesses(&self) -> Vec<Vec<Placed>> {
         let (suspects, is_fixed) = (&self.suspects, self.trial.is_fixed());
         let is_ordered = self.trial.observed.diagnosis.harmed_at.is_some();
-        let longest = suspects.iter().max_by_key(|(_, one)| one.cost_ms).filter(|_| self.was_excused);
-        let first = longest.or(suspects.first()).filter(|_| is_ordered || is_fixed || suspects.len() == 1);
+        let first = suspects.first().filter(|_| is_ordered || is_fixed || suspects.len() == 1);
         let alone = first.map(|(_, fault)| vec![(None, self.profile.with_own_input(fault))]);
         let likeliest = LIKELIEST.iter().filter(|count| is_ordered && !is_fixed && **count < suspects.len());
         let likeliest = likeliest.map(|count| suspects[..*count].to_vec());

@@ -3,9 +3,23 @@
 use tribunal_service::run::observed::{Observed, Request};
 
 use crate::requests::Injection;
+use crate::requests::Owners;
 
 /// The number of lines about the client's next requests.
 const STEPS: usize = 4;
+
+/// The line that names the user's code behind a command's lost send, or else behind the first request that a fault has hit.
+pub(super) fn harmed_call(owners: &Owners, run: &Observed) -> Option<String> {
+    let lost_topic = run.diagnosis.records.as_ref()?.lost_topic.as_ref();
+    let request = match lost_topic {
+        Some(topic) => run
+            .requests
+            .iter()
+            .find(|request| request.api == "Produce" && request.topics.contains(topic) && !owners.is_spared(request))?,
+        None => run.requests.iter().find(|request| request.injected)?,
+    };
+    Some(format!("call:   {}", owners.place_of(request)?))
+}
 
 /// What the client did after the fault, and what became of the records of a violation.
 pub(super) fn consequences(run: &Observed, faults: &[Injection]) -> Vec<String> {

@@ -14,6 +14,9 @@ const RESTART: (u64, u32) = (4, 3);
 
 impl Profile<'_> {
     pub(super) fn of_brokers(&self) -> Vec<Fault> {
+        if self.baseline.classes.is_empty() {
+            return Vec::new();
+        }
         let of_brokers = |named, what: &str, seconds, family, action| {
             Fault {
                 suspects: vec![(family, None)],

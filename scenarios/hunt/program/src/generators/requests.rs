@@ -25,12 +25,12 @@ pub(crate) const PER_OCCURRENCE: u32 = 20;
 
 impl Profile<'_> {
     pub(crate) fn skips_client(&self, class: &RequestClass) -> bool {
-        self.options.skipped_clients.contains(&class.example.client)
+        class.is_spared || self.options.skipped_clients.contains(&class.example.client)
     }
 
     /// Each fault that suits a class, at its first, a middle and its last request. With `is_divided`, only those of this hunt's part.
     pub(crate) fn at_class(&self, class: &RequestClass, is_divided: bool) -> Vec<Fault> {
-        let (RequestClass { selector, example, occurrences }, (part, parts)) = (class, self.options.part);
+        let (RequestClass { selector, example, occurrences, .. }, (part, parts)) = (class, self.options.part);
         let mut chosen = [0, occurrences.len() / 2, occurrences.len() - 1].map(|place| occurrences[place]).to_vec();
         chosen.dedup();
         let (checked, mut all) = (self.options.checked_topics(), Vec::new());
@@ -44,7 +44,7 @@ impl Profile<'_> {
                 Effect::Below(..) => 1,
                 // A later one may leave the group. If that fails, the group waits a session, whatever the program does.
                 Effect::Error(_) if selector.api == "ConsumerGroupHeartbeat" => 1,
-                _ if effect.is_refusal() && selector.topic.is_some() && selector.topic == self.baseline.own_input => 0,
+
                 Effect::Refused(_) if self.baseline.records.is_some() => chosen.len(),
                 // Each needs a trial of its own.
                 Effect::Outlasting(_) | Effect::Refused(_) => 1,

@@ -3,7 +3,7 @@
 use tribunal_contract::{SortedMap, StableSort};
 
 use super::{Draft, Origin, Queue};
-use crate::fault::{Class, Episode, Fault, Generator, Position};
+use crate::fault::{Class, Episode, Fault, Position};
 use crate::generators::RETRY_MS;
 
 /// What a fault with an episode of its own adds to its rank for each earlier one of its kind, so that every kind comes early.
@@ -121,17 +121,14 @@ impl Queue<'_> {
         own + fault.setbacks * PER_SETBACK + u32::from(self.is_postponed(fault)) * POSTPONED
     }
 
-    pub(crate) fn in_episodes(&mut self, requests_first: bool) -> Option<Draft> {
+    pub(crate) fn in_episodes(&mut self) -> Option<Draft> {
         let (mut waiting, mut trial) =
             (Vec::from_iter(self.waiting.extract_if(.., |one| !one.is_fixed())), Vec::<Episode>::new());
         let sum = |trial: &[Episode], of: fn(&Episode) -> u64| trial.iter().map(of).sum::<u64>();
         while sum(&trial, Episode::cost_ms) < self.limits().cost_ms
             && sum(&trial, Episode::restarts) < self.limits().restarts
         {
-            let mut ranked =
-                Vec::from_iter(waiting.drain(..).map(|one| {
-                    ((requests_first && one.generator != Generator::Requests, self.rank(&one), one.id), one)
-                }));
+            let mut ranked = Vec::from_iter(waiting.drain(..).map(|one| ((self.rank(&one), one.id), one)));
             ranked.stable_sort_by_key(|(rank, _)| *rank);
             waiting.extend(ranked.into_iter().map(|(_, one)| one));
             // A fault that keeps breaking a check ends up with a trial to itself.
@@ -143,9 +140,7 @@ impl Queue<'_> {
                 })
             };
             // Each trial has one start, which should not go unused.
-            let uses_start = |one: &Fault| {
-                one.position == Position::First && trial.len() == 1 && (!requests_first || one.fixed.is_some())
-            };
+            let uses_start = |one: &Fault| one.position == Position::First && trial.len() == 1;
             let next =
                 waiting.iter().position(|one| uses_start(one) && fits(one)).or_else(|| waiting.iter().position(fits));
             let Some(next) = next else { break };

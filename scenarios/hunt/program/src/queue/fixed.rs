@@ -4,7 +4,7 @@ use tribunal_contract::{SortedSet, StableSort};
 
 use super::{Draft, Origin, Queue};
 use crate::baseline::Baseline;
-use crate::fault::{Episode, Fault, Generator, requests_of};
+use crate::fault::{Episode, Fault, requests_of};
 use crate::options::Options;
 use crate::requests::{Effect, Injection, RESEMBLES, SIDE_TOPIC, is_fair};
 
@@ -68,14 +68,14 @@ impl FixedOrder {
     }
 
     /// First one fault of each kind at each API, then the others by rank.
-    fn sort(&self, mut faults: Vec<Fault>, requests_first: bool) -> Vec<Fault> {
+    fn sort(&self, mut faults: Vec<Fault>) -> Vec<Fault> {
         let mut met = self.met.clone();
         faults.stable_sort_by_key(|one| one.rank);
         let mut ranked = Vec::from_iter(faults.into_iter().map(|one| {
             let is_side_kill = one.rank >= SIDE_TOPIC && is_plain_kill(&one);
             let is_first = !one.has_missed && !is_side_kill && met.insert(meeting(&one));
             let rank = one.rank + if is_first { 0 } else { MET } + u32::from(one.has_missed) * RESEMBLES;
-            ((requests_first && one.generator != Generator::Requests, self.is_postponed(&one), rank), one)
+            ((self.is_postponed(&one), rank), one)
         }));
         ranked.stable_sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, one)| one).collect()
@@ -108,8 +108,8 @@ impl Queue<'_> {
         self.fixed.is_short_of_time
     }
 
-    pub(crate) fn with_fixed_input(&mut self, requests_first: bool) -> Option<Draft> {
-        let mut own = self.fixed.sort(self.waiting.extract_if(.., |one| one.is_fixed()).collect(), requests_first);
+    pub(crate) fn with_fixed_input(&mut self) -> Option<Draft> {
+        let mut own = self.fixed.sort(self.waiting.extract_if(.., |one| one.is_fixed()).collect());
         let taken = self.fixed.take(&mut own);
         self.waiting.append(&mut own);
         Some(Draft { origin: Origin::Singles, episodes: vec![Episode::fixed(taken?)] })

@@ -25,7 +25,7 @@ impl Queue<'_> {
             record.warn(format!("`skip_faults` rules out {all}; such faults are neither tried nor counted"));
         }
         self.enqueue(baseline.classes.iter().flat_map(|class| self.profile.at_class(class, true)).collect());
-        self.of_requests = self.singles();
+
         self.requests.extend(baseline.classes.iter().map(|class| class.selector.clone()));
         if !options.is_simulated() {
             return;

@@ -60,8 +60,7 @@ pub(crate) struct Queue<'q> {
     settled: SortedSet<usize>,
     /// The single faults that need a longer delay than is allowed.
     too_slow: Vec<Fault>,
-    /// The number of single faults at requests.
-    pub(crate) of_requests: usize,
+
     pub(crate) pool: Pool,
     pub(crate) combinations: Combinations,
     /// The families of faults that have shown a known mistake. They come last.
@@ -91,7 +90,7 @@ impl<'q> Queue<'q> {
             waiting,
             settled,
             too_slow,
-            of_requests: 0,
+
             pool,
             combinations: Combinations::new(options.seeds.clone(), &baseline.classes),
             postponed,
@@ -114,6 +113,14 @@ impl<'q> Queue<'q> {
     /// The number of single faults, with those that have a result.
     pub(crate) fn singles(&self) -> usize {
         self.all.iter().filter(|one| one.id.is_some() && one.is_single()).count() + self.too_slow.len()
+    }
+
+    /// The number of single faults that must still be injected for the coverage, or of all that wait if those are fewer.
+    pub(crate) fn lacking(&self) -> usize {
+        let needed = (self.singles() * usize::from(self.runner.options.min_coverage)).div_ceil(100);
+        let injected = self.runner.record.lock().coverage.injected();
+        let open = self.all.iter().filter(|one| one.is_single() && self.is_open(one)).count();
+        needed.saturating_sub(injected).min(open)
     }
 
     pub(crate) fn is_open(&self, fault: &Fault) -> bool {

@@ -125,7 +125,7 @@ fn assert_valid(queue: &Queue<'_>, fault: &Fault, can: Capabilities) -> LiveScen
 fn trials_hold_each_single_fault_once_and_pairs_follow() {
     with_queue(&options("name = 'x'", false), producing(&["orders"; 9]), |queue| {
         let (all, mut trials) = (requests_of(&queue.waiting), 0);
-        while let Some(draft) = queue.with_fixed_input(false) {
+        while let Some(draft) = queue.with_fixed_input() {
             let schedule = requests_of(draft.faults());
             assert!(is_fair(&schedule) && schedule.windows(2).all(|pair| pair[0].nth != pair[1].nth));
             draft.faults().for_each(|one| queue.settle(one, one.attempt(Outcome::Passed, "")));
@@ -148,7 +148,7 @@ fn checked_topics_and_a_kill_of_each_group_come_first() {
     let own_fault = format!("{SERVICE}\nfault = [{{ at = '9s', request = {{ api = 'Fetch', close = true }} }}]")
         .replace("server = 'redis'", "command = ['true']");
     let order = with_queue(&options(&own_fault, false), run, |queue| {
-        let drafts = std::iter::from_fn(|| queue.with_fixed_input(false));
+        let drafts = std::iter::from_fn(|| queue.with_fixed_input());
         Vec::from_iter(drafts.flat_map(|draft| requests_of(draft.faults())).filter(|one| !one.effect.is_refusal()))
     });
     let first_at = |topic| order.iter().position(|one| one.selector.topic.as_deref() == Some(topic)).unwrap();

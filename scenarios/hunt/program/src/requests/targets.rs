@@ -7,6 +7,7 @@ use tribunal_language::{Api, RequestFault};
 use tribunal_protocol::ApiKey;
 use tribunal_service::run::observed::{Observed, REGISTRY, Request};
 
+use super::Owners;
 use super::effect::Effect;
 
 /// A fault below requests has a time and no request, so only a trial shows which request it meets.
@@ -37,6 +38,8 @@ pub(crate) struct Class {
     pub(crate) example: Request,
     /// The `nth` of each.
     pub(crate) occurrences: Vec<u32>,
+    /// Whether they are those of a test's own client.
+    pub(crate) is_spared: bool,
 }
 
 const CLIENT: usize = 0;
@@ -51,17 +54,19 @@ pub(crate) struct StableNames {
     /// The clients that have sent the requests of each selector.
     senders: SortedMap<Selector, SortedSet<String>>,
     skipped_clients: Vec<String>,
+    pub(crate) owners: Owners,
 }
 
 impl StableNames {
-    pub(crate) fn of(runs: &[Observed], skipped_clients: &[String]) -> StableNames {
+    pub(crate) fn of(runs: &[Observed], skipped_clients: &[String], owners: Owners) -> StableNames {
         let stable = [CLIENT, TOPIC, GROUP].map(|kind| {
             let all = runs.iter().flat_map(|run| &run.names[kind]).cloned();
             let (stable, others): (SortedSet<_>, _) =
                 all.partition(|name| runs.iter().all(|run| run.names[kind].contains(name)));
             (!others.is_empty()).then_some(stable)
         });
-        let mut names = StableNames { stable, senders: SortedMap::new(), skipped_clients: skipped_clients.to_vec() };
+        let mut names =
+            StableNames { stable, senders: SortedMap::new(), skipped_clients: skipped_clients.to_vec(), owners };
         for (run, request) in runs.iter().flat_map(|run| run.requests.iter().map(move |request| (run, request))) {
             for selector in names.subjects(run, request).into_iter().chain([Selector::any(request)]) {
                 names.senders.entry(selector).or_default().insert(request.client.clone());
@@ -72,6 +77,12 @@ impl StableNames {
 
     fn is_generated(&self, kind: usize, name: &String) -> bool {
         self.stable[kind].as_ref().is_some_and(|stable| !stable.contains(name))
+    }
+
+    /// The text with `*` in place of each topic of this run whose name is generated.
+    pub(crate) fn without_generated_topics(&self, run: &Observed, text: &str) -> String {
+        let generated = run.names[TOPIC].iter().filter(|name| self.is_generated(TOPIC, name));
+        generated.fold(text.to_owned(), |text, name| text.replace(name, "*"))
     }
 
     /// The name, or `#N` for a generated one.
@@ -114,14 +125,15 @@ impl StableNames {
             for selector in SortedSet::from_iter(matching.flat_map(|selector| [of_client(&selector), selector])) {
                 *counts.entry(selector).or_insert(0) += 1;
             }
+            let is_spared = self.owners.is_spared(request);
             for subject in subjects {
                 let selector = if self.needs_client(&subject, &request.client) { of_client(&subject) } else { subject };
                 // Two clients often share an id, so their settings tell them apart.
                 let settings =
                     (request.acks, request.idempotent, request.groups.is_empty(), request.is_member, request.aborts);
                 let nth = counts[&selector];
-                let place = *places.entry((selector.clone(), settings)).or_insert_with(|| {
-                    classes.push(Class { selector, example: request.clone(), occurrences: Vec::new() });
+                let place = *places.entry((selector.clone(), settings, is_spared)).or_insert_with(|| {
+                    classes.push(Class { selector, example: request.clone(), occurrences: Vec::new(), is_spared });
                     classes.len() - 1
                 });
                 classes[place].occurrences.push(nth);
@@ -132,6 +144,7 @@ impl StableNames {
                 selector: Selector { api: REGISTRY.into(), ..Selector::default() },
                 example: Request { api: REGISTRY.into(), ..Request::default() },
                 occurrences: (1..=run.registry_requests).collect(),
+                is_spared: false,
             });
         }
         classes

@@ -2,17 +2,12 @@
 
 mod listings;
 mod maven;
-mod own_input;
-mod set_up;
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use regex_lite::{Regex, escape};
 use tribunal_contract::SortedSet;
-
-pub(crate) use self::own_input::own_input;
-pub(crate) use self::set_up::failed_set_up;
 
 /// The options of the runners and their common plug-ins whose value may be a path.
 const WITH_PATH: &str = "-c -k -m -p -r --basetemp --confcutdir --config --config-file --cov --coverageDirectory --deselect --dir \
@@ -119,14 +114,6 @@ impl Runner {
             |word: String| if self.rest.contains(&word) { word } else { format!("'{}'", word.replace('\'', r"'\''")) };
         let script = Vec::from_iter(self.head.iter().cloned().chain(added.map(quoted))).join(" ");
         ["npm", "exec", "-c", &script].map(String::from).to_vec()
-    }
-
-    /// The command in a form that shows what passing tests print. `None` if it needs no change.
-    pub(crate) fn verbose(command: &[String]) -> Option<Vec<String>> {
-        let at = command.windows(2).position(|two| Path::new(&two[0]).ends_with("go") && two[1] == "test")? + 2;
-        let is_quiet =
-            !command.iter().any(|word| ["-C", "-json", "-v"].contains(&word.split('=').next().unwrap_or_default()));
-        is_quiet.then(|| [&command[..at], &["-v".to_owned()], &command[at..]].concat())
     }
 
     pub(crate) fn lists_by_running(&self) -> bool {

@@ -2,7 +2,6 @@
 
 mod met;
 mod scenario;
-mod send_errors;
 mod starts;
 mod worker;
 
@@ -10,7 +9,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::StableSort;
-use tribunal_hosts::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of, quoted, tail};
+use tribunal_hosts::excerpt::{complaints_of, excerpt_of, quoted, tail};
 use tribunal_model::Property;
 use tribunal_reports::program_hunt::Attempt;
 use tribunal_service::diagnosis::Absence;
@@ -19,10 +18,10 @@ use tribunal_service::run::observed::Observed;
 
 pub(crate) use self::met::{ARRIVES_WITHIN, described_as_met, subject_as_met};
 pub(crate) use self::scenario::scenario;
-pub(crate) use self::send_errors::send_errors;
 pub(crate) use self::starts::Starts;
 use self::worker::{LOG, OBSERVED, OUTPUT, Order};
 use crate::fault::{Episode, Fault};
+use crate::healthy_records::Meaning;
 use crate::options::{Options, Problem};
 use crate::requests::Effect;
 
@@ -40,7 +39,6 @@ pub(crate) struct Symptom {
     /// The index of the delivery that has suffered.
     pub(crate) delivery: Option<usize>,
     pub(crate) absence: Option<Absence>,
-    pub(crate) summary_line: Option<&'static str>,
 }
 
 /// A fault that was injected.
@@ -64,12 +62,10 @@ pub(crate) struct Trial {
     pub(crate) observed: Observed,
     /// The part of the program's output, or of its verifier's, that tells of a failure.
     pub(crate) output: String,
-    /// The lines of the whole output that may report a refused send.
-    pub(crate) send_errors: Vec<String>,
-    /// What a test runner says about a failure that is only in the suite's set-up.
-    pub(crate) failed_set_up: Option<String>,
-    /// The cause of a failure that has harmed no record in silence.
-    pub(crate) summary_line: Option<&'static str>,
+    /// Whether the program has sent a request to Kafka, or needs none and has called another app or written a file.
+    pub(crate) has_traffic: bool,
+    /// What the failure of a command means, if its run has no violation.
+    pub(crate) meaning: Option<Meaning>,
     /// All of its output, if its course keeps that.
     pub(crate) log: String,
     /// The time of the whole trial.
@@ -124,20 +120,15 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let printed = end_of(&output, SEARCHED)?;
-                let send_errors = send_errors(&printed);
-                let failed_set_up = matches!(observed.ending, Ending::Failed(_))
-                    .then(|| crate::test_runners::failed_set_up(&printed))
-                    .flatten();
+                let has_places = observed.survey.places.values().any(|places| !places.is_empty());
+                let has_traffic = observed.has_traffic() || options.has_only_apps() && has_places;
                 let whole = match course {
                     Course::Logged => String::from_utf8_lossy(&fs::read(&output)?).into_owned(),
                     _ => String::new(),
                 };
                 let mut output = match &observed.diagnosis.output {
                     Some(of_verifier) => of_verifier.clone(),
-                    None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
-                        complaints_of(&output)?
-                    }
+                    None if observed.ending == Ending::Passed && has_traffic => complaints_of(&output)?,
                     None => excerpt_of(&output)?,
                 };
                 // The warnings of `serve` about a program's TLS and SASL settings say what to change.
@@ -153,9 +144,8 @@ impl Trial {
                     episodes: Vec::new(),
                     observed,
                     output,
-                    send_errors,
-                    failed_set_up,
-                    summary_line: None,
+                    has_traffic,
+                    meaning: None,
                     log: whole,
                     wall: started.elapsed(),
                 }))
@@ -179,6 +169,11 @@ impl Trial {
         }
     }
 
+    /// The summary's line for its failure, if that is no finding.
+    pub(crate) fn why_no_finding(&self) -> Option<&'static str> {
+        self.meaning?.why_no_finding()
+    }
+
     /// Whether its failure is a loss that offsets and output prove. Chance cannot explain that, so it needs no repeat.
     pub(crate) fn proves_loss(&self) -> bool {
         self.observed.diagnosis.proves_loss
@@ -192,7 +187,7 @@ impl Trial {
             Some(Property::Verify) => diagnosis.of_verifiers,
             property => diagnosis.of_deliveries.filter(|_| property.is_some_and(Property::awaits_output)),
         };
-        Some(Symptom { kind: kind.to_owned(), delivery: diagnosis.delivery, absence, summary_line: self.summary_line })
+        Some(Symptom { kind: kind.to_owned(), delivery: diagnosis.delivery, absence })
     }
 
     pub(crate) fn is_fixed(&self) -> bool {
@@ -226,7 +221,7 @@ impl Trial {
             }
         }
         // A fault at a time also happens to a command that only prints a cached result.
-        hits.retain(|_| self.observed.has_traffic() || self.failure().is_some());
+        hits.retain(|_| self.has_traffic || self.failure().is_some());
         hits.stable_sort_by(|a, b| a.at.total_cmp(&b.at));
         hits
     }

@@ -16,7 +16,13 @@ pub(super) struct Sends {
     pub(super) counts: BTreeMap<String, u32>,
     pub(super) repeated: usize,
     pub(super) overtaken: usize,
-    /// The first of each topic.
+    /// The topics that have a record twice.
+    pub(super) with_repeats: SortedSet<String>,
+    /// The topics with a record whose last attempt has failed, whether it is stored or not.
+    pub(super) unacknowledged: SortedSet<String>,
+    /// The topics with a record whose last attempt was in an aborted transaction.
+    pub(super) aborted: SortedSet<String>,
+    /// One of each topic: the first that was acknowledged, or else the first.
     pub(super) given_up: Vec<GivenUp>,
 }
 
@@ -25,6 +31,10 @@ pub(super) struct GivenUp {
     pub(super) topic: String,
     /// What has happened to it, in words.
     pub(super) what: String,
+    /// Whether its client has reported a success, as it always does with `acks=0`.
+    pub(super) was_acknowledged: bool,
+    /// Whether a later record has the same key.
+    pub(super) is_superseded: bool,
     /// Whether its client would not have retried it, however long the command had run.
     pub(super) is_final: bool,
     pub(super) is_idempotent: bool,
@@ -61,34 +71,82 @@ impl Sends {
     }
 
     fn add(&mut self, topic: &str, sent: &[(Record, Attempt)], stored: &Topic) {
+        self.count(topic, sent, stored);
+        self.note_failed_sends(topic, sent);
+        self.given_up.extend(first_lost(sent, stored).map(|place| GivenUp::of(topic, sent, place)));
+    }
+
+    fn count(&mut self, topic: &str, sent: &[(Record, Attempt)], stored: &Topic) {
         let mut first_sent = SortedMap::new();
         for (place, (record, _)) in sent.iter().enumerate() {
             first_sent.entry(identity(record)).or_insert(place);
         }
-        let (mut copies, mut contents) = (SortedMap::<_, usize>::new(), SortedSet::new());
+        let mut seen = SortedSet::new();
         for partition in stored.values() {
             let mut latest = 0;
             for record in partition {
-                *self.counts.entry(topic.to_owned()).or_default() += 1;
-                *copies.entry(identity(record)).or_default() += 1;
-                self.repeated += usize::from(!contents.insert((&record.key, &record.value)));
+                if !seen.insert(contents(record)) {
+                    self.repeated += 1;
+                }
                 let place = first_sent.get(&identity(record)).copied().unwrap_or(latest);
                 self.overtaken += usize::from(place < latest);
                 latest = latest.max(place);
             }
         }
-        self.counts.entry(topic.to_owned()).or_default();
-        let is_lost = |(place, (record, attempt)): &(usize, &(Record, Attempt))| {
-            let is_last = sent[place + 1..].iter().all(|(later, _)| identity(later) != identity(record));
-            let is_stored = match is_acknowledged(*attempt) {
-                true => contents.contains(&(&record.key, &record.value)),
-                false => copies.contains_key(&identity(record)),
-            };
-            // An abort is the program's own decision, unless a send of its transaction has failed.
-            let is_withdrawn = attempt.transaction == Transaction::Aborted && attempt.response == Some(ErrorCode::None);
-            !is_stored && !is_withdrawn && is_last
+        let records: usize = stored.values().map(Vec::len).sum();
+        self.counts.insert(topic.to_owned(), records as u32);
+        if records > first_sent.len() {
+            self.with_repeats.insert(topic.to_owned());
+        }
+    }
+
+    /// A later attempt with the same contents, by the client or by the program, replaces an earlier one.
+    fn note_failed_sends(&mut self, topic: &str, sent: &[(Record, Attempt)]) {
+        let last_attempts = SortedMap::from_iter(sent.iter().map(|(record, attempt)| (contents(record), *attempt)));
+        for attempt in last_attempts.into_values() {
+            if is_withdrawn(attempt) {
+                self.aborted.insert(topic.to_owned());
+            } else if !is_reported_as_sent(attempt) {
+                self.unacknowledged.insert(topic.to_owned());
+            }
+        }
+    }
+}
+
+fn contents(record: &Record) -> (Option<&[u8]>, Option<&[u8]>) {
+    (record.key.as_deref(), record.value.as_deref())
+}
+
+fn is_reported_as_sent(attempt: Attempt) -> bool {
+    attempt.acks == 0 || is_acknowledged(attempt)
+}
+
+/// An abort is the program's own decision, unless a send of its transaction has failed.
+fn is_withdrawn(attempt: Attempt) -> bool {
+    attempt.transaction == Transaction::Aborted && attempt.response == Some(ErrorCode::None)
+}
+
+/// The place of a record's last attempt, if the record is not stored. One that its client has reported as sent comes first.
+fn first_lost(sent: &[(Record, Attempt)], stored: &Topic) -> Option<usize> {
+    let stored_identities = SortedSet::from_iter(stored.values().flatten().map(identity));
+    let stored_contents = SortedSet::from_iter(stored.values().flatten().map(contents));
+    let last_attempts =
+        SortedMap::from_iter(sent.iter().enumerate().map(|(place, (record, _))| (identity(record), place)));
+    let is_lost = |place: &usize| {
+        let (record, attempt) = &sent[*place];
+        // A broker may give a record its own timestamp.
+        let is_stored = match is_reported_as_sent(*attempt) {
+            true => stored_contents.contains(&contents(record)),
+            false => stored_identities.contains(&identity(record)),
         };
-        let Some((place, (record, attempt))) = sent.iter().enumerate().find(is_lost) else { return };
+        !is_stored && !is_withdrawn(*attempt)
+    };
+    last_attempts.into_values().filter(is_lost).min_by_key(|place| (!is_reported_as_sent(sent[*place].1), *place))
+}
+
+impl GivenUp {
+    fn of(topic: &str, sent: &[(Record, Attempt)], place: usize) -> GivenUp {
+        let (record, attempt) = &sent[place];
         let fate = match attempt.response {
             Some(ErrorCode::None) if is_acknowledged(*attempt) => "was acknowledged, and is gone".to_owned(),
             Some(ErrorCode::None) => "is in a transaction that has not committed".to_owned(),
@@ -106,13 +164,11 @@ impl Sends {
             1 if is_acknowledged(*attempt) => Remedy::AcksAllForLeader,
             _ => Remedy::CheckSends,
         };
-        self.given_up.push(GivenUp {
-            topic: topic.to_owned(),
-            what,
-            is_final,
-            remedy,
-            is_idempotent: attempt.sequence.is_some(),
-        });
+
+        let is_superseded = record.key.is_some() && sent[place + 1..].iter().any(|(later, _)| later.key == record.key);
+        let is_idempotent = attempt.sequence.is_some();
+        let was_acknowledged = is_reported_as_sent(*attempt);
+        GivenUp { topic: topic.to_owned(), what, was_acknowledged, is_superseded, is_final, is_idempotent, remedy }
     }
 }
 

@@ -12,6 +12,8 @@ use crate::{Act, Activity, FileCall, Followed, Link, Transfer, Tree};
 /// The most bytes of a run that are kept, and of one call on a file.
 const MOST_BYTES: usize = 256 << 20;
 const MOST_OF_FILE: u64 = 1 << 20;
+/// The most sends whose stacks are taken for their keys. Each costs a copy of a process.
+const MOST_KEYS: usize = 16;
 
 #[derive(Clone, Default)]
 pub(in crate::linux) struct Follower {
@@ -23,6 +25,8 @@ pub(in crate::linux) struct Follower {
     /// The number of each thread's present call, and the object of its first argument, which `close` removes.
     entered: SortedMap<Id, (u64, Option<u64>)>,
     links: SortedMap<u64, Link>,
+    /// The keys of the sends whose stacks were taken.
+    keys: SortedSet<u64>,
     /// Programs also read their own code, so only these files' reads count.
     written: SortedSet<String>,
 }
@@ -70,7 +74,7 @@ impl Processes {
         self.follower.calls += 1;
         let (call, object) = (self.follower.calls, self.process().descriptors.get(&(fd as i32)).map(|own| own.object));
         self.follower.entered.insert(thread, (call, object));
-        if self.settings.following.stacks_at.contains(&call) {
+        if self.settings.following.stacks_at.contains(&call) || self.take_new_key(object).is_some() {
             let folder = self.settings.following.copies.join(call.to_string());
             let copy = std::fs::create_dir(&folder)
                 .ok()
@@ -79,6 +83,21 @@ impl Processes {
             _ = std::fs::remove_dir_all(folder);
             self.current = thread;
         }
+    }
+
+    /// Notes the key of the present call, if that is the first send to a broker with it.
+    fn take_new_key(&mut self, object: Option<u64>) -> Option<u64> {
+        let key_of = self.settings.following.key_for_stacks?;
+        let (number, arguments) = (self.call().registers.number(), self.call().registers.arguments());
+        let is_send = matches!(number, libc::SYS_sendmsg | libc::SYS_sendto | libc::SYS_write | libc::SYS_writev);
+        let is_to_broker = self.follower.links.get(&object?)?.is_to_broker;
+        if !is_send || !is_to_broker || self.follower.keys.len() >= MOST_KEYS {
+            return None;
+        }
+        let sent = self.first_bytes(number, arguments, MOST_OF_FILE).ok()?;
+        let runtime = self.follower.noted.stacks.values().next_back().and_then(|stacks| stacks.runtime);
+        let key = key_of(&sent, runtime)?;
+        self.follower.keys.insert(key).then_some(key)
     }
 
     /// That call has this result, or must wait.

@@ -111,7 +111,7 @@ impl Processes {
     pub(crate) fn settings_digest(&self) -> u64 {
         let (temporary, unfit_images, has_early_starts) = Default::default();
         let mut own = Settings { temporary, unfit_images, has_early_starts, ..self.settings.clone() };
-        (own.following.stacks_at, own.following.copies) = Default::default();
+        (own.following.stacks_at, own.following.key_for_stacks, own.following.copies) = Default::default();
         stable_hash(&format!("{own:?}"))
     }
 

@@ -1,0 +1,257 @@
+//! Finds the code that is calling a Kafka client, and whether that is a test or the application.
+//!
+//! A client counts as the test's only if the test's code calls the library directly. In doubt it is the application's, because
+//! a client that is wrongly spared hides the application's bugs.
+
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+use tribunal_contract::SortedSet;
+use tribunal_process::{ProcessStacks, Runtime};
+
+use crate::stacks::{is_in_library_folder, name_of_jvm_thread, own_code, places, threads};
+
+macro_rules! patterns {
+    ($($(#[$doc:meta])* $name:ident = $text:literal;)*) => {
+        $($(#[$doc])* static $name: LazyLock<Regex> = LazyLock::new(|| Regex::new($text).expect("the pattern is valid"));)*
+    };
+}
+
+patterns! {
+    /// The path of a test's source or class file, relative to the project.
+    OF_TEST = r"(^|/)(tests?|__tests__|e2e|test-classes|testutils?)/|(^|/)(conftest|test_[^/]*|[^/]*[._-](test|spec))\.\w+$";
+    /// A frame of a Kafka library.
+    OF_KAFKA = r"^org\.(apache|springframework)\.kafka\.|-packages/(aiokafka|confluent_kafka|kafka)/|/sarama@|/kafka-go@|/franz-go@|/confluent-kafka-go";
+    /// The frames of such a library that belong to a producer, and to a consumer.
+    IN_PRODUCER = r"(?i)produc|KafkaTemplate|\(\*Writer\)|Flush";
+    IN_CONSUMER = r"(?i)consumer|\(\*Reader\)|\.Poll";
+    /// The source of a call that sends a record.
+    SENDS = r"\.(produce|send_and_wait|Produce|ProduceSync|SendMessages?|WriteMessages)\(|(?i:produc\w*\W{0,3})\.(send|sendBatch|Input)\(|\.send(Batch)?\(\s*\{\s*topic";
+    /// The source of a call in which Python waits for librdkafka's producer, and for its consumer. Such calls have no frame.
+    AWAITS_SENDS = r"\.(flush|commit_transaction)\(|(?i:produc\w*)\.poll\(";
+    AWAITS_RECORDS = r"\.(consume|poll|get_watermark_offsets)\(";
+    /// The source of a call in which Node awaits the join of a consumer.
+    JOINS = r"(?i:consumer\w*\W{0,3})\.run\(|\.run\(\s*\{\s*(each|autoCommit)";
+    /// The file and the line of a frame.
+    FILE_AND_LINE = r"(?:file://)?([^\s()]+\.\w+):(\d+)";
+}
+
+/// What a client does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// It reads, or is the member of a group.
+    Consumer,
+    /// It writes.
+    Producer,
+}
+
+/// The user's code that calls a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallingCode {
+    /// Whether it belongs to a test.
+    pub is_of_test: bool,
+    /// Such as `orders.py:14, called from shop.py:30`.
+    pub place: String,
+}
+
+/// The code that is in a call of this side while `thread` sends a request. `files` are those that the run has read.
+pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[PathBuf]) -> Option<CallingCode> {
+    let runtime = process.runtime?;
+    let mut threads = threads(process);
+    // Java's consumer sends from the thread that polls it, so other threads are in calls of other consumers.
+    if runtime == Runtime::Jvm && side == Side::Consumer {
+        let sender = name_of_jvm_thread(process, thread)?;
+        threads.retain(|(name, _)| name.strip_prefix("thread ") == Some(sender));
+    }
+    let mut calls = Vec::new();
+    for (_, frames) in &threads {
+        match runtime {
+            Runtime::Node => calls.extend(frames.iter().filter_map(|frame| awaited_in_node(frame, side))),
+            _ => calls.extend(call_of_thread(process, frames, side, files)),
+        }
+    }
+    calls.into_iter().min_by_key(|call| call.is_of_test)
+}
+
+/// The place of the application's send, if its source files have only one. A send that nobody awaits is on no stack.
+pub fn only_send(files: &[PathBuf]) -> Option<String> {
+    let mut sends = Vec::new();
+    for file in SortedSet::from_iter(files.iter().filter_map(|file| own_source(file))) {
+        if is_test_file(&file) {
+            continue;
+        }
+        let text = tribunal_text::read(&file).unwrap_or_default();
+        sends.extend(SENDS.find_iter(&text).map(|send| place_in(&file, line_at(&text, send.start()))));
+    }
+    <[String; 1]>::try_from(sends).ok().map(|[only]| only)
+}
+
+/// The file in the working folder with the source of what a run has read.
+fn own_source(file: &Path) -> Option<PathBuf> {
+    let is_in_project = file.starts_with(std::env::current_dir().ok()?);
+    if !is_in_project || is_in_library_folder(file.to_str()?) {
+        return None;
+    }
+    match file.extension()?.to_str()? {
+        // Python reads only the compiled form of a file that has not changed.
+        "pyc" => {
+            let module = file.file_name()?.to_str()?.split('.').next()?;
+            Some(file.parent()?.with_file_name(format!("{module}.py")))
+        }
+        "cjs" | "go" | "js" | "mjs" | "py" | "ts" => Some(file.to_owned()),
+        _ => None,
+    }
+}
+
+/// The innermost frame of the user's code, if it is in a call of this side.
+fn call_of_thread(process: &ProcessStacks, frames: &[String], side: Side, files: &[PathBuf]) -> Option<CallingCode> {
+    let is_own = own_code(false, &process.printed);
+    let own_file = |frame: &String| match process.runtime {
+        Some(Runtime::Jvm) => class_file(frame, files),
+        _ => file_and_line(frame).filter(|_| is_own(&frame)).map(|(file, _)| file),
+    };
+    let (depth, file) = frames.iter().enumerate().find_map(|(depth, frame)| Some((depth, own_file(frame)?)))?;
+    let (called, callers) = frames.split_at(depth);
+    let mut own_frames = Vec::from_iter(callers.iter().filter(|frame| own_file(frame).is_some()).cloned());
+    let is_of_test = is_test_file(&file);
+    match called.last() {
+        Some(callee) => {
+            let of_side = if side == Side::Producer { &IN_PRODUCER } else { &IN_CONSUMER };
+            let is_in_client = called.iter().any(|frame| OF_KAFKA.is_match(frame) && of_side.is_match(frame));
+            // What looks like another library may be the application, installed as a package.
+            let is_indirect_call_of_test = is_of_test && !OF_KAFKA.is_match(callee);
+            if !is_in_client || is_indirect_call_of_test {
+                return None;
+            }
+        }
+        None => own_frames[0] = call_of_librdkafka(&callers[0], side, is_of_test)?,
+    }
+    Some(CallingCode { is_of_test, place: places(own_frames.iter())? })
+}
+
+/// The place of the call that this frame of Python waits for. For a `flush` that is the send before it.
+fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<String> {
+    let (file, line) = file_and_line(frame)?;
+    let text = tribunal_text::read(&file).ok()?;
+    let source = text.lines().nth(line.checked_sub(1)?)?;
+    let is_in_producer = SENDS.is_match(source) || AWAITS_SENDS.is_match(source);
+    if side == Side::Consumer {
+        let is_in_consumer = !is_in_producer && AWAITS_RECORDS.is_match(source);
+        return is_in_consumer.then(|| place_in(&file, line));
+    }
+    // A test that sends nothing itself flushes the application's producer.
+    if !is_in_producer || is_of_test && !SENDS.is_match(&text) {
+        return None;
+    }
+    let lines_so_far = Vec::from_iter(text.lines().take(line));
+    let in_function = lines_so_far.iter().rev().take_while(|earlier| !earlier.trim_start().starts_with("def "));
+    let lines_since_send = in_function.enumerate().find(|(_, earlier)| SENDS.is_match(earlier));
+    Some(place_in(&file, line - lines_since_send.map_or(0, |(count, _)| count)))
+}
+
+/// The call of this side in an async function that waits. Node shows only where such a function begins.
+fn awaited_in_node(frame: &str, side: Side) -> Option<CallingCode> {
+    if is_in_library_folder(frame) {
+        return None;
+    }
+    let (file, first_line) = file_and_line(frame)?;
+    let text = tribunal_text::read(&file).ok()?;
+    let function = block_from(&text, first_line)?;
+    let call = if side == Side::Producer { SENDS.find(&function)? } else { JOINS.find(&function)? };
+    let line = first_line + line_at(&function, call.start()) - 1;
+    Some(CallingCode { is_of_test: is_test_file(&file), place: place_in(&file, line) })
+}
+
+/// A line, and the lines after it that are indented further or continue its parameters.
+fn block_from(text: &str, line: usize) -> Option<String> {
+    let indentation = |line: &str| line.len() - line.trim_start().len();
+    let mut lines = text.lines().skip(line.checked_sub(1)?);
+    let head = lines.next()?;
+    let is_inside = |line: &&str| {
+        let ends_parameters = line.trim_start().starts_with([')', '}']) && line.trim_end().ends_with('{');
+        line.trim().is_empty() || ends_parameters || indentation(line) > indentation(head)
+    };
+    Some(Vec::from_iter([head].into_iter().chain(lines.take_while(is_inside))).join("\n"))
+}
+
+/// The file of a frame's class, unless that is in an archive, as the classes of libraries are.
+fn class_file(frame: &str, files: &[PathBuf]) -> Option<PathBuf> {
+    let (method, _) = frame.split_once('(')?;
+    let (class, _) = method.rsplit_once('.')?;
+    let path = format!("{}.class", class.replace('.', "/"));
+    files.iter().find(|file| file.ends_with(&path)).cloned()
+}
+
+fn file_and_line(frame: &str) -> Option<(PathBuf, usize)> {
+    let found = FILE_AND_LINE.captures(frame)?;
+    Some((found[1].into(), found[2].parse().ok()?))
+}
+
+/// The folders above the project say nothing, although one may be called `test`.
+fn is_test_file(file: &Path) -> bool {
+    let project = std::env::current_dir().unwrap_or_default();
+    let name = file.file_name().map_or(file, Path::new);
+    OF_TEST.is_match(&file.strip_prefix(project).unwrap_or(name).to_string_lossy())
+}
+
+/// The number of the line with this byte, from 1.
+fn line_at(text: &str, byte: usize) -> usize {
+    1 + text[..byte].matches('\n').count()
+}
+
+fn place_in(file: &Path, line: usize) -> String {
+    format!("{}:{line}", file.file_name().unwrap_or_default().display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(runtime: Runtime, printed: &str, side: Side, files: &[&str]) -> Option<(bool, String)> {
+        let (runtime, printed) = (Some(runtime), printed.to_owned());
+        let process = ProcessStacks { program: String::new(), runtime, printed, calls: Vec::new() };
+        let project = std::env::current_dir().unwrap();
+        let files = Vec::from_iter(files.iter().map(|file| project.join(file)));
+        calling_code(&process, 7, side, &files).map(|code| (code.is_of_test, code.place))
+    }
+
+    #[test]
+    fn the_innermost_class_of_the_project_owns_a_java_client() {
+        let files = ["target/classes/shop/Orders.class", "target/test-classes/shop/OrdersTest.class"];
+        let send = "\"main\" nid=7 \n\tat org.apache.kafka.clients.producer.KafkaProducer.send(KafkaProducer.java:9)\n";
+        let test = "\tat shop.OrdersTest.sends(OrdersTest.java:20)\n";
+        let through = |frame: &str, side| found(Runtime::Jvm, &format!("{send}{frame}{test}"), side, &files);
+        assert_eq!(through("", Side::Producer), Some((true, "OrdersTest.java:20".into())));
+        assert_eq!(through("", Side::Consumer), None);
+        let of_application = Some((false, "Orders.java:5, called from OrdersTest.java:20".into()));
+        assert_eq!(through("\tat shop.Orders.place(Orders.java:5)\n", Side::Producer), of_application);
+        assert_eq!(through("\tat other.Module.place(Module.java:5)\n", Side::Producer), None);
+    }
+
+    #[test]
+    fn a_flush_in_python_stands_for_the_send_before_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let flushing = |name: &str, send: &str| {
+            let file = folder.path().join(name);
+            std::fs::write(&file, format!("def place():\n    {send}\n    p.flush()\n")).unwrap();
+            found(Runtime::Python, &format!("\"thread\"\n\tat place ({}:3)\n", file.display()), Side::Producer, &[])
+        };
+        assert_eq!(flushing("shop.py", "p.produce('t')"), Some((false, "shop.py:2".into())));
+        assert_eq!(flushing("test_shop.py", "p.produce('t')"), Some((true, "test_shop.py:2".into())));
+        assert_eq!(flushing("test_shop.py", "shop.place(p)"), None);
+    }
+
+    #[test]
+    fn a_waiting_function_of_node_owns_only_the_calls_in_its_body() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("shop.js");
+        let text =
+            "async function serve() {\n  await place();\n}\nasync function place() {\n  await producer.send(a);\n}\n";
+        std::fs::write(&file, text).unwrap();
+        let waiting = |line| {
+            found(Runtime::Node, &format!("\"async\"\n\tat f ({}:{line})\n", file.display()), Side::Producer, &[])
+        };
+        assert_eq!([waiting(1), waiting(4)], [None, Some((false, "shop.js:5".into()))]);
+    }
+}

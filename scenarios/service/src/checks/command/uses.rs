@@ -1,0 +1,113 @@
+//! Which code writes each topic, reads it, or joins a group. The stacks at the first such request show that.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_hosts::calling_code::{Side, calling_code, only_send};
+use tribunal_process::{Act, Followed, Runtime, Transfer};
+use tribunal_protocol::frame::MAX_FRAME;
+use tribunal_protocol::{ApiKey, Frames, RequestBody, Str, Uuid, decode_request};
+use tribunal_sim::stable_hash;
+
+/// What a client works on.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Subject {
+    /// It is a member of this group.
+    Group(String),
+    /// It reads this topic.
+    Reads(String),
+    /// It writes this topic.
+    Writes(String),
+}
+
+/// The code that a request has come from. A subject may have several, from different requests.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ClientUse {
+    /// The `client.id`.
+    pub client: String,
+    /// What the request was about.
+    pub subject: Subject,
+    /// Whether that code is a test's. `None` if no thread was in a call of the client.
+    pub is_of_test: Option<bool>,
+    /// The file and the line of the call.
+    pub place: Option<String>,
+}
+
+/// A request during which the code that has asked for it is likely to be waiting.
+#[derive(Hash)]
+struct TellingRequest {
+    api: ApiKey,
+    client: String,
+    subjects: Vec<Subject>,
+}
+
+/// What the requests have in common of which only the first needs its stacks. `None` for a send that needs none.
+pub fn key_for_stacks(sent: &[u8], runtime: Option<Runtime>) -> Option<u64> {
+    let request = TellingRequest::of(sent, &SortedMap::new())?;
+    // The stacks of Node take seconds, and at these requests no function of the user waits.
+    let is_useless_in_node = matches!(request.api, ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::Metadata);
+    if runtime == Some(Runtime::Node) && is_useless_in_node {
+        return None;
+    }
+    Some(stable_hash(&request))
+}
+
+/// What the stacks of a run show. `topics` has the name of each topic's id, and `files` are those that the run has read.
+pub(super) fn client_uses(followed: &Followed, topics: &SortedMap<Uuid, String>, files: &[PathBuf]) -> Vec<ClientUse> {
+    let (mut uses, mut seen) = (Vec::new(), SortedSet::new());
+    for activity in &followed.activities {
+        let Act::Connection(_, Transfer::Sent(sent)) = &activity.what else { continue };
+        let Some(stacks) = followed.stacks.get(&activity.call) else { continue };
+        let Some(TellingRequest { api, client, subjects }) = TellingRequest::of(sent, topics) else { continue };
+        for subject in subjects {
+            // A request may also name the topics of earlier calls.
+            if !seen.insert((api, client.clone(), subject.clone())) {
+                continue;
+            }
+            let side = if matches!(subject, Subject::Writes(_)) { Side::Producer } else { Side::Consumer };
+            let (is_of_test, place) = match calling_code(stacks, activity.thread, side, files) {
+                Some(code) => (Some(code.is_of_test), Some(code.place)),
+                None if side == Side::Producer => (None, only_send(files)),
+                None => (None, None),
+            };
+            uses.push(ClientUse { client: client.clone(), subject, is_of_test, place });
+        }
+    }
+    uses
+}
+
+impl TellingRequest {
+    /// The first request in the bytes of one send, if it is of that kind.
+    fn of(sent: &[u8], topics: &SortedMap<Uuid, String>) -> Option<TellingRequest> {
+        let mut frames = Frames::new(MAX_FRAME);
+        frames.received().extend_from_slice(sent);
+        let (header, body) = decode_request(frames.next_frame().ok()??).ok()?;
+        let client = header.client_id.unwrap_or_default().to_string();
+        let topic = |name: &Str, id: Uuid| match topics.get(&id) {
+            _ if !name.is_empty() => name.to_string(),
+            Some(known) => known.clone(),
+            None => format!("{id:?}"),
+        };
+        let subjects = match &body {
+            RequestBody::ConsumerGroupHeartbeat(beat) => vec![Subject::Group(beat.group_id.to_string())],
+            RequestBody::Fetch(fetch) => {
+                Vec::from_iter(fetch.topics.iter().map(|one| Subject::Reads(topic(&one.topic, one.topic_id))))
+            }
+            RequestBody::JoinGroup(join) => vec![Subject::Group(join.group_id.to_string())],
+            RequestBody::ListOffsets(list) => {
+                Vec::from_iter(list.topics.iter().map(|one| Subject::Reads(one.name.to_string())))
+            }
+            // Java's first `send` to a topic waits for its metadata, even if its caller never waits for the result.
+            RequestBody::Metadata(metadata) if client.contains("producer") => {
+                let names = metadata.topics.iter().flatten().filter_map(|one| one.name.as_ref());
+                Vec::from_iter(names.map(|name| Subject::Writes(name.to_string())))
+            }
+            RequestBody::Produce(produce) => {
+                Vec::from_iter(produce.topic_data.iter().map(|one| Subject::Writes(topic(&one.name, one.topic_id))))
+            }
+            _ => Vec::new(),
+        };
+        (!subjects.is_empty()).then(|| TellingRequest { api: body.api_key(), client, subjects })
+    }
+}
