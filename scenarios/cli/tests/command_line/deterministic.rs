@@ -42,6 +42,20 @@ pub(crate) fn printed(folder: &Path) -> String {
 }
 
 #[test]
+fn a_process_finds_its_signals_its_root_and_its_mounts() {
+    let script = "trap '' HUP; trap : QUIT; echo here > /tmp/mark-$$; cat /proc/$$/root/tmp/mark-$$; rm /tmp/mark-$$
+        grep Sig /proc/$$/status; cut -d ' ' -f 5 /proc/self/mountinfo";
+    let folder = with_command("proc", "['sh', 'script']", "");
+    fs::write(folder.join("script"), script).unwrap();
+    run(&folder, &[]);
+    let printed = printed(&folder);
+    let ["here", ignored, caught, "/"] = Vec::from_iter(printed.lines())[..] else { panic!("{printed}") };
+    let mask = |line: &str| u64::from_str_radix(&line[line.len() - 16..], 16).unwrap();
+    let (hang_up, quit) = (0b1, 0b100);
+    assert_eq!([ignored, caught].map(|line| mask(line) & (hang_up | quit)), [hang_up, quit]);
+}
+
+#[test]
 fn each_fault_below_requests_reaches_the_program() {
     let healthy = "answered connect=0 response=0 skew=0";
     let cases = [

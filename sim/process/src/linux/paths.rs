@@ -47,9 +47,19 @@ pub(super) fn below<'p>(path: &'p [u8], folder: &[u8]) -> Option<&'p [u8]> {
     path.strip_prefix(folder).filter(|rest| rest.first().is_none_or(|first| *first == b'/'))
 }
 
+/// The path that `/proc/PID/root/PATH` stands for. A JVM looks there for the socket of another one, as when Mockito loads its agent.
+fn below_root_of_process(path: &[u8]) -> Option<&[u8]> {
+    let of_process = path.strip_prefix(b"/proc/")?;
+    let entry = &of_process[of_process.iter().position(|byte| *byte == b'/')?..];
+    below(entry, b"/root").filter(|rest| !rest.is_empty())
+}
+
 impl Processes {
     /// The real path for one that the current program names. `None` if it is the same.
     pub(super) fn real_path(&mut self, given: &[u8]) -> Result<Option<Vec<u8>>, Halt> {
+        if let Some(from_root) = below_root_of_process(given) {
+            return Ok(self.real_path(from_root)?.or_else(|| Some(from_root.to_vec())));
+        }
         match self.outside_private_root(given) {
             Some(outer) => Ok(self.real_path_of_computer(&outer)?.or(Some(outer))),
             None => self.real_path_of_computer(given),
@@ -186,12 +196,16 @@ impl Processes {
             _ if entry.starts_with("fdinfo/") => {
                 std::fs::read_to_string(real).ok()?.split_inclusive('\n').take(2).collect()
             }
+            "mountinfo" => "1 1 0:1 / / rw,relatime - ext4 /dev/root rw\n".to_owned(),
             "statm" => "16384 16384 0 0 0 0 0\n".to_owned(),
             "status" => format!(
                 "Name:\t{name}\nState:\tS (sleeping)\nTgid:\t{}\nPid:\t{id}\nPPid:\t{parent}\nTracerPid:\t0\nVmSize:\t65536 kB\n\
                  VmHWM:\t65536 kB\nVmRSS:\t65536 kB\nThreads:\t{threads}\nUid:\t{user}\t{user}\t{user}\t{user}\n\
-                 Gid:\t{group}\t{group}\t{group}\t{group}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
-                thread.process
+                 Gid:\t{group}\t{group}\t{group}\t{group}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n\
+                 SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n",
+                thread.process,
+                ignored = process.actions.ignored(),
+                caught = process.actions.caught(),
             ),
             _ => return OF_A_PROCESS.contains(&entry.split('/').next()?).then(|| real.into_bytes()),
         };

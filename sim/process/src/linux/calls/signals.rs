@@ -92,6 +92,20 @@ impl SignalActions {
         }
     }
 
+    /// The mask of the signals that the process has chosen to ignore.
+    pub(in crate::linux) fn ignored(&self) -> u64 {
+        self.mask_of(|handler| handler == libc::SIG_IGN)
+    }
+
+    /// The mask of the signals that have a handler.
+    pub(in crate::linux) fn caught(&self) -> u64 {
+        self.mask_of(|handler| handler != libc::SIG_IGN && handler != libc::SIG_DFL)
+    }
+
+    fn mask_of(&self, is_meant: fn(usize) -> bool) -> u64 {
+        self.0.iter().filter(|(_, (handler, ..))| is_meant(*handler)).map(|(number, _)| 1 << (number - 1)).sum()
+    }
+
     /// Each signal with its action, as Linux takes it.
     pub(in crate::linux) fn structures(&self) -> impl Iterator<Item = (i32, Vec<u8>)> {
         self.0.iter().map(|(signal, &(handler, flags, [restorer, mask]))| {
