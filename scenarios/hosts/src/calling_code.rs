@@ -3,6 +3,7 @@
 //! A client counts as the test's only if the test's code calls the library directly. In doubt it is the application's, because
 //! a client that is wrongly spared hides the application's bugs.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -22,7 +23,7 @@ patterns! {
     /// The path of a test's source or class file, relative to the project.
     OF_TEST = r"(^|/)(tests?|__tests__|e2e|test-classes|testutils?)/|(^|/)(conftest|test_[^/]*|[^/]*[._-](test|spec))\.\w+$";
     /// A frame of a Kafka library.
-    OF_KAFKA = r"^org\.(apache|springframework)\.kafka\.|-packages/(aiokafka|confluent_kafka|kafka)/|/sarama@|/kafka-go@|/franz-go@|/confluent-kafka-go";
+    OF_KAFKA = r"^org\.(apache|springframework)\.kafka\.|-packages/(aiokafka|confluent_kafka|kafka)/|/kafkajs/|/sarama@|/kafka-go@|/franz-go@|/confluent-kafka-go";
     /// The frames of such a library that belong to a producer, and to a consumer.
     IN_PRODUCER = r"(?i)produc|KafkaTemplate|\(\*Writer\)|Flush";
     IN_CONSUMER = r"(?i)consumer|\(\*Reader\)|\.Poll";
@@ -33,9 +34,14 @@ patterns! {
     AWAITS_RECORDS = r"\.(consume|poll|get_watermark_offsets)\(";
     /// The source of a call in which Node awaits the join of a consumer.
     JOINS = r"(?i:consumer\w*\W{0,3})\.run\(|\.run\(\s*\{\s*(each|autoCommit)";
+    /// The name of the function in a frame of Node.
+    NODE_FUNCTION = r"^(?:async )?(?:[\w$]+\.)*([\w$]+) [(\[]";
     /// The file and the line of a frame.
     FILE_AND_LINE = r"(?:file://)?([^\s()]+\.\w+):(\d+)";
 }
+
+/// The heading of Node's waiting functions, which are no stack.
+const WAITING_IN_NODE: &str = "async functions that wait";
 
 /// What a client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,14 +70,15 @@ pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[P
         let sender = name_of_jvm_thread(process, thread)?;
         threads.retain(|(name, _)| name.strip_prefix("thread ") == Some(sender));
     }
-    let mut calls = Vec::new();
-    for (_, frames) in &threads {
-        match runtime {
-            Runtime::Node => calls.extend(frames.iter().filter_map(|frame| awaited_in_node(frame, side))),
-            _ => calls.extend(call_of_thread(process, frames, side, files)),
-        }
+    let stacks = threads.iter().filter(|(name, _)| !name.starts_with(WAITING_IN_NODE));
+    let calls = stacks.filter_map(|(_, frames)| call_of_thread(process, frames, side, files));
+    let on_stack = calls.min_by_key(|call| call.is_of_test);
+    if on_stack.is_some() || runtime != Runtime::Node {
+        return on_stack;
     }
-    calls.into_iter().min_by_key(|call| call.is_of_test)
+    // A library that sends from a queue has no caller on its stack.
+    let waiting = threads.iter().flat_map(|(_, frames)| frames).filter(|frame| !is_in_library_folder(frame));
+    waiting.filter_map(|frame| awaited_in_node(frame, side)).min_by_key(|call| call.is_of_test)
 }
 
 /// The place of the application's send, if its source files have only one. A send that nobody awaits is on no stack.
@@ -127,6 +134,10 @@ fn call_of_thread(process: &ProcessStacks, frames: &[String], side: Side, files:
         }
         None => own_frames[0] = call_of_librdkafka(&callers[0], side, is_of_test)?,
     }
+    if is_typescript(&file) {
+        let in_source = awaited_in_node(&callers[0], side);
+        return in_source.or(Some(CallingCode { is_of_test, place: file.file_name()?.display().to_string() }));
+    }
     Some(CallingCode { is_of_test, place: places(own_frames.iter())? })
 }
 
@@ -150,17 +161,29 @@ fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<Strin
     Some(place_in(&file, line - lines_since_send.map_or(0, |(count, _)| count)))
 }
 
-/// The call of this side in an async function that waits. Node shows only where such a function begins.
+/// The call of this side in the function of a frame. Of one that waits, Node shows only where it begins.
 fn awaited_in_node(frame: &str, side: Side) -> Option<CallingCode> {
-    if is_in_library_folder(frame) {
-        return None;
-    }
-    let (file, first_line) = file_and_line(frame)?;
+    let (file, mut first_line) = file_and_line(frame)?;
     let text = tribunal_text::read(&file).ok()?;
+    if is_typescript(&file) {
+        first_line = line_of_definition(&text, frame).unwrap_or(first_line);
+    }
     let function = block_from(&text, first_line)?;
     let call = if side == Side::Producer { SENDS.find(&function)? } else { JOINS.find(&function)? };
     let line = first_line + line_at(&function, call.start()) - 1;
     Some(CallingCode { is_of_test: is_test_file(&file), place: place_in(&file, line) })
+}
+
+/// Its frames have the lines of the compiled code.
+fn is_typescript(file: &Path) -> bool {
+    file.extension().is_some_and(|extension| ["cts", "mts", "ts", "tsx"].map(OsStr::new).contains(&extension))
+}
+
+/// The line at which a source defines the async function of a frame.
+fn line_of_definition(source: &str, frame: &str) -> Option<usize> {
+    let name = regex_lite::escape(&NODE_FUNCTION.captures(frame)?[1]);
+    let definition = Regex::new(&format!(r"\basync (function )?{name}\s*[(<]|\b{name}\s*[=:]\s*async\b")).ok()?;
+    Some(line_at(source, definition.find(source)?.start()))
 }
 
 /// A line, and the lines after it that are indented further or continue its parameters.
@@ -250,8 +273,25 @@ mod tests {
             "async function serve() {\n  await place();\n}\nasync function place() {\n  await producer.send(a);\n}\n";
         std::fs::write(&file, text).unwrap();
         let waiting = |line| {
-            found(Runtime::Node, &format!("\"async\"\n\tat f ({}:{line})\n", file.display()), Side::Producer, &[])
+            found(
+                Runtime::Node,
+                &format!("\"{WAITING_IN_NODE}\"\n\tat f ({}:{line})\n", file.display()),
+                Side::Producer,
+                &[],
+            )
         };
         assert_eq!([waiting(1), waiting(4)], [None, Some((false, "shop.js:5".into()))]);
+    }
+
+    #[test]
+    fn a_frame_of_typescript_gets_the_line_of_its_source() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("shop.ts");
+        let text = "class Shop {\n  async audit() {\n    await this.producer.send(a);\n  }\n  \
+                    async place(): Promise<void> {\n    await this.producer.send(b);\n  }\n}\n";
+        std::fs::write(&file, text).unwrap();
+        let library = "\tat async send (/node_modules/kafkajs/src/producer/index.js:9:1)";
+        let stack = format!("\"main thread\"\n{library}\n\tat async Shop.place ({}:3:9)\n", file.display());
+        assert_eq!(found(Runtime::Node, &stack, Side::Producer, &[]), Some((false, "shop.ts:6".into())));
     }
 }
