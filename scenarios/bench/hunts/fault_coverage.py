@@ -74,6 +74,7 @@ def hunt(name: str, budget: str, folder: Path, environment: dict[str, str]) -> R
     fields = SERVICES[name]._asdict() | {"command": json.dumps(SERVICES[name].command)}
     (folder / f"{name}.toml").write_text(SCENARIO.format(name=name, guarantee=name.partition("-")[2], **fields))
     command = [TRIBUNAL.resolve(), "hunt", "--scenario", f"{name}.toml", "--budget", budget, "--out", f"{name}.json"]
+    command += ["--real-time", "--min-coverage", "0"]
     code = run_command(command, folder, environment, folder / f"{name}.log").code
     record = json.loads((folder / f"{name}.json").read_text())
     kinds = record["coverage"]["kinds"].values()

@@ -34,6 +34,7 @@ def hunt(args: argparse.Namespace, service: str, bug: str) -> bool:
     out.mkdir(parents=True, exist_ok=True)
     command = [args.tribunal, "hunt", "--deterministic", "--scenario", f"{service}.toml", "-j", "1", "--out", out, "--regressions", out]
     command += ["--fail-fast", "--budget", "10m"] if bug else ["--budget", args.budget, "--seeds", args.seeds, "--partition", args.partition]
+    command += ["--min-coverage", "0"]
     log, failed_at = out / "output", math.inf
 
     def watch(pid: int) -> None:

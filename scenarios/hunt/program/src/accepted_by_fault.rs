@@ -123,12 +123,7 @@ mod tests {
             let text =
                 format!("accept = [{{ cause = 'at-least-once{word} after failover at Fetch in', reason = 'known' }}]");
             let file: Accepted = toml::from_str(&text).unwrap();
-            let symptom = |absence| Symptom {
-                kind: "at-least-once".into(),
-                delivery: Some(1),
-                absence: Some(absence),
-                summary_line: None,
-            };
+            let symptom = |absence| Symptom { kind: "at-least-once".into(), delivery: Some(1), absence: Some(absence) };
             assert_eq!(absences.map(|absence| !of_symptom(&file, &symptom(absence)).is_empty()), covered, "{text}");
         }
     }

@@ -112,7 +112,6 @@ pub(crate) fn refusal_excuse(options: &Options, baseline: &Baseline, fault: &Fau
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trial::send_errors;
 
     #[test]
     fn recovery_covers_only_a_short_delay_after_a_fault() {
@@ -128,18 +127,5 @@ mod tests {
         assert!(!is_excused(false, Absence::Late, 1, "at-least-once"));
         assert!(!is_excused(true, Absence::Stalled, 1, "at-least-once"));
         assert!(!is_excused(true, Absence::Late, 1, "at-most-once"));
-    }
-
-    #[test]
-    fn only_a_line_about_a_failed_send_is_a_report() {
-        for line in [
-            "KafkaError{code=MSG_SIZE_TOO_LARGE}",
-            "InvalidRecordException",
-            "omkafka: kafka delivery FAIL on Topic 'out'",
-        ] {
-            assert_eq!(send_errors(line).len(), 1, "{line}");
-        }
-        assert!(send_errors("%3|17.1|FAIL|rdkafka#producer-1| Disconnected\ncommit failed\ndelivered 7").is_empty());
-        assert_eq!(send_errors("10:01 send errors: 0"), send_errors("10:02 send errors: 0"));
     }
 }

@@ -16,7 +16,7 @@
 //! | the runs without faults | `baseline.rs`, `generated_names.rs` |
 //! | a fault, and an episode | `fault.rs` |
 //! | which faults there are | `generators/mod.rs`, `requests/mod.rs` |
-//! | which come next | `rounds.rs`, `queue/mod.rs` |
+//! | which come next | `rounds.rs`, `choice.rs`, `queue/mod.rs` |
 //! | running a trial, and the time limits | `runner.rs`, `trial/mod.rs` |
 //! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs` |
 //! | from a failed trial to a finding | `failures/mod.rs`, `mistake.rs` |
@@ -28,6 +28,7 @@
 mod accepted;
 mod accepted_by_fault;
 mod baseline;
+mod choice;
 mod earlier;
 mod excuses;
 mod failures;

@@ -1,10 +1,10 @@
-//! The rounds of a hunt in a program: which kind of trial comes next.
+//! The rounds of a hunt in a program: which trials run together, and how long the hunt goes on.
 
-use tribunal_contract::{SortedSet, StableSort};
+use tribunal_contract::SortedSet;
 use tribunal_hunt::Search;
-use tribunal_reports::program_hunt::Outcome;
-use tribunal_reports::program_hunt::estimate;
+use tribunal_reports::program_hunt::{Outcome, estimate};
 
+use crate::choice::{self, Tally};
 use crate::earlier::continue_from;
 use crate::failures::Failures;
 use crate::fault::Episode;
@@ -16,40 +16,13 @@ use crate::trial::{Course, Trial};
 
 /// The trials of the first simulated rounds, and the most. Early rounds are short, because their results decide most.
 const TRIALS: (usize, usize) = (4, 128);
-/// The dense trials that follow the opening one, and the same with a JVM, where three would use up a minute.
-const DENSE_FIRST: (u64, u64) = (3, 1);
-/// The shares of the cost for dense trials, for single faults in episodes, and for those with fixed input.
-const SHARES: Costs = Costs { dense: 6, episodes: 10, fixed: 1 };
-/// The same for a program without further episodes.
-const SHARES_OF_COMMAND: Costs = Costs { dense: 1, episodes: 1, fixed: 6 };
-/// A trial costs as much as so many further milliseconds of an episode.
-const START_MS: u64 = 20_000;
-
-/// Estimates in simulated milliseconds. Measured times would give each machine another hunt.
-#[derive(Clone, Copy, Default)]
-struct Costs {
-    dense: u64,
-    episodes: u64,
-    fixed: u64,
-}
-
-impl Costs {
-    fn add(&mut self, draft: &Draft) {
-        let sum = match draft.origin {
-            Origin::Dense => &mut self.dense,
-            _ if draft.is_fixed() => &mut self.fixed,
-            _ => &mut self.episodes,
-        };
-        *sum += START_MS + draft.episodes.iter().filter(|one| !one.is_fixed()).map(Episode::cost_ms).sum::<u64>();
-    }
-}
 
 pub(crate) struct Hunter<'h> {
     runner: &'h Runner<'h>,
     queue: Queue<'h>,
     failures: Failures<'h>,
-    /// What each kind of trial has cost so far.
-    costs: Costs,
+    /// The trials since the single faults are done.
+    later_trials: u64,
     /// The number of drawn trials that have a result, and of all trials before this round.
     taken: usize,
     trials_before: usize,
@@ -66,7 +39,7 @@ impl<'h> Hunter<'h> {
         record.warnings.clone_from(&baseline.warnings);
         drop(record);
         let (queue, failures) = (Queue::new(runner), Failures::new(runner));
-        Hunter { runner, queue, failures, costs: Costs::default(), taken: 0, trials_before: 0, passed: (0.0, 0) }
+        Hunter { runner, queue, failures, later_trials: 0, taken: 0, trials_before: 0, passed: (0.0, 0) }
     }
 
     pub(crate) fn search(&mut self) -> Result<(), Problem> {
@@ -127,29 +100,6 @@ impl<'h> Hunter<'h> {
         ));
         1
     }
-
-    /// The kind of trial that is furthest behind its share. `dense` is the number of dense trials before it.
-    fn draw_one(&mut self, costs: Costs, dense: u64, may_combine: bool) -> Option<Draft> {
-        let (baseline, queue) = (self.runner.baseline, &mut self.queue);
-        if let Some(opening) = queue.opening() {
-            return Some(opening);
-        }
-        let shares = if queue.pool.faults.is_empty() { SHARES_OF_COMMAND } else { SHARES };
-        let of_dense = match () {
-            () if dense < if baseline.has_jvm() { DENSE_FIRST.1 } else { DENSE_FIRST.0 } => 0,
-            () => costs.dense / shares.dense,
-        };
-        type Drawer<'d, 'q> = &'d dyn Fn(&mut Queue<'q>) -> Option<Draft>;
-        let mut kinds: [(u64, Drawer<'_, 'h>); 3] = [
-            (of_dense, &|queue| queue.dense(dense)),
-            (costs.fixed / shares.fixed + u64::from(queue.is_short_of_time()), &|queue| {
-                queue.with_fixed_input().or_else(|| may_combine.then(|| queue.combination())?)
-            }),
-            (costs.episodes / shares.episodes, &|queue| queue.in_episodes()),
-        ];
-        kinds.stable_sort_by_key(|(spent, _)| *spent);
-        kinds.into_iter().find_map(|(_, draw)| draw(queue))
-    }
 }
 
 impl Search for Hunter<'_> {
@@ -167,25 +117,26 @@ impl Search for Hunter<'_> {
         let size = if options.is_simulated() { (self.taken / 2).clamp(TRIALS.0, TRIALS.1) } else { options.jobs };
         self.trials_before = record.lock().trials;
 
-        let may_combine = !options.single_faults && self.queue.is_empty();
-        if may_combine {
-            // Combinations must not make up for the time in which they were not due.
-            self.costs.fixed = self.costs.fixed.max(self.costs.dense / SHARES.dense);
+        let are_singles_done = self.queue.is_empty();
+        if are_singles_done && options.single_faults {
+            return Vec::new();
         }
-        let (mut drafts, mut costs, mut dense) = (Vec::new(), self.costs, record.lock().dense_trials);
+        let next_trial = if are_singles_done { choice::after_singles } else { choice::among_singles };
+        let mut tally = Tally { dense: record.lock().dense_trials, later: self.later_trials };
+        let mut drafts = Vec::new();
         // A round ends where the hunt may end.
         let mut lacking = if self.awaits_coverage() { self.queue.lacking() } else { usize::MAX };
         while drafts.len() < size
             && lacking > 0
-            && let Some(draft) = self.draw_one(costs, dense, may_combine)
+            && let Some(draft) = next_trial(&mut self.queue, tally)
         {
-            costs.add(&draft);
-            dense += u64::from(draft.origin == Origin::Dense);
+            tally.add(&draft, are_singles_done);
             if draft.origin != Origin::Dense {
                 lacking = lacking.saturating_sub(draft.faults().count());
             }
             drafts.push(draft);
         }
+        self.later_trials = tally.later;
         drafts
     }
 
@@ -230,7 +181,6 @@ impl Search for Hunter<'_> {
         (runner.record.lock().trials, self.taken) = (self.trials_before + ran.len(), self.taken + ran.len());
         let mut result = Ok(());
         for (draft, trial) in ran {
-            self.costs.add(&draft);
             runner.record.lock().dense_trials += u64::from(draft.origin == Origin::Dense);
             if result.is_ok() && (!runner.options.fail_fast || runner.record.lock().findings.is_empty()) {
                 let count = || runner.record.lock().count(Outcome::Passed);

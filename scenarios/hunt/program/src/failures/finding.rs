@@ -19,8 +19,7 @@ use tribunal_service::regression::HEADING;
 use tribunal_sim::stable_hash;
 
 use super::portable::Portable;
-use super::steps::consequences;
-use super::steps::harmed_call;
+use super::steps::{consequences, harmed_call};
 use crate::fault::{Class, Fault, Position, requests_of};
 use crate::healthy_records::Meaning;
 use crate::mistake::Mistake;
@@ -308,11 +307,11 @@ fn violated_property(trial: &Trial) -> Option<String> {
 
 /// How to accept a record that is dropped after a refused send.
 fn acceptance(mistake: &Mistake, faults: &[Fault]) -> Option<String> {
-    let cause = CommandLine::new("hunt").option("--allow", &mistake.to_string()).finish();
-    faults
-        .iter()
-        .any(Fault::is_refusal)
-        .then(|| format!("if such records may be dropped, accept this cause: {cause} …"))
+    if !faults.iter().any(Fault::is_refusal) {
+        return None;
+    }
+    let cause = mistake.to_string();
+    Some(format!("if such records may be dropped, add --allow {}", shlex::try_quote(&cause).ok()?))
 }
 
 /// What the run suggests, and how to rule out what the faults assume.

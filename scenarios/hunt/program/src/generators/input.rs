@@ -11,8 +11,6 @@ const BURSTS: [(u32, u32); 2] = [(1_000, 33), (2_500, 70)];
 /// The minutes after which a process that has kept running gets input again. Tokens and leases often last one hour, and TCP's
 /// keep-alive two.
 const LATER_MINUTES: [u64; 2] = [65, 130];
-/// What those hours cost, in milliseconds of a busy service.
-const IDLE_COST_MS: u64 = 60_000;
 
 impl Profile<'_> {
     /// A fault that is nothing but this input.
@@ -50,7 +48,7 @@ impl Profile<'_> {
         let later = LATER_MINUTES.iter().flat_map(|minutes| self.input(minutes * 60_000, STEADY, 3, 200));
         let idle =
             self.only(("hours without input", 15), "records after one and two hours without any", later.collect());
-        all.push(Fault { position: Position::Late, cost_ms: IDLE_COST_MS, ..idle });
+        all.push(Fault { position: Position::Late, cost_ms: LATER_MINUTES[1] * 60_000, ..idle });
         all
     }
 

@@ -1,18 +1,17 @@
 //! The order of a service's single faults, and which of them share an episode.
 
-use tribunal_contract::{SortedMap, StableSort};
+use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
 use super::{Draft, Origin, Queue};
 use crate::fault::{Class, Episode, Fault, Position};
 use crate::generators::RETRY_MS;
 
-/// What a fault with an episode of its own adds to its rank for each earlier one of its kind, so that every kind comes early.
-const PER_REPEAT: u32 = 10;
-/// What the other faults add for each earlier episode of their class, and the same if each costs a start of a process.
+/// The lowest rank of a fault that has an episode to itself, and is not the first of its kind. Shared episodes have more faults
+/// for their cost.
+const REPEATED_KIND: u32 = 24;
+/// What a fault of a shared episode adds for each earlier episode of their class, and the same if each costs a start of a process.
 /// Errors add nothing, because they cost least.
 const PER_EPISODE: (u32, u32) = (2, 4);
-/// What the rank of the first of a kind is divided by.
-const FIRST_OF_KIND: u32 = 3;
 /// What a fault adds if it is like one that has failed, and for each setback.
 const POSTPONED: u32 = 1_000;
 const PER_SETBACK: u32 = 5;
@@ -26,6 +25,8 @@ const LONG_MS: u64 = 15_000;
 const BATCHES_PER_FAULT: u64 = 3;
 /// So many sends and writes for its input add one to the rank of a fault that has an episode to itself.
 const CALLS_PER_RANK: u32 = 200;
+/// The same for the milliseconds that this episode costs, for the first fault of a kind and for the others.
+const MS_PER_RANK: (u64, u64) = (8_000, 1_000);
 /// The most kills in an episode.
 const STOPS: u64 = 6;
 
@@ -73,22 +74,30 @@ impl Queue<'_> {
 
     /// Changes the ranks of new faults by what they cost in episodes.
     pub(super) fn rank_for_episodes(&self, new: &mut [Fault]) {
-        let mut earlier = SortedMap::new();
+        let mut seen_kinds = SortedSet::new();
         new.stable_sort_by_key(|one| one.rank);
         for one in new.iter_mut().filter(|one| !one.is_fixed()) {
-            if self.is_alone(one) {
-                let count: &mut u32 = earlier.entry((one.generator, one.kind)).or_default();
-                if *count == 0 {
-                    let is_quick = one.is_input() && one.position == Position::Any;
-                    one.rank = if is_quick { 0 } else { one.rank / FIRST_OF_KIND };
-                }
-                (one.rank, *count) = (one.rank + *count * PER_REPEAT, *count + 1);
-                one.rank += one.records() * self.profile.calls_per_record() / CALLS_PER_RANK;
+            one.rank = if self.is_alone(one) {
+                self.rank_alone(one, seen_kinds.insert((one.generator, one.kind)))
             } else if one.cost_ms <= LONG_MS {
                 // It takes only a small part of an episode.
-                one.rank /= 6;
-            }
+                one.rank / 6
+            } else {
+                one.rank / 3
+            };
         }
+    }
+
+    /// The first fault of a kind is ranked mostly by how likely it shows a mistake, and the others mostly by their cost.
+    fn rank_alone(&self, fault: &Fault, is_first_of_kind: bool) -> u32 {
+        let cost_ms = Episode::of(fault.clone()).cost_ms();
+        let for_input = fault.records() * self.profile.calls_per_record() / CALLS_PER_RANK;
+        if !is_first_of_kind {
+            return REPEATED_KIND + fault.rank / 8 + (cost_ms / MS_PER_RANK.1) as u32 + for_input;
+        }
+        let is_quick = fault.is_input() && fault.position == Position::Any;
+        let for_likelihood = if is_quick { 0 } else { fault.rank / 3 };
+        for_likelihood + (cost_ms / MS_PER_RANK.0) as u32 + for_input
     }
 
     pub(super) fn is_postponed(&self, fault: &Fault) -> bool {
@@ -96,7 +105,7 @@ impl Queue<'_> {
     }
 
     /// The failure of a postponed fault is then known to be a duplicate without a further trial.
-    fn is_alone(&self, fault: &Fault) -> bool {
+    pub(super) fn is_alone(&self, fault: &Fault) -> bool {
         fault.class == Class::Alone
             || fault.position != Position::Any && fault.class != Class::StartUp
             || fault.setbacks >= ALONE_AFTER

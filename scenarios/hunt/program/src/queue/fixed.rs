@@ -104,10 +104,6 @@ impl FixedOrder {
 }
 
 impl Queue<'_> {
-    pub(crate) fn is_short_of_time(&self) -> bool {
-        self.fixed.is_short_of_time
-    }
-
     pub(crate) fn with_fixed_input(&mut self) -> Option<Draft> {
         let mut own = self.fixed.sort(self.waiting.extract_if(.., |one| one.is_fixed()).collect());
         let taken = self.fixed.take(&mut own);

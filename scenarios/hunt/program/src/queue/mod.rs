@@ -161,6 +161,17 @@ impl<'q> Queue<'q> {
         }
     }
 
+    /// Undoes the drawing of a trial that will not run.
+    pub(crate) fn withdraw(&mut self, draft: &Draft) {
+        let first_faults = draft.episodes.iter().map(|episode| &episode.faults[0]);
+        for first in first_faults.filter(|_| draft.origin == Origin::Singles && !draft.is_fixed()) {
+            if !self.is_alone(first) {
+                *self.shared.entry(first.class).or_default() -= 1;
+            }
+        }
+        self.put_back(draft);
+    }
+
     /// The faults share their next episodes with fewer others.
     pub(crate) fn set_back<'f>(&mut self, faults: impl IntoIterator<Item = &'f Fault>) {
         faults.into_iter().filter_map(|one| one.id).for_each(|id| self.all[id].setbacks += 1);

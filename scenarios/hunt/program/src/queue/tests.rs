@@ -18,7 +18,7 @@ use crate::fault::{Episode, Fault, requests_of};
 use crate::options::Options;
 use crate::program_files::ProgramFiles;
 use crate::record::Record;
-use crate::requests::{Effect, Injection, Scope, Selector, StableNames, is_fair, suited};
+use crate::requests::{Effect, Injection, Owners, Scope, Selector, StableNames, is_fair, suited};
 use crate::runner::Runner;
 use crate::template::{ClusterFlags, Simulated, Template};
 use crate::trial::Starts;
@@ -110,6 +110,7 @@ fn with_queue<T>(options: &Options, run: Observed, act: impl FnOnce(&mut Queue<'
         started: Instant::now(),
         interrupted: &AtomicBool::new(false),
         saving: Default::default(),
+        covered_at: Default::default(),
     };
     let mut queue = Queue::new(&runner);
     queue.move_requests_to_episodes();
@@ -172,7 +173,7 @@ fn parts_divide_the_single_faults() {
 fn requests_of_a_recovery_become_targets() {
     with_queue(&options("name = 'x'", false), producing(&["orders"; 9]), |queue| {
         let cause = queue.waiting[0].request.clone().unwrap();
-        for class in StableNames::of(&[], &[]).classes(&producing(&["orders", "dead"])) {
+        for class in StableNames::of(&[], &[], Owners::default()).classes(&producing(&["orders", "dead"])) {
             queue.combinations.learn(&queue.profile, &class, &cause);
         }
         let pair = queue.combinations.next().unwrap();
@@ -247,7 +248,7 @@ fn a_client_is_named_only_where_needed() {
             run.names[0] = clients.map(String::from).to_vec();
             run
         });
-        let classes = StableNames::of(&runs, skipped).classes(&runs[0]);
+        let classes = StableNames::of(&runs, skipped, Owners::default()).classes(&runs[0]);
         Vec::from_iter(classes.into_iter().map(|class| class.selector.client.unwrap_or_default()))
     };
     assert_eq!(named([["a", "a"], ["a", "a"]], &[]), [""]);
@@ -259,7 +260,7 @@ fn a_client_is_named_only_where_needed() {
 #[test]
 fn generated_names_are_addressed_by_their_order() {
     let runs = [producing(&["orders", "test-17"]), producing(&["orders", "test-93"])];
-    let classes = StableNames::of(&runs, &[]).classes(&runs[0]);
+    let classes = StableNames::of(&runs, &[], Owners::default()).classes(&runs[0]);
     assert_eq!(Vec::from_iter(classes.into_iter().flat_map(|class| class.selector.topic)), ["orders", "#2"]);
 }
 
