@@ -50,6 +50,7 @@ def missing_records(tribunal: Path, folder: Path, scenario: str) -> list[str]:
 def hunt(tribunal: Path, folder: Path, name: str, budget: str) -> bool:
     shutil.copytree(Path(__file__).parent, folder, dirs_exist_ok=True)
     command = [str(tribunal), "hunt", f"--scenario={name}.toml", f"--budget={budget}", "--single-faults", "--out=hunt.json"]
+    command += ["--real-time", "--min-coverage=0"]
     if subprocess.run(command, cwd=folder, check=False).returncode != (100 if EXPECTED[name] else 0):
         return False
     record = json.loads((folder / "hunt.json").read_text())

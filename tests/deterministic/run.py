@@ -264,7 +264,7 @@ def peak_memory_mib(workspace: Workspace, program: str) -> float:
 def benchmark(workspace: Workspace, program: str) -> str:
     memory_mib = peak_memory_mib(workspace, program)
     simulated_s, simulated_faults = cover_single_faults(workspace, "deterministic", "--deterministic")
-    real_s, real_faults = cover_single_faults(workspace, "real-time")
+    real_s, real_faults = cover_single_faults(workspace, "real-time", "--real-time")
     result = (
         f"real time: {real_faults} faults in {real_s:.1f} s; deterministic: {simulated_faults} faults in {simulated_s:.1f} s; "
         f"{real_s / simulated_s:.1f} times faster; {memory_mib:.0f} MiB"

@@ -60,6 +60,8 @@
 mod pages {
     #[doc = include_str!("../../../docs/local-brokers.md")]
     struct Testing;
+    #[doc = include_str!("../../../docs/own-protocols.md")]
+    struct Invariants;
 }
 
 mod allocator;

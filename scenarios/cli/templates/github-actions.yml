@@ -78,7 +78,7 @@ jobs:
           for file in tribunal/services/*.toml; do
             name=$(basename "$file" .toml) accepted=/dev/null
             [[ ! -e tribunal/services/accepted/$name.toml ]] || accepted=tribunal/services/accepted/$name.toml
-            .tribunal/bin/tribunal hunt --scenario "$file" --deterministic --single-faults --budget 10m --min-coverage 80 --accept "$accepted" \
+            .tribunal/bin/tribunal hunt --scenario "$file" --single-faults --accept "$accepted" \
               --out "target/tribunal/services/$name.json" --regressions target/tribunal/services --github --junit "target/tribunal/service-$name.xml"
           done
       - uses: actions/upload-artifact@v7

@@ -55,7 +55,7 @@ tribunal-scenarios:
       for file in tribunal/services/*.toml; do
         name=$(basename "$file" .toml) accepted=/dev/null
         [[ ! -e tribunal/services/accepted/$name.toml ]] || accepted=tribunal/services/accepted/$name.toml
-        tribunal hunt --scenario "$file" --deterministic --single-faults --budget 10m --min-coverage 80 --accept "$accepted" \
+        tribunal hunt --scenario "$file" --single-faults --accept "$accepted" \
           --out "target/tribunal/services/$name.json" --regressions target/tribunal/services --junit "target/tribunal/service-$name.xml"
       done
 

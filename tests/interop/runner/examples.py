@@ -110,7 +110,7 @@ class Workspace:
 
     def mistake(self):
         expected = self.example.failure
-        record, trials = self.hunt("mistake", False, "3m", expected)
+        record, trials = self.hunt("mistake", False, "3m", expected, "--real-time")
         finding = record["findings"][0]
         self.require(1 <= len(finding["faults"]) <= 2, "mistake", f"the finding has {len(finding['faults'])} faults")
         serve = ["serve", "--listen", "127.0.0.1:0", "--scenario", finding["scenario"]]
@@ -124,7 +124,7 @@ class Workspace:
         return record, trials, faults
 
     def twin(self, budget: str, *flags: str) -> tuple[Record, list[Record], str]:
-        record, trials = self.hunt("twin", True, budget, 0, *flags)
+        record, trials = self.hunt("twin", True, budget, 0, "--min-coverage", "0", *flags)
         passed = sum(trial["outcome"] == "passed" for trial in trials)
         self.require(passed, "twin", "the twin passed no trial")
         return record, trials, f"not blamed, {passed} passed"
@@ -136,7 +136,7 @@ def check(folder, names, twin_budget, jobs=2, only=None):
 
     def example(name):
         workspace = Workspace(folder, name)
-        hunts = {"mistake": workspace.mistake, "twin": lambda: workspace.twin(twin_budget)}
+        hunts = {"mistake": workspace.mistake, "twin": lambda: workspace.twin(twin_budget, "--real-time")}
         for label in [only] if only else hunts:
             try:
                 record, trials, result = hunts[label]()

@@ -52,7 +52,7 @@ def judge(bootstrap, folder):
 def minute(folder):
     """README's hunt breaks its test as shown. The finding is replayed, and passes with README's remedy."""
     section = (REPO / "README.md").read_text().split("\n## Fault-test your application\n")[1].split("\n## ")[0]
-    [deterministic] = re.findall(r"^```text\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
+    [example] = re.findall(r"^```text\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     test = (REPO / "docs/examples/test_orders.py").read_text()
     folder.mkdir(parents=True)
     (folder / "test_orders.py").write_text(test)
@@ -64,13 +64,13 @@ def minute(folder):
         if done.returncode != code or not all(piece in done.stdout for piece in re.split("[…\n]", shown)):
             raise Failed(f"README's `{line}` ended with {done.returncode}:\n{done.stdout[-3_000:]}")
 
-    hunt, shown = deterministic.removeprefix("$ tribunal ").split("\n", 1)
-    run(hunt.replace("--deterministic", "--budget 3m"), 110, shown.split("\n", 1)[1])
+    hunt, shown = example.removeprefix("$ tribunal ").split("\n", 1)
+    run(hunt.replace("hunt", "hunt --real-time --budget 3m"), 100, shown.split("\n", 1)[1])
     [saved] = folder.glob("scenarios/regressions/*.toml")
     serve = f"serve --scenario {saved.relative_to(folder)} --record recording -- pytest -q test_orders.py"
     run(serve, 110, "FAIL 1 fault")
     run("replay recording", 0, "report.html")
-    run(hunt, 110, shown)
+    run(hunt, 100, shown)
     run("replay target/tribunal/latest", 100, "AssertionError: assert b'aab' == b'abc'… · identical")
     remedy = 'Producer({**cluster, "enable.idempotence": True})'
     (folder / "test_orders.py").write_text(test.replace("Producer(cluster)", remedy))

@@ -24,8 +24,9 @@ const OTHER_OPTIONS: [&str; 10] = [
 /// The tables of a scenario whose keys are not Tribunal's.
 const OPEN_TABLES: [&str; 4] = ["assignment", "env", "settings", "upgrade_features"];
 /// The pages whose Rust blocks are doctests, each with the file that includes it.
-const DOCTESTS: [(&str, &str); 2] = [
+const DOCTESTS: [(&str, &str); 3] = [
     ("docs/local-brokers.md", "scenarios/cli/src/lib.rs"),
+    ("docs/own-protocols.md", "scenarios/cli/src/lib.rs"),
     ("docs/reference/turmoil-and-madsim.md", "sim/turmoil/src/lib.rs"),
 ];
 /// The tests that have the text of every other Rust block.

@@ -72,7 +72,7 @@ pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsStrin
             given.complete_world(&mut args.world, args.program.scenario.is_some())?;
             given.complete_time_of_program(args)?;
             if given.has("requests_only") && !args.world.deterministic {
-                return Err("--requests-only needs --deterministic: in real time a hunt has no other faults".to_owned());
+                return Err("--requests-only needs simulated time: in real time a hunt has no other faults".to_owned());
             }
         }
         Command::Replay(args) => given.complete_world(&mut args.world, false)?,

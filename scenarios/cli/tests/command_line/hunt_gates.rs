@@ -121,7 +121,7 @@ fn a_stage_that_starts_slowly_is_awaited() {
 fn a_proven_loss_is_saved_with_the_input_that_it_needs() {
     let folder = scratch("gate-proven");
     write_service(&folder, &[("committing", "true")], "at-least-once", "");
-    let hunt = ["hunt", "--fail-fast", "--budget=5m", "--max-delay=1s", "--scenario=s.toml"];
+    let hunt = ["hunt", "--real-time", "--fail-fast", "--budget=5m", "--max-delay=1s", "--scenario=s.toml"];
     let output = command(&folder, &hunt).output().unwrap();
     assert_eq!(output.status.code(), Some(100), "{output:?}");
     let found = record(&folder).findings.remove(0);
@@ -176,8 +176,10 @@ fn accepted_causes_are_warnings_and_low_coverage_is_no_verdict() {
     let folder = scratch("gate-accepted");
     let hunt = |accepted: &str| {
         fs::write(folder.join("known.toml"), accepted).unwrap();
-        let mut hunt =
-            command(&folder, &["hunt", "--brokers=1", "--create=orders:1:1", "--budget=5m", "--single-faults"]);
+        let mut hunt = command(
+            &folder,
+            &["hunt", "--real-time", "--brokers=1", "--create=orders:1:1", "--budget=5m", "--single-faults"],
+        );
         hunt.args(["--max-delay=1s", "--accept=known.toml", "--min-coverage=100", "--", "sh", "-c", PRODUCER]);
         hunt.output().unwrap()
     };

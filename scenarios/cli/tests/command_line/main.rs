@@ -7,6 +7,7 @@ mod causes;
 mod checks;
 mod ci;
 mod client;
+mod command_verdicts;
 mod comparisons;
 mod compatibility;
 mod controller_roles;

@@ -1,4 +1,4 @@
-//! `hunt -- COMMAND`. The hunted program is this executable, which runs its first test as a producer.
+//! `hunt --real-time -- COMMAND`. The hunted program is this executable, which runs its first test as a producer.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::support::{TRIBUNAL, err, out, own_broker, scratch};
 
 /// A shell command that writes one record and fails if it is written twice.
 pub(crate) const PRODUCER: &str = "\"$PROGRAM\" a_lost_response_is_found --nocapture";
-const CLUSTER: [&str; 6] = ["--brokers", "1", "--create", "orders:1:1", "--budget", "5m"];
+const CLUSTER: [&str; 6] = ["--real-time", "--brokers=1", "--create", "orders:1:1", "--budget", "5m"];
 
 pub(crate) fn write(topic: &str, value: &str) -> ProduceRequest {
     let mut batch = BatchBuilder::new(BatchOptions::default());
@@ -96,7 +96,7 @@ fn a_lost_response_is_found_explained_and_saved() {
     }
     let folder = scratch("program-found");
     let output = hunt(&folder, &["--junit", "junit.xml", "--github"], PRODUCER);
-    assert_eq!(output.status.code(), Some(110), "{output:?}");
+    assert_eq!(output.status.code(), Some(100), "{output:?}");
     for says in [
         "lost response",
         "Produce 1 (topic orders)",
@@ -119,7 +119,7 @@ fn a_lost_response_is_found_explained_and_saved() {
     assert_eq!(replay(&folder, &record.findings[0].scenario).status.code(), Some(110));
 
     let merge = |other| command(&folder, &["merge", other, "target/tribunal/hunt"]).output().unwrap();
-    assert_eq!(merge("target/tribunal/hunt").status.code(), Some(110));
+    assert_eq!(merge("target/tribunal/hunt").status.code(), Some(100));
     let partial = merge("lost-shard.json");
     assert_eq!((partial.status.code(), out(&partial).contains("lost response")), (Some(96), true));
 }
@@ -146,6 +146,7 @@ fn many_faults_are_shrunk_to_the_one_that_loses() {
         "accept = [{ cause = 'at-least-once after refused send at Produce orders', reason = 'it comes first' }]";
     fs::write(folder.join("known.toml"), accepted).unwrap();
     let output = command(&folder, &["hunt", "--fail-fast", "--budget=5m", "--accept=known.toml", "--scenario=s.toml"])
+        .arg("--real-time")
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(100), "{output:?}");

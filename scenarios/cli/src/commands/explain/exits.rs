@@ -26,11 +26,13 @@ pub(super) fn text(code: u8) -> Option<String> {
         }
         Exit::CommandFailed => {
             "`serve -- COMMAND` ran a command that ended with an error, or was stopped. No broker property failed, so what\n\
-             failed is in the command. The lines on stderr say which faults it met, and when."
+             failed is in the command. The lines on stderr say which faults it met, and when. A hunt also ends so if a test fails\n\
+             without faults."
         }
         Exit::Inconclusive => {
             "A search or run reached its limit, or was interrupted, before a verdict. Raise `--limit`, `--budget`, or the duration.\n\
-             Or a written fault happened in no seed, or a run had no acknowledged record: the output says which."
+             Or a written fault happened in no seed, or a run had no acknowledged record, or a hunt has injected too few of its\n\
+             single faults: the output says which."
         }
         Exit::NotDeterministic => {
             "The same plan had two traces. That is a bug of the tool, or of an application under test that reads a clock,\n\
