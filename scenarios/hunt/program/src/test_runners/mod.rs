@@ -3,6 +3,7 @@
 mod listings;
 mod maven;
 mod own_input;
+mod own_selection;
 mod set_up;
 
 use std::path::{Path, PathBuf};
@@ -18,8 +19,6 @@ pub(crate) use self::set_up::failed_set_up;
 const WITH_PATH: &str = "-c -k -m -p -r --basetemp --confcutdir --config --config-file --cov --coverageDirectory --deselect --dir \
     --exclude --file --globalSetup --globalTeardown --ignore --import --junit-xml --junitxml --outputFile --project --projects \
     --require --root --rootDir --rootdir --roots --setupFiles --setupFilesAfterEnv --testPathIgnorePatterns --testPathPattern";
-/// With these, a runner of JavaScript selects tests or reports them in its own way.
-const OF_OWN_SELECTION: &str = "-R -f -g -t --fgrep --grep --json --outputFile --reporter --testNamePattern";
 /// A test that is expected to fail would otherwise succeed, whatever error it raises.
 const RUN_XFAIL: &str = "--runxfail";
 
@@ -66,20 +65,22 @@ impl Runner {
 
     fn named_in(command: &[String]) -> Option<Runner> {
         let has = |flag: &str| command.iter().any(|word| word.split('=').next() == Some(flag));
-        let is_free = !OF_OWN_SELECTION.split(' ').any(has);
         command.iter().enumerate().find_map(|(at, word)| {
             let (kind, length) = match word.rsplit('/').next().filter(|_| !word.contains(' '))? {
-                "go" if command.get(at + 1)? == "test" && !has("-run") && !has("-C") => (Kind::Go, 2),
-                "jest" | "jest.js" if is_free => (Kind::Jest, 1),
-                "mocha" | "mocha.js" if is_free => (Kind::Mocha, 1),
+                "go" if command.get(at + 1)? == "test" => (Kind::Go, 2),
+                "jest" | "jest.js" => (Kind::Jest, 1),
+                "mocha" | "mocha.js" => (Kind::Mocha, 1),
                 "mvn" | "mvnw" if ["integration-test", "test", "verify"].into_iter().any(has) => (Kind::Maven, 1),
-                "node" if has("--test") && !has("--test-name-pattern") => (Kind::Node, 1),
+                "node" if has("--test") => (Kind::Node, 1),
                 "py.test" | "pytest" => (Kind::Pytest, 1),
-                "vitest" if is_free => (Kind::Vitest, 1),
-                name if at == 0 && name.ends_with(".test") && !has("-test.run") => (Kind::GoBinary, 1),
+                "vitest" => (Kind::Vitest, 1),
+                name if at == 0 && name.ends_with(".test") => (Kind::GoBinary, 1),
                 _ => return None,
             };
             let (head, rest) = command.split_at(at + length);
+            if own_selection::is_made(kind, command) {
+                return None;
+            }
             Some(Runner { kind, head: head.to_vec(), rest: rest.to_vec(), is_script: false })
         })
     }
@@ -157,7 +158,7 @@ impl Runner {
     /// The tests, with those first that are likely to use Kafka.
     pub(crate) fn tests(&self, output: &str) -> Vec<Test> {
         if self.kind == Kind::Maven {
-            return maven::classes(&self.rest);
+            return maven::classes(Path::new("."), &self.rest);
         }
         let (mut tests, likely) =
             (listings::tests(self.kind, output), pattern("(?i)kafka|integration|e2e|produc|publish|consum"));
@@ -190,7 +191,7 @@ impl Runner {
 
     /// For a test with several parts that has failed since `began`: the names of the failed parts, and the others as a test.
     pub(crate) fn without_failed(&self, test: &Test, began: SystemTime) -> Option<(String, Test)> {
-        (self.kind == Kind::Maven).then(|| maven::without_failed(test, began))?
+        (self.kind == Kind::Maven).then(|| maven::without_failed(&self.rest, test, began))?
     }
 
     /// The command that runs only these tests.
@@ -239,7 +240,7 @@ impl Runner {
                     format!("-D{key}={}", if names.is_empty() { "none" } else { &names })
                 };
                 let mut selection = vec![named("test", false), "-Dsurefire.failIfNoSpecifiedTests=false".to_owned()];
-                if given.iter().any(|word| ["integration-test", "verify"].contains(&word.as_str())) {
+                if maven::reaches_integration_tests(given) {
                     selection.push(named("it.test", true));
                     // The name has changed with Failsafe 3.
                     selection.extend(["failsafe", "it"].map(|of| format!("-D{of}.failIfNoSpecifiedTests=false")));
@@ -315,7 +316,13 @@ mod tests {
         );
         let of_mocha = "{\n  \"tests\": [{\"fullTitle\": \"x z\", \"file\": \"a.js\"}]\n}done";
         assert_eq!(first_alone("mocha src", of_mocha).unwrap(), "mocha src --grep=^(x z)$");
-        for own_selection in ["go test -run TestA/x", "jest -t x"] {
+        for own_selection in [
+            "go test -run TestA/x",
+            "go test --run=TestB",
+            "env GOFLAGS=-run=TestB go test",
+            "jest -t x",
+            "jest --shard=1/2",
+        ] {
             assert_eq!(first_alone(own_selection, "TestA"), None);
         }
     }
