@@ -1,14 +1,21 @@
 //! Finds the assertion or exception in a program's output.
 
+mod go_report;
+
 use std::fs::File;
 use std::io;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
+use regex_lite::Regex;
+
 /// The number of lines of an excerpt.
 const LINES: usize = 12;
 /// The characters that are kept of a line.
 const WIDTH: usize = 400;
+/// A line of a test's file, as the runners of Go, Python, the JVM and JavaScript name it.
+const PLACE_IN_TEST: &str =
+    r"(_test\.go|\btest_\w+\.py|_test\.py|(Tests?|IT)\.(java|kt)|[.-](test|spec)\.[cm]?[jt]sx?):\d+";
 /// The bytes at the end of an output that are searched.
 pub const SEARCHED: u64 = 4 << 20;
 
@@ -59,17 +66,35 @@ pub fn complaints_of(path: &Path) -> io::Result<String> {
 
 fn excerpt(output: &str) -> String {
     let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
-    let kept = match cause(&lines).map(|at| at.saturating_sub(3)) {
-        // The exception may have been handled, and then the last lines have the reason.
-        Some(from) if from + LINES < lines.len() => {
-            [&lines[from..from + LINES - 3], &["…"], &lines[lines.len() - 2..]].concat()
-        }
-        Some(from) if lines.len() > LINES => lines[from..].to_vec(),
-        _ => lines[lines.len().saturating_sub(LINES)..].to_vec(),
-    };
+    let kept = go_failure(&lines).unwrap_or_else(|| around_cause(&lines));
     let shorten =
         |line: &str| line.char_indices().nth(WIDTH).map_or(line.to_owned(), |(at, _)| format!("{}…", &line[..at]));
     Vec::from_iter(kept.into_iter().map(shorten)).join("\n")
+}
+
+fn go_failure<'o>(lines: &[&'o str]) -> Option<Vec<&'o str>> {
+    // A panic tells more than what the test has logged before it.
+    let is_failed_test = lines[cause(lines)?].trim_start().starts_with("--- FAIL");
+    if is_failed_test { go_report::failure(lines, LINES) } else { None }
+}
+
+fn around_cause<'o>(lines: &[&'o str]) -> Vec<&'o str> {
+    let last = |count: usize| &lines[lines.len().saturating_sub(count)..];
+    let Some(at) = cause(lines).filter(|_| lines.len() > LINES) else { return last(LINES).to_vec() };
+    let rest = &lines[at.saturating_sub(3)..];
+    if rest.len() <= LINES {
+        return rest.to_vec();
+    }
+    // A long message or stack may stand between the cause and the line of the test.
+    let place = Regex::new(PLACE_IN_TEST).expect("the pattern is valid");
+    let of_test = (at..lines.len()).find(|line| place.is_match(lines[*line]));
+    let first_left_out = lines.len() - rest.len() + LINES - 3;
+    let beginning = match of_test.filter(|line| (first_left_out..lines.len() - 2).contains(line)) {
+        Some(line) => [&rest[..LINES - 5], &["…", lines[line]]].concat(),
+        None => rest[..LINES - 3].to_vec(),
+    };
+    // The exception may have been handled, and then the last lines have the reason.
+    [&beginning[..], &["…"], last(2)].concat()
 }
 
 /// The first failed assertion, or else the last exception, or else the last logged error.
@@ -138,5 +163,36 @@ mod tests {
             Some("assert.equal(a, b)")
         );
         assert_eq!(headline(&excerpt(&format!("{noise}lost 3"))), Some("lost 3"));
+    }
+
+    #[test]
+    fn a_failed_go_test_is_quoted_with_its_own_complaint() {
+        let passed = "=== RUN   TestA\n    a_test.go:5: an expected error\n--- PASS: TestA (0.00s)\n";
+        let complaint = "    shop_test.go:9: the topic has\n        two records";
+        let clean_up = "    shop_test.go:4: stopping\n2027/01/09 stopping a server\n".repeat(20);
+        let failed = "--- FAIL: TestB (0.10s)";
+        let expected = format!("{failed}\n{complaint}\n    shop_test.go:4: stopping");
+        assert_eq!(excerpt(&format!("{passed}=== RUN   TestB\n{complaint}\n{clean_up}{failed}\nFAIL")), expected);
+        assert_eq!(excerpt(&format!("{failed}\n{complaint}\n{clean_up}FAIL")), expected);
+
+        let of_library = String::from_iter((1..20).map(|line| format!("    docker.go:{line}: no error\n")));
+        let quoted =
+            excerpt(&format!("=== RUN   TestB/c\n{complaint}\n{of_library}{failed}\n    --- FAIL: TestB/c (0.10s)"));
+        assert!(quoted.starts_with(&format!("    --- FAIL: TestB/c (0.10s)\n{complaint}")), "{quoted}");
+        assert_eq!(quoted.lines().count(), LINES);
+    }
+
+    #[test]
+    fn the_line_of_the_test_follows_a_long_message() {
+        let long = "  more\n".repeat(30);
+        for (cause, place) in [
+            ("--- FAIL: TestA (0.00s)\npanic: no config", "\t/shop/shop_test.go:9 +0x1d"),
+            ("E       assert 3 == 4", "tests/test_shop.py:9: AssertionError"),
+            ("org.opentest4j.AssertionFailedError: expected: <3>", "\tat shop.OrdersTest.stores(OrdersTest.java:9)"),
+            ("AssertionError [ERR_ASSERTION]: 3 == 4", "    at TestContext.<anonymous> (/shop/shop.test.js:9:3)"),
+        ] {
+            let quoted = excerpt(&format!("{long}{cause}\n{long}{place}\n{long}"));
+            assert!(quoted.contains(cause) && quoted.contains(place) && quoted.lines().count() == LINES, "{quoted}");
+        }
     }
 }
