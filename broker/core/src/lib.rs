@@ -20,6 +20,7 @@
 //! | registration, heartbeats, controlled shutdown | `lifecycle.rs` |
 //! | Metadata, ApiVersions; the answers to administrators | `api.rs`, `describe.rs`, `settings.rs` |
 //! | requests forwarded to the active controller | `forward.rs` |
+//! | Metadata that waits for a new topic, as Redpanda's does | `new_topics.rs` |
 //! | transactions: the coordinator's markers; its confirmation before an append | `transactions.rs`, `verify.rs` |
 //!
 //! It does not know the world that runs it.
@@ -30,6 +31,7 @@ mod describe;
 mod forward;
 mod lead;
 mod lifecycle;
+mod new_topics;
 mod parts;
 mod producer_ids;
 mod publish;
@@ -40,6 +42,7 @@ mod verify;
 pub use api::{api_versions, find_coordinator, metadata, serves_clients};
 pub use broker::{Broker, BrokerInput};
 pub use forward::{offsets_topic, transactions_topic};
+pub use new_topics::CREATE_TOPIC_TIMEOUT;
 pub use publish::{Unpublished, observation_of, observe_change, set_strays_aside};
 pub use transactions::TransactionParts;
 pub use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Obs, TruncationMode};

@@ -6,7 +6,7 @@ use tribunal_common::{
 use tribunal_contract::{ConnId, Disk, DiskError, Effects, Lane, NodeId, SyncOp, TimerId};
 use tribunal_controller::{Controller, MetadataImage};
 use tribunal_coordinator::{Coordinator, TransactionCoordinator};
-use tribunal_protocol::messages::FetchRequest;
+use tribunal_protocol::messages::{FetchRequest, MetadataRequest};
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 use tribunal_quorum::Quorum;
 use tribunal_replica::{OFFSETS_TOPIC, Replicas, TRANSACTIONS_TOPIC};
@@ -17,6 +17,7 @@ use crate::describe;
 use crate::forward::Forwarder;
 use crate::lead::{Writer, is_clients};
 use crate::lifecycle::{Lifecycle, Next};
+use crate::new_topics::{self, NewTopics};
 use crate::producer_ids::ProducerIds;
 use crate::publish::Unpublished;
 use crate::verify::{Verifier, Verifying};
@@ -38,6 +39,7 @@ pub(crate) struct Parts {
     pub(crate) replicas: Replicas,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) forwarder: Forwarder,
+    pub(crate) new_topics: NewTopics,
     pub(crate) producer_ids: ProducerIds,
     pub(crate) coordinator: Coordinator,
     pub(crate) transactions: TransactionCoordinator,
@@ -67,6 +69,7 @@ impl Parts {
             replicas,
             lifecycle,
             forwarder: Forwarder::default(),
+            new_topics: NewTopics::default(),
             producer_ids: ProducerIds::default(),
             coordinator: Coordinator::default(),
             transactions: TransactionCoordinator::default(),
@@ -76,6 +79,19 @@ impl Parts {
         };
         parts.settle(io);
         Ok(parts)
+    }
+
+    fn metadata(&mut self, conn: ConnId, version: i16, request: MetadataRequest, io: &mut DynIo<'_>) -> Answer {
+        let may_wait = new_topics::longest_wait(io.cfg).map(|wait| (request.clone(), wait));
+        let (response, missing) = api::metadata(&self.image, self.leader, version, request, io.cfg);
+        if !missing.is_empty() {
+            self.forwarder.create_automatically(missing, self.leader, io);
+            if let Some((request, wait)) = may_wait {
+                self.new_topics.park(conn, version, request, wait, io);
+                return Answer::Later;
+            }
+        }
+        Answer::Now(ResponseBody::Metadata(response))
     }
 }
 
@@ -100,6 +116,7 @@ impl Member for Parts {
             }
             timers::TRANSACTION_CHECK => self.on_check_timed_out(id.index, io),
             timers::TRANSACTION_EARLY => self.on_early_waited(id.index, io),
+            timers::FORWARD_CALL if id.index > 0 => self.new_topics.on_timer(id),
             timers::FORWARD_CALL => self.forwarder.on_timer(self.leader, io),
             _ => self.replicas.on_timer(id, io),
         }
@@ -195,13 +212,7 @@ impl Member for Parts {
             | RequestBody::OffsetForLeaderEpoch(_)
             | RequestBody::DeleteRecords(_)
             | RequestBody::DescribeLogDirs(_)) => self.replicas.on_request(conn, version, body, io),
-            RequestBody::Metadata(request) => {
-                let (response, missing) = api::metadata(&self.image, self.leader, version, request, io.cfg);
-                if !missing.is_empty() {
-                    self.forwarder.create_automatically(missing, self.leader, io);
-                }
-                Answer::Now(ResponseBody::Metadata(response))
-            }
+            RequestBody::Metadata(request) => self.metadata(conn, version, request, io),
             RequestBody::ApiVersions(request) => Answer::Now(ResponseBody::ApiVersions(api::api_versions(
                 &request,
                 version,
@@ -292,6 +303,9 @@ impl Member for Parts {
                 if let ResponseBody::AllocateProducerIds(response) = answer {
                     self.producer_ids.on_response(&response, io);
                 }
+            }
+            if !self.new_topics.is_empty() {
+                self.new_topics.answer(&self.image, self.leader, io);
             }
             // Producers may have asked before this broker was registered, when the controller would not have answered it.
             self.ask_for_producer_ids(io);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
-use tribunal_core::BrokerConfig;
+use tribunal_core::{BrokerConfig, CREATE_TOPIC_TIMEOUT};
 use tribunal_protocol::{Str, Uuid};
 
 pub(crate) use self::warnings::warn_of_ignored;
@@ -91,6 +91,12 @@ pub fn check(name: &str, value: &str) -> Result<(), WrongSetting> {
 }
 
 fn apply(cfg: &mut BrokerConfig, name: &str, value: &str) -> Result<(), WrongSetting> {
+    // Kafka's table lacks this setting of Redpanda.
+    if name == CREATE_TOPIC_TIMEOUT {
+        value.parse::<u32>().map_err(|_| WrongSetting::Value("Value must be a number of milliseconds".to_owned()))?;
+        cfg.give(name, value);
+        return Ok(());
+    }
     let known = match settings::broker(name) {
         Some(known) if !matches!(known.support, Support::Flag(..)) => known,
         None if is_ignored(name) => return Ok(()),

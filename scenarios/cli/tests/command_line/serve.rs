@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use tempfile::tempdir;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use tribunal_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use tribunal_protocol::messages::{FetchRequest, ProduceRequest};
-use tribunal_protocol::{Bytes, RequestBody, ResponseBody, Str, decode_response, encode_request};
+use tribunal_protocol::{Bytes, ErrorCode, RequestBody, ResponseBody, Str, decode_response, encode_request};
 use tribunal_records::{BatchBuilder, BatchOptions, Batches};
 
 use super::support::{TRIBUNAL, err};
@@ -436,4 +437,22 @@ fn requests_whose_common_write_fails_are_not_acknowledged() {
     assert_eq!(served.process.wait().unwrap().code(), Some(1));
     let log = std::fs::read(data.path().join("broker-1/t-0/00000000000000000000.log")).unwrap();
     assert!(Batches::new(log.into()).count() >= answers);
+}
+
+#[test]
+fn metadata_can_wait_for_the_topic_that_it_creates() {
+    let last_answer = |wait: &str, names: &[&str]| {
+        let data = tempdir().unwrap();
+        let served = serve(data.path(), &["--config", &format!("create_topic_timeout_ms={wait}")]);
+        let ask = |name: &&str| {
+            let topics = Some(vec![MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() }]);
+            let answer = try_call(served.bootstrap[0], 9, MetadataRequest { topics, ..Default::default() });
+            let Some(ResponseBody::Metadata(answer)) = answer else { panic!("another answer") };
+            (ErrorCode::from_code(answer.topics[0].error_code), answer.topics[0].partitions.len())
+        };
+        Vec::from_iter(names.iter().map(ask)).pop().unwrap()
+    };
+    assert_eq!(last_answer("30000", &["a.b"]), (ErrorCode::None, 1));
+    // The second name collides with the first, so its request waits until the time is over.
+    assert_eq!(last_answer("100", &["a.b", "a_b"]), (ErrorCode::UnknownTopicOrPartition, 0));
 }
