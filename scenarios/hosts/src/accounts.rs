@@ -2,12 +2,17 @@
 
 use std::collections::BTreeMap;
 
-/// The variables of a container.
-pub struct Accounts<'v>(pub &'v BTreeMap<String, String>);
+/// What decides the accounts of a container.
+pub struct Accounts<'c> {
+    /// The name of its image.
+    pub image: &'c str,
+    /// Its environment variables.
+    pub variables: &'c BTreeMap<String, String>,
+}
 
 impl Accounts<'_> {
     fn first(&self, names: [&str; 2]) -> Option<String> {
-        names.iter().find_map(|name| self.0.get(*name).filter(|value| !value.is_empty()).cloned())
+        names.iter().find_map(|name| self.variables.get(*name).filter(|value| !value.is_empty()).cloned())
     }
 
     /// The value of `MARIADB_NAME`, or else of `MYSQL_NAME`.
@@ -22,23 +27,39 @@ impl Accounts<'_> {
         [user, self.first(["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"]).unwrap_or_default(), database]
     }
 
-    /// The SQL that sets up PostgreSQL's user, as a superuser with its password, and its database.
+    /// The only superuser of a new PostgreSQL. Bitnami's image creates an ordinary user beside `postgres`.
+    pub fn postgres_superuser(&self) -> String {
+        let [user, ..] = self.of_postgres();
+        if self.image.contains("bitnami") { "postgres".to_owned() } else { user }
+    }
+
+    /// The SQL with which that superuser sets up the passwords, the user and the database.
     pub fn postgres_statements(&self) -> String {
         let [user, password, database] = self.of_postgres();
-        let verb = if user == "postgres" { "ALTER" } else { "CREATE" };
-        let user = quoted(&user, "\"");
-        let mut all = format!("{verb} ROLE {user} SUPERUSER LOGIN PASSWORD {};", quoted(&password, "'"));
+        let is_superuser = user == self.postgres_superuser();
+        let (user, password) = (quoted(&user, "\""), quoted(&password, "'"));
+        let mut all = if is_superuser {
+            format!("ALTER ROLE {user} PASSWORD {password};")
+        } else {
+            let of_superuser = self.first(["POSTGRES_POSTGRES_PASSWORD", "POSTGRESQL_POSTGRES_PASSWORD"]);
+            let of_superuser = quoted(&of_superuser.unwrap_or_default(), "'");
+            format!(
+                "CREATE ROLE {user} LOGIN CREATEDB PASSWORD {password}; ALTER ROLE postgres PASSWORD {of_superuser};"
+            )
+        };
         all.extend(
             (database != "postgres").then(|| format!("CREATE DATABASE {} OWNER {user};", quoted(&database, "\""))),
         );
         all
     }
 
-    /// `root_hosts` are the hosts from which root needs its password.
+    /// The SQL that gives MariaDB the image's accounts. `root_hosts` are the hosts from which root needs its password.
     pub fn mysql_statements(&self, root_hosts: &[&str]) -> String {
         let text = |name| quoted(&self.of_mysql(name).unwrap_or_default().replace('\\', "\\\\"), "'");
         let database = self.of_mysql("DATABASE").map(|name| quoted(&name, "`"));
         let mut all = String::from_iter(database.iter().map(|name| format!("CREATE DATABASE IF NOT EXISTS {name};")));
+        // The installed server has a root for each address of loopback, and the image one for all hosts.
+        all += "CREATE USER IF NOT EXISTS root@'%'; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION;";
         if self.of_mysql("USER").is_some_and(|user| user != "root") {
             all += &format!("CREATE USER {}@'%' IDENTIFIED BY {};", text("USER"), text("PASSWORD"));
             all.extend(database.iter().map(|name| format!("GRANT ALL ON {name}.* TO {}@'%';", text("USER"))));
@@ -46,7 +67,7 @@ impl Accounts<'_> {
         all.extend(
             root_hosts.iter().map(|host| format!("ALTER USER root@'{host}' IDENTIFIED BY {};", text("ROOT_PASSWORD"))),
         );
-        all
+        all + "DROP USER IF EXISTS root@'127.0.0.1', root@'::1';"
     }
 }
 

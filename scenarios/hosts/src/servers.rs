@@ -10,7 +10,7 @@ use tribunal_process::TEMPORARY;
 
 use crate::{Accounts, image_defaults};
 
-/// Commands are words between spaces, in which `{data}` is the data folder and `{host}` the server's name.
+/// Commands are words between spaces, in which `{data}` is the data folder, `{host}` the server's name, and `{superuser}` the first role of PostgreSQL.
 struct Recipe {
     server: Server,
     /// The server's program, and the Debian package that has it.
@@ -38,10 +38,10 @@ const RECIPES: [Recipe; 4] = [
         package: "postgresql",
         port: 5432,
         format: Some(
-            "initdb --no-sync --auth=trust --username=postgres --encoding=UTF8 --locale=C --wal-segsize=1 -D {data}",
+            "initdb --no-sync --auth=trust --username={superuser} --encoding=UTF8 --locale=C --wal-segsize=1 -D {data}",
         ),
         arguments: "-D {data} --listen_addresses=0.0.0.0 --port=5432 --unix_socket_directories= --wal_level=logical --jit=off --max_files_per_process=200",
-        ready: "pg_isready -q -h {host} -p 5432 -U postgres",
+        ready: "pg_isready -q -h {host} -p 5432 -U {superuser}",
         set_up: None,
         init: Some(r#"psql -Xq -h "$0" -p 5432 -U postgres -d postgres -v ON_ERROR_STOP=1 -f "$1" -c CHECKPOINT"#),
         login: ["postgres"; 2],
@@ -185,10 +185,12 @@ impl InstalledServer {
         let (user, database) = self.login().unwrap_or(self.recipe.login.map(String::from).into());
         // In the URL of Redis, a password without a user makes redis-cli log in as a user with an empty name.
         let login = self.password().map(|own| format!("default:{}@", utf8_percent_encode(&own, NON_ALPHANUMERIC)));
+        let [superuser, _] = self.first_login();
         let fill = |word: &str| {
             word.replace("{url}", self.recipe.url)
                 .replace("{login}", login.as_deref().unwrap_or_default())
                 .replace("{user}", &user)
+                .replace("{superuser}", &superuser)
                 .replace("{database}", &database)
                 .replace("{host}", name)
                 .replace("{data}", &format!("{TEMPORARY}/{name}"))
@@ -271,7 +273,7 @@ impl InstalledServer {
             Vec::from_iter(["sh", "-c", script, self.name()].map(String::from).into_iter().chain(argument.cloned()))
         };
         let mut all = Vec::from_iter(self.recipe.set_up.map(|script| shell(script, self.app.init.as_ref())));
-        let Some((user, database)) = self.login() else {
+        let Some((accounts, (user, database))) = self.accounts().zip(self.login()) else {
             let init = self.app.init.as_ref().and(self.recipe.init);
             all.extend(init.map(|script| self.with_password(shell(script, self.app.init.as_ref()))));
             return all.into_iter();
@@ -280,22 +282,16 @@ impl InstalledServer {
             Server::MariaDb => (
                 r#"mariadb --no-defaults -h "$0" -u "$2" "$3""#,
                 format!("GRANT ALL ON *.* TO {user}@'%' IDENTIFIED VIA mysql_native_password WITH GRANT OPTION;")
-                    + &Accounts(&self.app.env).mysql_statements(&["%"])
-                    // A connection through a published port comes from there.
-                    + "DROP USER IF EXISTS root@'127.0.0.1', root@'::1';",
+                    + &accounts.mysql_statements(&["%"]),
             ),
             _ => (
                 r#"psql -Xq -h "$0" -U "$2" -d "$3" -v ON_ERROR_STOP=1 -f - -c CHECKPOINT"#,
-                Accounts(&self.app.env).postgres_statements(),
+                accounts.postgres_statements(),
             ),
         };
 
         all.push(
-            [
-                shell(&format!(r#"printf %s "$1" | {client}"#), Some(&statements)),
-                self.recipe.login.map(String::from).into(),
-            ]
-            .concat(),
+            [shell(&format!(r#"printf %s "$1" | {client}"#), Some(&statements)), self.first_login().into()].concat(),
         );
         for file in self.app.init_scripts.iter().flatten().chain(&self.app.init) {
             let script = match file.rsplit('.').next() {
@@ -308,9 +304,23 @@ impl InstalledServer {
         all.into_iter()
     }
 
+    /// `None` for a server without an image.
+    fn accounts(&self) -> Option<Accounts<'_>> {
+        Some(Accounts { image: self.app.image.as_deref()?, variables: &self.app.env })
+    }
+
+    /// The user and the database that a new data folder has.
+    fn first_login(&self) -> [String; 2] {
+        let [user, database] = self.recipe.login.map(String::from);
+        match self.accounts().filter(|_| self.recipe.server == Server::Postgres) {
+            Some(accounts) => [crate::secrets::with_secrets(&accounts.postgres_superuser()), database],
+            None => [user, database],
+        }
+    }
+
     /// For a server with an image: a user that needs no password, and the image's database.
     fn login(&self) -> Option<(String, String)> {
-        let accounts = self.app.image.as_ref().map(|_| Accounts(&self.app.env))?;
+        let accounts = self.accounts()?;
         let [user, _, database] = accounts.of_postgres();
         match self.recipe.server {
             Server::MariaDb => Some(("tribunal".to_owned(), accounts.of_mysql("DATABASE").unwrap_or("app".to_owned()))),

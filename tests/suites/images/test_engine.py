@@ -3,12 +3,15 @@
 import io
 import os
 import socket
+import struct
 import tarfile
 import time
 from pathlib import Path
+from urllib.parse import urlparse
 
 import docker
 import psycopg
+import pymysql
 import pytest
 import redis
 from confluent_kafka.admin import AdminClient
@@ -109,6 +112,98 @@ def test_a_volume_outlasts_its_container(start):
 def test_a_container_answers_at_its_own_address(start):
     container, _ = start("redis:7", 6379, ["sh", "-c", "exec redis-server --requirepass $WORD"], environment={"WORD": "w"})
     assert redis.Redis(container.attrs["NetworkSettings"]["IPAddress"], password="w").ping()
+
+
+def test_mapped_ports_answer_at_a_gateway_that_is_not_the_engine(start):
+    for image, own in [("redis:7", 6379), (KAFKA, 9092)]:
+        container, port = start(image, own)
+        gateway = container.attrs["NetworkSettings"]["Networks"]["bridge"]["Gateway"]
+        assert gateway not in [urlparse(os.environ["DOCKER_HOST"]).hostname, os.environ["TC_HOST"]]
+        socket.create_connection((gateway, port)).close()
+
+
+def test_a_database_has_the_accounts_of_its_image(start):
+    for image, superuser in [("postgres:16", "app"), ("bitnami/postgresql:16", "postgres")]:
+        _, port = start(image, 5432, environment={"POSTGRES_USER": "app", "POSTGRES_PASSWORD": "p"})
+        db = psycopg.connect(host="127.0.0.1", port=port, user="app", password="p")
+        assert db.execute("SELECT rolname FROM pg_roles WHERE rolsuper").fetchall() == [(superuser,)]
+    _, port = start("mariadb:11", 3306, environment={"MARIADB_ROOT_PASSWORD": "p"})
+    with pymysql.connect(host="127.0.0.1", port=port, user="root", password="p") as db, db.cursor() as cursor:
+        cursor.execute("SELECT user, host FROM mysql.user WHERE super_priv = 'Y' ORDER BY host")
+        assert cursor.fetchall() == (("root", "%"), ("root", "localhost"))
+
+
+def test_the_list_of_containers_obeys_each_filter(start):
+    network = docker.from_env().networks.create("back")
+    cache, port = start("redis:7", 6379, name="cache", labels={"role": "cache"}, volumes=["kept:/data"], healthcheck={"test": "true"})
+    other, _ = start("docker.io/valkey/valkey", 7000, "valkey-server --port 7000", name="other")
+    ended, _ = start("redis:8", 6379, "--no-such yes", name="ended")
+    network.connect(other)
+
+    def names(**options):
+        return [container.name for container in cache.client.containers.list(**options)]
+
+    for filters, expected in [
+        ({}, ["other", "cache"]),
+        ({"ancestor": "docker.io/library/redis:7"}, ["cache"]),
+        ({"ancestor": ["valkey/valkey:latest", cache.image.id]}, ["other", "cache"]),
+        ({"ancestor": "redis"}, []),
+        ({"before": "other"}, ["cache"]),
+        ({"expose": "6999-7001/tcp"}, ["other"]),
+        ({"health": "healthy"}, ["cache"]),
+        ({"id": other.short_id}, ["other"]),
+        ({"label": ["role", "role=cache"]}, ["cache"]),
+        ({"label": ["role", "tier"]}, []),
+        ({"name": "^/ca.he$"}, ["cache"]),
+        ({"name": "^ache"}, []),
+        ({"network": "back"}, ["other"]),
+        ({"publish": str(port)}, ["cache"]),
+        ({"since": "cache"}, ["other"]),
+        ({"status": "exited", "ancestor": ["redis:7", "redis:8"]}, ["ended"]),
+        ({"volume": "kept", "name": "other"}, []),
+        ({"volume": "/data"}, ["cache"]),
+    ]:
+        assert names(filters=filters) == expected, filters
+    assert names(all=True, filters={"exited": 1, "since": "cache"}) == names(limit=1) == [ended.name]
+    with pytest.raises(docker.errors.APIError, match="invalid filter 'colour'"):
+        names(filters={"colour": "red"})
+    network.remove()
+
+
+def test_the_other_lists_obey_their_filters(start):
+    engine = docker.from_env()
+    for kind in [engine.networks, engine.volumes]:
+        kind.create("used", labels={"of": "lists"})
+        kind.create("spare", labels={"of": "lists"})
+    start("redis:6", 6379, network="used", volumes=["used:/data"])
+    for kind in [engine.networks, engine.volumes]:
+        for filters, expected in [({}, ["spare", "used"]), ({"dangling": True}, ["spare"]), ({"name": "^us"}, ["used"]), ({"driver": "no"}, [])]:
+            assert [one.name for one in kind.list(filters={"label": "of=lists", **filters})] == expected, filters
+        kind.get("spare").remove()
+        assert kind.list(filters={"name": "spare"}) == []
+    assert [network.name for network in engine.networks.list(filters={"type": "builtin"})] == ["bridge", "host", "none"]
+    engine.images.pull("redis", "5")
+    assert [image.tags for image in engine.images.list(filters={"reference": "red*:6"})] == [["redis:6"]]
+    assert [image.tags for image in engine.images.list(filters={"since": "redis:6"})] == [["redis:5"]]
+
+
+def first_error(port, topic):
+    """The topic's error code in the response to a Metadata request of version 4, which may create it."""
+    name = struct.pack(">h", len(topic)) + topic
+    request = struct.pack(">hhihi", 3, 4, 1, 0, 1) + name + b"\1"
+    with socket.create_connection(("127.0.0.1", port)) as link, link.makefile("rb") as reader:
+        link.sendall(struct.pack(">i", len(request)) + request)
+        response = reader.read(struct.unpack(">i", reader.read(4))[0])
+    return struct.unpack_from(">h", response, response.rindex(name) - 2)[0]
+
+
+def test_redpanda_answers_with_the_topic_that_it_creates(start):
+    _, kafka = start(KAFKA, 9092)
+    redpanda = "redpanda start --mode dev-container --set redpanda."
+    _, creating = start("redpandadata/redpanda", 9092, redpanda + "default_topic_partitions=2")
+    _, refusing = start("redpandadata/redpanda", 9092, redpanda + "auto_create_topics_enabled=false")
+    assert [first_error(port, b"new") for port in (kafka, creating, refusing)] == [3, 0, 3]
+    assert len(AdminClient({"bootstrap.servers": f"localhost:{creating}"}).list_topics(timeout=10).topics["new"].partitions) == 2
 
 
 def test_databases_report_their_own_ports(start):

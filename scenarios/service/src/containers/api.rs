@@ -16,6 +16,7 @@ use super::exec::Exec;
 use super::files::volume;
 use super::http::{API_VERSION, Connection, Request, Response, error, frames};
 use super::lifecycle::STOPS_WITHIN;
+use super::lists::{image_id, short_name};
 
 const POLL: Duration = Duration::from_millis(200);
 const DONE: Response = (204, Value::Null);
@@ -60,7 +61,7 @@ impl Engine {
         None
     }
 
-    fn find(&self, name: &str) -> Option<Rc<Container>> {
+    pub(super) fn find(&self, name: &str) -> Option<Rc<Container>> {
         let all = self.containers.borrow();
         all.iter()
             .find(|one| !one.is_removed.get() && (one.name == name || name.len() >= 10 && one.id.starts_with(name)))
@@ -95,7 +96,6 @@ impl Engine {
     }
 
     fn of_engine(&self, path: &[&str], request: &Request) -> Result<Response, Response> {
-        let network = |name: &str| json!({ "Name": name, "Id": name, "Driver": "bridge", "IPAM": { "Config": [{ "Gateway": "127.0.0.1" }] } });
         let body = match (request.method.as_str(), path) {
             (_, ["_ping"]) => json!("OK"),
             (_, ["version"]) => {
@@ -106,48 +106,52 @@ impl Engine {
                 "MemTotal": 1_u64 << 33, "NCPU": 1, "Labels": [], "Runtimes": {}, "IndexServerAddress": "",
             }),
             ("POST", ["containers", "create"]) => return self.create(request),
-            (_, ["containers", "json"]) => {
-                let filters =
-                    request.parameter("filters").and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
-                let is_listed = |one: &&Rc<Container>| {
-                    !one.is_removed.get() && (request.flag("all") || one.is_running()) && one.fits(&filters)
-                };
-                self.containers.borrow().iter().filter(is_listed).map(|one| one.summary()).collect()
+            (_, ["containers", "json"]) => self.list_containers(request)?,
+            (_, ["images", "json"]) => self.list_images(request)?,
+            ("POST", ["images", "create"]) => {
+                if let Some(image) = pulled_image(request) {
+                    self.inventory.borrow_mut().add_image(&image);
+                }
+                json!({ "status": "Status: Image is up to date" })
             }
-            (_, ["images", "json"]) => json!([]),
-            ("POST", ["images", "create"]) => json!({ "status": "Status: Image is up to date" }),
-            ("GET", ["images", name @ .., "json"]) => {
-                let ports = self.kind_of(&name.join("/"))?.port().map(|port| json!({ format!("{port}/tcp"): {} }));
-                let id = format!("sha256:{}", identifier(&name));
-                json!({ "Id": id, "Created": CREATED, "Os": "linux", "Architecture": "amd64", "Config": { "ExposedPorts": ports } })
-            }
+            ("GET", ["images", name @ .., "json"]) => self.describe_image(&name.join("/"))?,
             ("POST", [_, "prune"]) => json!({}),
-            // All containers share `localhost`, so a network has nothing to keep.
-            ("GET", ["networks"]) if request.parameter("filters").is_some() => json!([]),
-            ("GET", ["networks"]) => json!([network("bridge")]),
-            ("GET", ["networks", name]) => network(name),
+            // All containers share `localhost`, so a network separates nothing.
+            ("GET", ["networks"]) => self.list_networks(request)?,
+            ("GET", ["networks", name]) => self.inventory.borrow().network(name),
             ("POST", ["networks", "create"]) => {
-                return Ok((201, json!({ "Id": request.json()["Name"], "Warning": "" })));
+                let asked = request.json();
+                let name = asked["Name"].as_str().ok_or_else(|| error(400, "the network has no Name"))?.to_owned();
+                self.inventory.borrow_mut().networks.insert(name.clone(), asked);
+                return Ok((201, json!({ "Id": name, "Warning": "" })));
             }
-            ("POST", ["networks", _, "connect"]) => {
+            ("POST", ["networks", name, "connect"]) => {
                 let asked = request.json();
                 let container = asked["Container"]
                     .as_str()
                     .and_then(|id| self.find(id))
                     .ok_or_else(|| error(404, "No such container"))?;
                 container.aliases.borrow_mut().extend(texts(&asked["EndpointConfig"]["Aliases"]));
+                container.networks.borrow_mut().push((*name).to_owned());
                 Value::Null
             }
-            ("DELETE", ["networks", _]) => return Ok(DONE),
+            ("DELETE", ["networks", name]) => {
+                self.inventory.borrow_mut().networks.remove(*name);
+                return Ok(DONE);
+            }
             // A volume is a folder that its first container makes.
             ("POST", ["volumes", "create"]) => {
                 let given = request.json()["Name"].as_str().filter(|name| !name.is_empty()).map(str::to_owned);
                 let name =
                     given.unwrap_or_else(|| identifier(&("volume", self.volumes.replace(self.volumes.get() + 1))));
-                return Ok((201, json!({ "Name": name, "Driver": "local" })));
+                let mut inventory = self.inventory.borrow_mut();
+                inventory.volumes.entry(name.clone()).or_insert_with(|| request.json());
+                return Ok((201, inventory.volume(&name)));
             }
-            ("GET", ["volumes", name]) => json!({ "Name": name, "Driver": "local" }),
+            ("GET", ["volumes"]) => self.list_volumes(request)?,
+            ("GET", ["volumes", name]) => self.inventory.borrow().volume(name),
             ("DELETE", ["volumes", name]) => {
+                self.inventory.borrow_mut().volumes.remove(*name);
                 self.databases.borrow_mut().remove(&data_in(name));
                 return self
                     .remove_folders([volume(name), data_in(name)])
@@ -157,6 +161,17 @@ impl Engine {
             _ => return Err(self.unknown_route(request)),
         };
         Ok((200, body))
+    }
+
+    /// `wanted` is a name, or the id of an image in the list.
+    fn describe_image(&self, wanted: &str) -> Result<Value, Response> {
+        let listed = self.inventory.borrow().image_with_id(wanted);
+        let name = listed.as_deref().unwrap_or(wanted);
+        let ports = self.kind_of(name)?.port().map(|port| json!({ format!("{port}/tcp"): {} }));
+        Ok(json!({
+            "Id": image_id(name), "RepoTags": [short_name(name)], "Created": CREATED, "Os": "linux", "Architecture": "amd64",
+            "Config": { "ExposedPorts": ports },
+        }))
     }
 
     fn create(&self, request: &Request) -> Result<Response, Response> {
@@ -170,6 +185,7 @@ impl Engine {
         let container = Container::new(number - 1, name, config, kind);
         self.make_root(&container).map_err(|why| self.refuse(why))?;
         let response = (201, json!({ "Id": container.id, "Warnings": [] }));
+        self.inventory.borrow_mut().add_parts_of(&container);
         self.containers.borrow_mut().push(Rc::new(container));
         Ok(response)
     }
@@ -250,6 +266,14 @@ impl Engine {
             )
             .await
     }
+}
+
+/// A client gives the tag or digest either in the name or beside it.
+fn pulled_image(request: &Request) -> Option<String> {
+    let name = request.parameter("fromImage")?;
+    let Some(tag) = request.parameter("tag") else { return Some(name) };
+    let separator = if tag.contains(':') { '@' } else { ':' };
+    Some(format!("{}{separator}{tag}", ImageKind::without_tag(&name)))
 }
 
 async fn send_archive(

@@ -13,10 +13,13 @@ use tribunal_process::Output;
 use tribunal_sim::stable_hash;
 
 use super::kafka::Backing;
+use super::lists::image_id;
+use super::network::gateway;
 use super::started::Started;
 
 /// The time of everything. It lies before every run, so that no client waits for a container to grow old.
 pub(super) const CREATED: &str = "2020-01-01T00:00:00Z";
+pub(super) const CREATED_SECONDS: u64 = 1_577_836_800;
 
 #[derive(Clone, PartialEq)]
 pub(super) enum Kind {
@@ -44,6 +47,8 @@ pub(super) struct Container {
     pub(super) number: u16,
     kind: RefCell<Kind>,
     pub(super) aliases: RefCell<Vec<String>>,
+    /// The names of the networks that it has joined.
+    pub(super) networks: RefCell<Vec<String>>,
     /// The port of `localhost` for each of its own.
     pub(super) ports: RefCell<BTreeMap<u16, u16>>,
     pub(super) started: RefCell<Option<Started>>,
@@ -81,6 +86,12 @@ fn port_in(text: &str) -> Option<u16> {
     text.split('/').next()?.parse().ok().filter(|port| *port > 0)
 }
 
+/// The network in which a container starts.
+fn first_network(config: &Value) -> String {
+    let mode = config["HostConfig"]["NetworkMode"].as_str().filter(|mode| !["", "default"].contains(mode));
+    mode.unwrap_or("bridge").to_owned()
+}
+
 impl Kind {
     pub(super) fn port(&self) -> Option<u16> {
         if let Kind::Known(kind) = self { Some(kind.port()) } else { None }
@@ -97,6 +108,7 @@ impl Container {
         );
         let (id, name, state) = (identifier(&folder), name.unwrap_or(folder.clone()), State::Created.into());
         let ((address, relays, backing), kind) = (Default::default(), kind.into());
+        let networks = [vec![first_network(&config)], texts(&config["NetworkingConfig"]["EndpointsConfig"])].concat();
         Container {
             id,
             name,
@@ -105,6 +117,7 @@ impl Container {
             number,
             kind,
             aliases,
+            networks: networks.into(),
             ports,
             started,
             is_removed,
@@ -192,26 +205,13 @@ impl Container {
         self.log.borrow_mut().extend(text.lines().flat_map(|line| line.bytes().chain(*b"\n")));
     }
 
-    fn status(&self) -> &'static str {
+    pub(super) fn status(&self) -> &'static str {
         match self.state() {
             State::Created => "created",
             State::Running => "running",
             State::Paused => "paused",
             State::Exited(_) => "exited",
         }
-    }
-
-    pub(super) fn fits(&self, filters: &Value) -> bool {
-        let has_label = |wanted: &String| match wanted.split_once('=') {
-            Some((name, value)) => self.config["Labels"][name] == value,
-            None => !self.config["Labels"][wanted].is_null(),
-        };
-        let has_one = |(name, own): (&str, &str)| {
-            filters[name].is_null()
-                || texts(&filters[name]).iter().any(|one| own.contains(one.trim_matches(['^', '/', '$'])))
-        };
-        texts(&filters["label"]).iter().all(has_label)
-            && [("id", &*self.id), ("name", &self.name), ("status", self.status())].into_iter().all(has_one)
     }
 
     pub(super) fn summary(&self) -> Value {
@@ -223,7 +223,8 @@ impl Container {
                 .map(|(own, public)| json!({ "PrivatePort": own, "PublicPort": public, "Type": "tcp" })),
         );
         json!({
-            "Id": self.id, "Names": [whole["Name"]], "Image": self.image(), "Labels": whole["Config"]["Labels"], "State": self.status(), "Ports": ports,
+            "Id": self.id, "Names": [whole["Name"]], "Image": self.image(), "ImageID": whole["Image"], "Created": CREATED_SECONDS,
+            "Labels": whole["Config"]["Labels"], "State": self.status(), "Ports": ports,
             "HostConfig": { "NetworkMode": whole["HostConfig"]["NetworkMode"] }, "NetworkSettings": { "Networks": whole["NetworkSettings"]["Networks"] },
         })
     }
@@ -235,8 +236,7 @@ impl Container {
         if host["LogConfig"]["Type"].as_str().is_none_or(str::is_empty) {
             host["LogConfig"] = json!({ "Type": "json-file", "Config": {} });
         }
-        let network =
-            host["NetworkMode"].as_str().filter(|mode| !["", "default"].contains(mode)).unwrap_or("bridge").to_owned();
+        let network = first_network(&self.config);
         let bound = |(own, public): (&u16, &u16)| {
             (format!("{own}/tcp"), json!([{ "HostIp": "127.0.0.1", "HostPort": public.to_string() }]))
         };
@@ -251,7 +251,7 @@ impl Container {
         let (code, finished) =
             if let State::Exited(code) = state { (code, CREATED) } else { (0, "0001-01-01T00:00:00Z") };
         json!({
-            "Id": self.id, "Name": format!("/{}", self.name), "Created": CREATED, "Image": self.image(), "Config": config, "HostConfig": host, "Mounts": [],
+            "Id": self.id, "Name": format!("/{}", self.name), "Created": CREATED, "Image": image_id(self.image()), "Config": config, "HostConfig": host, "Mounts": [],
             "State": {
                 "Status": self.status(), "Running": self.is_running(), "Paused": state == State::Paused, "Restarting": false, "OOMKilled": false,
                 "Dead": false, "ExitCode": code, "StartedAt": CREATED, "FinishedAt": finished,
@@ -259,8 +259,8 @@ impl Container {
                 "Health": { "Status": if state == State::Running { "healthy" } else { "unhealthy" } },
             },
             "NetworkSettings": {
-                "Ports": ports, "IPAddress": address, "Gateway": "127.0.0.1",
-                "Networks": { network.clone(): { "NetworkID": network, "IPAddress": address, "Gateway": "127.0.0.1", "Aliases": *self.aliases.borrow() } },
+                "Ports": ports, "IPAddress": address, "Gateway": gateway(),
+                "Networks": { network.clone(): { "NetworkID": network, "IPAddress": address, "Gateway": gateway(), "Aliases": *self.aliases.borrow() } },
             },
         })
     }

@@ -85,7 +85,8 @@ impl Engine {
                 ("MYSQL_UNIX_PORT", data + "/socket"),
             ],
             Kind::Known(ImageKind::Postgres) => {
-                let [user, password, database] = Accounts(&variables(&container.config)).of_postgres();
+                let accounts = Accounts { image: container.image(), variables: &variables(&container.config) };
+                let [user, password, database] = accounts.of_postgres();
                 vec![
                     ("LANG", container.variable(&["LANG"]).unwrap_or_else(|| "en_US.utf8".to_owned())),
                     ("PGDATA", data),
@@ -135,7 +136,7 @@ impl Engine {
                 words.retain(|word| !word.starts_with("--wal_level=") || is_logical(container.image()));
                 words.push(format!("--unix_socket_directories={data}"));
                 self.link_socket(container, own, port)?;
-                (format!("--port={own} --listen_addresses={ip}"), "pg_isready -q -U postgres".to_owned())
+                (format!("--port={own} --listen_addresses={ip}"), "pg_isready -q -d postgres".to_owned())
             }
             Some(Server::Redis) => {
                 // It has its data in the container's working folder.
@@ -312,21 +313,24 @@ impl Engine {
 
     async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), NotStarted> {
         let variables = variables(&container.config);
+        let accounts = Accounts { image: container.image(), variables: &variables };
         let (statements, set_up, of_file) = match kind.server() {
             Some(Server::MariaDb) => (
-                Accounts(&variables).mysql_statements(&["127.0.0.1", "localhost"]),
+                accounts.mysql_statements(&["%", "localhost"]),
                 r#"mariadb -u root -e "$1""#,
                 r#"MYSQL_PWD=${MARIADB_ROOT_PASSWORD:-$MYSQL_ROOT_PASSWORD} mariadb -u root ${MARIADB_DATABASE:-$MYSQL_DATABASE} <"$1""#,
             ),
             Some(Server::Postgres) => (
-                Accounts(&variables).postgres_statements(),
-                r#"psql -Xq -U postgres -d postgres -v ON_ERROR_STOP=1 <<<"$1""#,
+                accounts.postgres_statements(),
+                r#"psql -Xq -d postgres -v ON_ERROR_STOP=1 <<<"$1""#,
                 r#"psql -Xq -d "$POSTGRES_DB" -v ON_ERROR_STOP=1 -f "$1""#,
             ),
             _ => return Ok(()),
         };
         let none = BTreeMap::new();
-        let mut steps = vec![("creating its user and database".to_owned(), Script::own(set_up, &none), statements)];
+        let as_superuser = BTreeMap::from([("PGUSER".to_owned(), accounts.postgres_superuser())]);
+        let set_up = Script::own(set_up, &as_superuser);
+        let mut steps = vec![("creating its user and database".to_owned(), set_up, statements)];
         for (number, (path, mut bytes)) in self.files_at(container, Path::new(INIT_SCRIPTS)).into_iter().enumerate() {
             let name = path.display().to_string();
             if name.ends_with(".sql.gz") {

@@ -14,7 +14,7 @@ use tribunal_protocol::Str;
 use super::admin::{Admin, bootstrap};
 use super::container::{Container, Kind, State, variables};
 use super::lifecycle::NotStarted;
-use super::{Engine, kafka_tools};
+use super::{Engine, kafka_tools, redpanda};
 use crate::commands::command;
 use crate::run::handle::Handle;
 
@@ -52,6 +52,10 @@ pub(super) enum Backing {
     Own(Vec<u16>, usize),
     /// The process of another container, or nothing for a controller without a broker.
     Shared(u16),
+}
+
+fn is_redpanda(container: &Container) -> bool {
+    container.kind() == Kind::Known(ImageKind::Redpanda)
 }
 
 /// The container's variables that name a setting of Kafka, by that name.
@@ -109,6 +113,9 @@ pub(super) async fn lacking_settings(
 
 /// The broker settings that differ from Kafka's defaults, as `NAME=VALUE`: those that the brokers have, and the others.
 fn broker_settings(container: &Container) -> [Vec<String>; 2] {
+    if is_redpanda(container) {
+        return [redpanda::broker_settings(container), Vec::new()];
+    }
     let mut all = [Vec::new(), Vec::new()];
     for (name, value) in named_settings(container) {
         let is_own = !settings::is_of_deployment(&name) && !OF_ONE_BROKER.iter().any(|start| name.starts_with(start));
@@ -186,12 +193,8 @@ impl Engine {
     }
 
     fn lead_to_broker(&self, container: &Container, port: u16) -> Result<(), String> {
-        let registry = container
-            .ports
-            .borrow()
-            .get(&ImageKind::Registry.port())
-            .copied()
-            .filter(|_| container.kind() == Kind::Known(ImageKind::Redpanda));
+        let registry =
+            container.ports.borrow().get(&ImageKind::Registry.port()).copied().filter(|_| is_redpanda(container));
         self.connect(container, |own| registry.filter(|_| own == ImageKind::Registry.port()).unwrap_or(port), None)
     }
 
@@ -298,8 +301,7 @@ impl Engine {
         {
             self.note(format!("the container with node id {id} is the run's broker {broker}: the ids of brokers that get faults count from 1"));
         }
-        let has_registry = container.kind() == Kind::Known(ImageKind::Redpanda)
-            && container.wanted_ports().contains_key(&ImageKind::Registry.port());
+        let has_registry = is_redpanda(container) && container.wanted_ports().contains_key(&ImageKind::Registry.port());
         let mut what = "the run's brokers, with their own listeners and internal topics".to_owned();
         match &backing {
             Backing::Run(_) if is_alone => {
@@ -336,7 +338,7 @@ impl Engine {
             .filter_map(|rest| rest.split_once('\''))
             .for_each(|(line, _)| container.print(line));
         Ok(if has_registry {
-            what + ", and Tribunal's schema registry, without Redpanda's settings, admin API and HTTP proxy"
+            what + ", and Tribunal's schema registry, without Redpanda's admin API and HTTP proxy. Of its settings, only those for creating topics count"
         } else {
             what
         })

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | HTTP, and the routes of the API | `http.rs`, `api.rs` |
 //! | what a client has asked for, and what it is told | `container.rs` |
-//! | starting, stopping and pausing | `lifecycle.rs`; `kafka.rs` and `databases.rs` for their kinds |
+//! | the lists of containers, images, networks and volumes | `lists.rs`, `filters.rs` |
+//! | starting, stopping and pausing | `lifecycle.rs`; `kafka.rs`, `redpanda.rs` and `databases.rs` for their kinds |
 //! | its files and mounts; its ports and address | `files.rs`, `network.rs` |
 //! | commands and init scripts; their processes | `exec.rs`, `started.rs` |
 //! | `kafka-topics` and its like; our own requests to brokers | `kafka_tools.rs`, `admin.rs` |
@@ -18,11 +19,14 @@ mod databases;
 mod embedded;
 mod exec;
 mod files;
+mod filters;
 mod http;
 mod kafka;
 mod kafka_tools;
 mod lifecycle;
+mod lists;
 mod network;
+mod redpanda;
 mod started;
 
 use std::cell::{Cell, RefCell};
@@ -109,6 +113,7 @@ struct Engine {
     folder: (PathBuf, String),
     containers: RefCell<Vec<Rc<Container>>>,
     commands: RefCell<Vec<Rc<exec::Exec>>>,
+    inventory: RefCell<lists::Inventory>,
     brokers: kafka::Brokers,
     /// The containers whose own command has begun, and may call tools.
     scripts: mpsc::UnboundedSender<Rc<Container>>,
@@ -163,6 +168,7 @@ impl StandIn {
             folder,
             containers,
             commands,
+            inventory: RefCell::default(),
             brokers,
             scripts,
             databases,
@@ -172,6 +178,8 @@ impl StandIn {
         };
         engine.brokers.are_plain.set(has_plain_brokers);
         let fixed = [
+            // Inside a container, Testcontainers 3 for Python would look for the mapped ports at that container's gateway.
+            ("TC_HOST", "localhost"),
             ("TESTCONTAINERS_CHECKS_DISABLE", "true"),
             ("TESTCONTAINERS_CONNECTION_MODE", "docker_host"),
             ("TESTCONTAINERS_HOST_OVERRIDE", "localhost"),

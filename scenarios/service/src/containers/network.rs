@@ -14,6 +14,12 @@ use super::container::Container;
 /// Simulated containers get the ports after this one.
 const FIRST_PORT: u16 = 24_000;
 
+/// The gateway of every network. All mapped ports, and the servers of the test itself, answer there.
+pub(super) fn gateway() -> Ipv4Addr {
+    // A client that finds the host of `DOCKER_HOST` here takes the unmapped ports. In real time that variable names no host.
+    if clock::is_simulated() { Ipv4Addr::new(127, 17, 0, 1) } else { Ipv4Addr::LOCALHOST }
+}
+
 fn local(port: u16) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)
 }
@@ -98,7 +104,11 @@ impl Engine {
                 lead(container, local(fixed), local(to))
                     .map_err(|error| format!("its fixed port {fixed} cannot be opened: {error}"))?;
             }
-            container.ports.borrow_mut().insert(own, fixed.unwrap_or(to));
+            let mapped = fixed.unwrap_or(to);
+            container.ports.borrow_mut().insert(own, mapped);
+            if let Some(programs) = Programs::current() {
+                programs.change(|processes| processes.add_alias(SocketAddrV4::new(gateway(), mapped), local(to)));
+            }
             if own != to
                 && open != Some(from)
                 && let Err(error) = lead(container, from, local(to))

@@ -1,0 +1,39 @@
+//! The broker settings with which Tribunal's brokers create topics as a container of Redpanda does.
+
+use regex_lite::Regex;
+use tribunal_core::CREATE_TOPIC_TIMEOUT;
+
+use super::container::{Container, texts};
+
+/// Redpanda's default for how long a Metadata request waits for the topic that it creates, in milliseconds.
+const WAIT: &str = "2000";
+
+/// The settings as `NAME=VALUE`, without those that have Kafka's default.
+pub(super) fn broker_settings(container: &Container) -> Vec<String> {
+    let configuration = configuration(container);
+    let given = |name| value_in(&configuration, name);
+    let mut all = vec![format!("{CREATE_TOPIC_TIMEOUT}={}", given(CREATE_TOPIC_TIMEOUT).unwrap_or(WAIT))];
+    if let Some(partitions) = given("default_topic_partitions").filter(|count| *count != "1") {
+        all.push(format!("num.partitions={partitions}"));
+    }
+    // The image runs in its mode for development, which creates topics.
+    if given("auto_create_topics_enabled") == Some("false") {
+        all.push("auto.create.topics.enable=false".to_owned());
+    }
+    all
+}
+
+/// The container's command, and then the files of settings that the client has put into it.
+fn configuration(container: &Container) -> String {
+    let mut parts = [texts(&container.config["Entrypoint"]), texts(&container.config["Cmd"])].concat();
+    let copied = container.copied.borrow();
+    let files = copied.iter().filter(|(path, _)| path.starts_with("/etc/redpanda"));
+    parts.extend(files.map(|(_, bytes)| String::from_utf8_lossy(bytes).into_owned()));
+    parts.join("\n")
+}
+
+/// Finds `--set redpanda.NAME=VALUE`, or the line `NAME: VALUE`.
+fn value_in<'c>(configuration: &'c str, name: &str) -> Option<&'c str> {
+    let setting = Regex::new(&format!(r"(?m)^[^#\n]*\b{name}(?:=|: *)(\w+)")).ok()?;
+    Some(setting.captures(configuration)?.get(1)?.as_str())
+}
