@@ -96,6 +96,9 @@ fn a_run_without_an_acknowledged_record_is_inconclusive_unless_that_is_expected(
     ends("refused", too_large, "run s.toml --no-report", 120, why);
     let expected = format!("{too_large}expect = {{ sometimes = ['record-failed'] }}");
     ends("expected", &expected, "run s.toml --no-report", 0, "PASS");
+    let aborts =
+        "workload = [{ kind = 'producer', topic = 't', rate = '10/s', transactional_id = 'x', abort_percent = 100 }]";
+    ends("aborts", aborts, "run s.toml --no-report --seed 0", 0, "PASS");
 }
 
 #[test]

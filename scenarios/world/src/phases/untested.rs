@@ -91,6 +91,11 @@ impl Run<'_> {
         if expects_refusals(&plan.expect) || self.served.has_added_faults() || self.served.is_partial {
             return false;
         }
+        let aborts_everything = producers(plan).all(|producer| producer.abort_percent == 100);
+        let has_aborted = self.kernel.observer().tallies.reached.count(ObsKind::TransactionAborted) > 0;
+        if producers(plan).next().is_some() && aborts_everything && has_aborted {
+            return false;
+        }
         if producers(plan).next().is_some() || history.has_send(self.nodes.prober) {
             return true;
         }
