@@ -125,8 +125,10 @@ def libraries(args):
     lines = (REPO / "scenarios/client-bugs/README.md").read_text().splitlines()
     commands = [line.split()[1:] for line in lines if line.startswith("tribunal run ")]
     assert commands
-    for number in map(int, args.names or todays(range(1, len(commands) + 1))):
-        said = call(args, args.tribunal, *commands[number - 1], "--no-report", "--out", args.work, code=VIOLATED, cwd=REPO)
+    # Bug 13 has no scenario.
+    numbers = [number for number in range(1, len(commands) + 2) if number != 13]
+    for number in map(int, args.names or todays(numbers)):
+        said = call(args, args.tribunal, *commands[numbers.index(number)], "--no-report", "--out", args.work, code=VIOLATED, cwd=REPO)
         assert f"library bug {number} " in said, said
 
 

@@ -68,6 +68,11 @@ class Faulty(sound.Driver):
     def seek(self, request):
         return {} if MISTAKE == "dropped-seek" else super().seek(request)
 
+    def close(self, request):
+        if MISTAKE == "staying" and request["op"] == "close":
+            return {}
+        return super().close(request)
+
     def commit_transaction(self, request):
         response = super().commit_transaction(request)
         if MISTAKE == "blocked-transaction" and self.sends == 2:

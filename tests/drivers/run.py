@@ -57,6 +57,8 @@ KNOWN_BUGS = [
     ("sarama:1.45.0", "sarama:1.45.1", range(240, 256), "keeps rebalancing"),
     ("sarama:1.60.0", "sarama:1.60.1", range(32), "FAIL served-in-time: idempotent producer"),
 ]
+# The starts of the names of scenarios that need a certain order of threads, or whose group counts as stuck only after minutes.
+SIMULATED_BUGS = ("franz-go", "java", "kafkajs-stops", "librdkafka-closes", "librdkafka-discards", "librdkafka-never", "sarama")
 REBALANCE = """name = "rebalance"
 duration = "4s"
 cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
@@ -103,6 +105,22 @@ fault = [
     { at = "1s", reset = { between = ["client producer 0", "all"] } },
 ]
 """
+DEPLOY = """name = "deploy"
+duration = "8s"
+cluster = { defaults = "short", fault_atlas = true, brokers = 1 }
+topic = [{ name = "orders", partitions = 2 }]
+workload = [
+    { kind = "producer", topic = "orders", rate = "2/s" },
+    { kind = "group", group = "billing", topics = ["orders"], members = 1, client = "librdkafka", KEYS },
+]
+fault = [{ at = "4s", rolling_restart = { of = "members:billing", every = "1s", down = "1s" } }]
+"""
+# The keys of a group, and the exit code if its member closes without leaving.
+STAYING = {
+    "classic": ('protocol = "classic"', 100),
+    "consumer": ('protocol = "consumer"', 100),
+    "static": ("static = true", 0),
+}
 
 
 def tribunal(name: str, *arguments: str | Path) -> Ran:
@@ -180,6 +198,13 @@ def mistakes():
     (FOLDER / "transactions.toml").write_text(TRANSACTIONS)
     blocked = ["transactions.toml", "--client", faulty("blocked-transaction"), "--deterministic"]
     yield "blocked-transaction", blocked, 100, "blocked in `commit_transaction` for 20.0 s"
+    for name, (keys, code) in STAYING.items():
+        (FOLDER / f"{name}.toml").write_text(DEPLOY.replace("KEYS", keys))
+        text = "closed without leaving" if code else "1 fault"
+        yield f"staying-{name}", [f"{name}.toml", "--client", faulty("staying"), "--deterministic"], code, text
+        yield f"leaving-{name}", [f"{name}.toml", "--deterministic"], 0, "1 fault"
+    aborts = REPO / "scenarios/client-bugs/librdkafka-aborts-before-beginning.toml"
+    yield "own-error", [aborts, "--deterministic"], 100, "which it caused by ending a transaction"
     yield "unknown-version", ["small.toml", "--client", "librdkafka:0.0.99"], 1, "cannot be installed: check the version"
 
 
@@ -196,8 +221,7 @@ def bugs():
     for file in sorted((REPO / "scenarios/client-bugs").glob("*.toml")):
         violated = file.read_text().splitlines()[0].split("`")[1]
         if file.name.startswith(tuple(CLIENTS)):
-            # The Java consumer's bug needs a certain order of its threads, and a group counts as stuck only after minutes.
-            is_simulated = file.name.startswith(("franz-go", "java", "kafkajs-stops", "librdkafka-discards", "librdkafka-never", "sarama"))
+            is_simulated = file.name.startswith(SIMULATED_BUGS)
             how = ["kafka:4.4.0", "--deterministic"] if is_simulated else ["kafka:4.1.1", "--seeds", "0..3"]
             only_on_ours = file.stem == "franz-go-skips-revocation-callback"
             yield file.stem, [file, *(["--deterministic"] if only_on_ours else ["--world", *how])], 100, violated

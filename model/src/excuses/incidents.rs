@@ -84,6 +84,14 @@ impl DisturbedClient<'_> {
         is_disturbed.then(|| self.count(Property::ServedInTime, "a fault")).is_some()
     }
 
+    /// Whether an error or a fault in this time may have kept it from reaching its coordinator.
+    pub(crate) fn may_have_lost_coordinator(&self, time: &Range<Time>, got_error: bool) -> bool {
+        if got_error {
+            self.count(Property::ServedInTime, "an error");
+        }
+        got_error || self.met_disturbed_brokers(time)
+    }
+
     fn during(&self, time: &Range<Time>) -> impl Iterator<Item = &FaultImpact> {
         self.faults.iter().filter(|fault| fault.began <= time.end && time.start <= self.felt_until(fault))
     }

@@ -284,8 +284,8 @@ excuses! {
         "The order of that key, from then on.", "a listener learns the failed keys from its dead-letter topic",
         [KeyOrder];
     DisturbedClient = "disturbed-client", true, Kafka,
-        "A client library meets a fault, or an error of a broker.",
-        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. The loss of its partitions, and a failure of the client before its next success; a fatal one, or a send, poll or commit that fails early, only after an error that cannot be retried. A share group's record that stays locked while a broker is disturbed. The key figures still count both.",
+        "A client library meets a fault, or an error of a broker that it has not caused itself.",
+        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. The loss of its partitions, and a failure of the client before its next success; a fatal one, or a send, poll or commit that fails early, only after an error that cannot be retried. A share group's record that stays locked while a broker is disturbed. A member that closes without leaving its group while it may not reach its coordinator. The key figures still count both.",
         "request.timeout.ms, retries",
         [NoNeedlessStop, ServedInTime];
     LastKnownLeader = "last-known-leader", false, Kafka,

@@ -3,12 +3,26 @@
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::ErrorCode;
 
+use super::Mistake;
 use crate::AppCall;
 use crate::excuses::incidents::DisturbedClient;
 
 /// What a library has given up. Its times count back from the moment of the report.
 #[derive(Clone, Debug)]
 pub enum GivenUp {
+    /// A send or a call has failed with an error that the library has caused.
+    AfterMistake {
+        /// The call. `None` stands for a send.
+        call: Option<AppCall>,
+        /// How it has caused the error.
+        mistake: Mistake,
+        /// The library's message.
+        text: String,
+        /// The length of the send or the call.
+        took: Span,
+        /// Whether it has also got an error in that time that it has not caused, and cannot retry.
+        was_refused: bool,
+    },
     /// A send or a call has failed after an error, with retries left.
     Retriable {
         /// The call. `None` stands for a send.
@@ -52,7 +66,13 @@ impl GivenUp {
     /// What is wrong, if nothing that the client has met explains it.
     pub(super) fn check(&self, at: Time, client: &DisturbedClient<'_>) -> Option<String> {
         let (name, last) = (client.name, |span: Span| Time(at.0.saturating_sub(span.0))..at);
+        let operation = |call: &Option<AppCall>| call.map_or("a send".to_owned(), |call| format!("`{}`", call.name()));
         match self {
+            GivenUp::AfterMistake { call, mistake, text, took, was_refused } => {
+                let is_excused = client.met_refusal(&last(*took), *was_refused);
+                let (what, why) = (operation(call), mistake.clause());
+                (!is_excused).then(|| format!("the library of {name} failed {what} {why}: {text:.200}"))
+            }
             GivenUp::Retriable { call, error, text, waited, limit, retries_take, was_refused } => {
                 // Libraries have limits of their own for a topic that seems to be missing.
                 let is_owed = error.is_retriable()
@@ -66,7 +86,7 @@ impl GivenUp {
                     || client.met_refusal(&last(*waited), *was_refused)
                     || client.met_moved_clock(&last(*waited))
                     || may_have_retried && client.met_silence(&unseen);
-                let what = call.map_or("a send".to_owned(), |call| format!("`{}`", call.name()));
+                let what = operation(call);
                 let (error, waited) = (error.name(), waited.as_secs_f64());
                 let why = "Kafka lets it retry that error, and neither its timeouts nor its retries were used up";
                 (!is_excused).then(|| {

@@ -3,7 +3,7 @@
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::ErrorCode;
 
-use super::GivenUp;
+use super::{GivenUp, Mistake};
 use crate::excuses::incidents::{DisturbedClient, FaultImpact};
 use crate::{AppCall, ExcuseUses, Property};
 
@@ -53,10 +53,12 @@ pub enum Incident {
         error: LibraryError,
         /// The time since the start of its last work that succeeded. Earlier errors and faults have not harmed it.
         since_success: Span,
-        /// Whether a broker has sent it an error in that time.
+        /// Whether a broker has sent it an error in that time that it has not caused itself.
         got_error: bool,
         /// Whether one of those errors cannot be retried.
         was_refused: bool,
+        /// How it has caused the error that it reports. `None` if that has another cause.
+        mistake: Option<Mistake>,
     },
     /// The library has given up a send, a call or its partitions.
     GaveUp(GivenUp),
@@ -66,6 +68,13 @@ pub enum Incident {
         since_close: Span,
         /// The sentence on the record.
         detail: String,
+    },
+    /// A member has closed without leaving its group.
+    Stayed {
+        /// The time since its coordinator last renewed its session.
+        since_renewed: Span,
+        /// Whether a request to its coordinator has failed in that time.
+        got_error: bool,
     },
 }
 
@@ -97,24 +106,32 @@ impl Incident {
                     )
                 })
             }
-            Incident::Replaced { error, since_success, got_error, was_refused } => {
+            Incident::Replaced { error, since_success, got_error, was_refused, mistake } => {
                 let recent = before(*since_success)..at;
-                let although = if client.met_refusal(&recent, *was_refused) {
+                let why = if client.met_refusal(&recent, *was_refused) {
                     return None;
+                } else if let Some(mistake) = mistake {
+                    &mistake.clause()
                 } else if error.is_fatal || DEFECTS.iter().any(|defect| error.text.contains(defect)) {
-                    "Kafka lets it retry every error that it got"
+                    "although Kafka lets it retry every error that it got"
                 } else if client.met_trouble(&recent, *got_error || error.code.is_some_and(ErrorCode::is_retriable)) {
                     return None;
                 } else {
-                    "it met no fault and no error of a broker"
+                    "although it met no fault and no error of a broker"
                 };
-                let detail =
-                    format!("the client of {name} had to be replaced, although {although}: {:.200}", error.text);
+                let detail = format!("the client of {name} had to be replaced, {why}: {:.200}", error.text);
                 Some((Property::NoNeedlessStop, detail))
             }
             Incident::GaveUp(what) => Some((Property::NoNeedlessStop, what.check(at, &client)?)),
             Incident::Locked { since_close, detail } => (!client.met_disturbed_brokers(&(before(*since_close)..at)))
                 .then(|| (Property::ServedInTime, detail.clone())),
+            Incident::Stayed { since_renewed, got_error } => {
+                if client.may_have_lost_coordinator(&(before(*since_renewed)..at), *got_error) {
+                    return None;
+                }
+                let harm = "so the next rebalance waits for the end of its session";
+                Some((Property::ServedInTime, format!("{name} closed without leaving its group, {harm}")))
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ mod auto_commits;
 mod given_up;
 mod handovers;
 mod incidents;
+mod mistakes;
 mod outages;
 
 use tribunal_contract::{Span, Time};
@@ -12,6 +13,7 @@ pub use self::auto_commits::AutoCommits;
 pub use self::given_up::GivenUp;
 pub use self::handovers::Handovers;
 pub use self::incidents::{Incident, LibraryError};
+pub use self::mistakes::Mistake;
 pub use self::outages::{Outage, OutageProgress, Timeouts};
 pub use crate::excuses::incidents::FaultImpact;
 

@@ -1,7 +1,7 @@
 //! When a library is to blame for a replaced client or a blocked call.
 
 use tribunal_contract::{Span, Time};
-use tribunal_model::libraries::{FaultImpact, GivenUp, Incident, LibraryError};
+use tribunal_model::libraries::{FaultImpact, GivenUp, Incident, LibraryError, Mistake};
 use tribunal_model::{AppCall, Excuse, ExcuseUses, Property};
 use tribunal_protocol::ErrorCode;
 
@@ -34,6 +34,7 @@ fn a_replacement_needs_a_cause_since_the_last_success() {
         since_success: Span::from_secs(10),
         got_error: was_refused,
         was_refused,
+        mistake: None,
     };
     let (unknown, fatal, needless) =
         (replaced("connection reset", false, false), replaced("closed", true, false), Some(Property::NoNeedlessStop));
@@ -43,6 +44,28 @@ fn a_replacement_needs_a_cause_since_the_last_success() {
     assert_eq!(blamed(&fatal, &[fault(95, 99)]), needless);
     assert_eq!(blamed(&fatal, &[FaultImpact { refuses: true, ..fault(95, 99) }]), None);
     assert_eq!(blamed(&replaced("fenced", true, true), &[]), None);
+}
+
+#[test]
+fn an_error_that_a_library_has_caused_excuses_nothing() {
+    let (mistake, took) = (Mistake::EndWithoutTransaction, Span::from_secs(10));
+    for was_refused in [false, true] {
+        let error = LibraryError { text: String::new(), code: Some(ErrorCode::InvalidTxnState), is_fatal: false };
+        let replaced =
+            Incident::Replaced { error, since_success: took, got_error: true, was_refused, mistake: Some(mistake) };
+        let failed = GivenUp::AfterMistake { call: None, mistake, text: String::new(), took, was_refused };
+        for incident in [replaced, Incident::GaveUp(failed)] {
+            assert_eq!(blamed(&incident, &[fault(95, 99)]).is_none(), was_refused, "{incident:?}");
+        }
+    }
+}
+
+#[test]
+fn a_member_that_can_reach_its_coordinator_must_leave() {
+    let stayed = |got_error| Incident::Stayed { since_renewed: Span::from_secs(3), got_error };
+    let own_stop = FaultImpact { stops_clients: true, ..fault(99, 100) };
+    assert_eq!(blamed(&stayed(false), &[fault(10, 20), own_stop]), Some(Property::ServedInTime));
+    assert_eq!([blamed(&stayed(true), &[]), blamed(&stayed(false), &[fault(98, 98)])], [None, None]);
 }
 
 #[test]

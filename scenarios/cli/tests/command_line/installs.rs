@@ -57,6 +57,33 @@ fn the_projects_python_installs_and_runs_a_driver_and_repairs_its_cache() {
 }
 
 #[test]
+fn an_old_release_gets_a_python_for_which_it_has_a_wheel() {
+    let newest = r#"case $* in
+        -c*) echo 3.15.1; echo "$0";;
+        *--python-version=3.1[12]*|*--version) ;;
+        *--only-binary*) echo 'ERROR: No matching distribution found'; exit 1;;
+        *) echo 'Failed building wheel'; exit 1;;
+    esac"#;
+    let older = format!(r#"case $* in -c*) echo 3.12.1; echo "$PROJECT/bin/older";; -m*) ;; *) {DRIVER};; esac"#);
+    let run = |name: &str, script: &str| {
+        let folder = project("install-older", &[("python3", newest), ("older", &older), (name, script)]);
+        // The machine's own Pythons must not be found.
+        let mut command = command(&folder, "run s.toml --client librdkafka:2.3.0");
+        command.env("PATH", folder.join("bin"));
+        // The second run finds the library in the cache.
+        [command.output().unwrap(), command.output().unwrap()]
+    };
+    for (name, script) in [
+        ("python3.12", r#"exec older "$@""#),
+        ("python3.12", r#"[ "$PYENV_VERSION" = 3.12 ] && exec older "$@""#),
+        ("uv", r#"shift 5; exec older "$@""#),
+    ] {
+        run(name, script).iter().for_each(|output| expect(output, 96, &["does not support"]));
+    }
+    run("uv", "exit 1").iter().for_each(|output| expect(output, 1, &["needs Python 3.12 or 3.11"]));
+}
+
+#[test]
 fn a_toolchain_that_fails_is_quoted() {
     let folder = project("install-old", &[("python3", "echo 3.9.6; exit 1")]);
     let output = command(&folder, "run s.toml --client librdkafka").output().unwrap();

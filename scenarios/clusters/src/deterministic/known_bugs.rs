@@ -20,7 +20,7 @@ struct KnownBug {
 
 const STALL: &[&str] = &["group-stuck", "no-progress", "served-in-time", "stalled", "at the end ("];
 
-const KNOWN: [KnownBug; 13] = [
+const KNOWN: [KnownBug; 15] = [
     KnownBug {
         number: 1,
         library: Library::Librdkafka,
@@ -119,6 +119,20 @@ const KNOWN: [KnownBug; 13] = [
         versions: [2, 2]..=[2, 2],
         symptom: &[&["at-least-once"], &["NOT_LEADER_OR_FOLLOWER"]],
         about: "after a change of leader, a `send()` to several partitions resolves without writing the records of one",
+    },
+    KnownBug {
+        number: 14,
+        library: Library::Librdkafka,
+        versions: [2, 8]..=[2, 16],
+        symptom: &[&["ending a transaction that it had not begun"]],
+        about: "it aborts a transaction before any partition is added, and fails for good (librdkafka #4849); 2.17.0 does not",
+    },
+    KnownBug {
+        number: 15,
+        library: Library::Librdkafka,
+        versions: [2, 8]..=[2, 16],
+        symptom: &[&["closed without leaving its group"]],
+        about: "a cooperative member without partitions sends no LeaveGroup (librdkafka PR 5613); 2.17.0 does",
     },
 ];
 

@@ -6,7 +6,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use tribunal_hosts::clock;
+use tribunal_model::libraries::Mistake;
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
+
+use super::own_errors::{Origin, OwnErrors};
 
 /// More errors than this exceed every limit on retries that a check counts.
 const KEPT: usize = 1_024;
@@ -17,6 +20,7 @@ pub(super) struct WireError {
     pub(super) at: Instant,
     pub(super) api: ApiKey,
     pub(super) code: ErrorCode,
+    pub(super) origin: Origin,
     /// The time of the next response of its API without an error.
     pub(super) overcome: Option<Instant>,
 }
@@ -44,12 +48,14 @@ pub(super) struct Errors {
     codes: BTreeSet<i16>,
     /// The APIs with errors that are not overcome.
     failing: BTreeSet<ApiKey>,
+    /// The last error that the client has not caused itself, and the last such one that cannot be retried.
+    pub(super) last_time: Option<Instant>,
     pub(super) last_refusal: Option<Instant>,
     pub(super) last_produce_response: Option<Instant>,
 }
 
 impl Errors {
-    pub(super) fn see_response(&mut self, response: &ResponseBody) {
+    pub(super) fn see_response(&mut self, response: &ResponseBody, own: &mut OwnErrors) {
         let (api, mut codes) = (response.api_key(), BTreeSet::new());
         if api == ApiKey::Produce {
             self.last_produce_response = Some(clock::now());
@@ -64,18 +70,21 @@ impl Errors {
                 .filter(|one| one.api == api)
                 .for_each(|one| _ = one.overcome.get_or_insert(clock::now()));
         }
-        codes.into_iter().for_each(|code| self.note(api, code));
+        codes.into_iter().for_each(|code| self.note(api, code, own.take_origin(api, code)));
     }
 
-    pub(super) fn note(&mut self, api: ApiKey, code: ErrorCode) {
-        let error = WireError { at: clock::now(), api, code, overcome: None };
+    pub(super) fn note(&mut self, api: ApiKey, code: ErrorCode, origin: Origin) {
+        let error = WireError { at: clock::now(), api, code, origin, overcome: None };
         if self.recent.len() == KEPT {
             self.recent.pop_front();
         }
         self.recent.push_back(error);
         self.codes.insert(code.code());
         self.failing.insert(api);
-        self.last_refusal = error.is_refusal().then_some(error.at).or(self.last_refusal);
+        if origin == Origin::Outside {
+            self.last_time = Some(error.at);
+            self.last_refusal = error.is_refusal().then_some(error.at).or(self.last_refusal);
+        }
     }
 
     /// The errors from this time on, the last one first.
@@ -83,8 +92,12 @@ impl Errors {
         self.recent.iter().rev().copied().take_while(move |one| one.at >= time)
     }
 
-    pub(super) fn last_time(&self) -> Option<Instant> {
-        self.recent.back().map(|last| last.at)
+    /// The mistake by which the client has caused its last error with this code, from this time on.
+    pub(super) fn mistake_behind(&self, code: Option<ErrorCode>, time: Instant) -> Option<Mistake> {
+        match self.since(time).find(|one| Some(one.code) == code)?.origin {
+            Origin::Mistake(mistake) => Some(mistake),
+            Origin::Outside | Origin::Overlap => None,
+        }
     }
 
     pub(super) fn has_had(&self, code: ErrorCode) -> bool {

@@ -13,6 +13,7 @@ use tribunal_world::external::Work;
 
 use super::errors::WireError;
 use super::incidents::{LOOK_BACK, before, since};
+use super::own_errors::Origin;
 use super::{Driver, settings};
 
 /// The drivers give no library more retries than this.
@@ -90,6 +91,9 @@ impl Driver {
 
     /// A send has failed. `oldest` is the time of the oldest send that had no outcome, which may have been in the same batch.
     pub(super) fn send_failed(&self, error: &LibraryError, sent: Instant, oldest: Instant) {
+        if self.report_mistake(None, error, oldest) {
+            return;
+        }
         let Some(patience) = self.producer().and_then(|config| self.patience_for_sends(config)) else { return };
         // A timeout of the library's own has no response.
         if let Some(code) = self.errors_of(None, sent).first().map(|last| last.code).or(error.code) {
@@ -105,6 +109,9 @@ impl Driver {
             call => matches!(call, AppCall::CommitTransaction | AppCall::Poll),
         };
         if !is_judged || self.share().is_some() || self.wire.borrow().cannot_read(|api| serves(api, Some(call))) {
+            return;
+        }
+        if self.report_mistake(Some(call), error, began) {
             return;
         }
         let errors = self.errors_of(Some(call), began);
@@ -136,12 +143,22 @@ impl Driver {
             return;
         };
         let Some(patience) = self.patience_for_calls() else { return };
-        let was_refused = errors.iter().any(|one| !one.code.is_retriable()) || is_displaced(began);
+        let is_refusal = |one: &WireError| one.origin == Origin::Outside && !one.code.is_retriable();
+        let was_refused = errors.iter().any(is_refusal) || is_displaced(began);
         let first = match call {
             AppCall::Poll => self.wire.borrow().errors.first_of_series(*last, LOOK_BACK),
             _ => began,
         };
         self.gave_up((Some(call), last.code, error), first, patience, was_refused);
+    }
+
+    /// Reports a send or a call that has failed with an error that the library has caused. Returns whether it has.
+    fn report_mistake(&self, call: Option<AppCall>, error: &LibraryError, began: Instant) -> bool {
+        let errors = &self.wire.borrow().errors;
+        let Some(mistake) = errors.mistake_behind(error.code, began) else { return false };
+        let (text, took, was_refused) = (error.text.clone(), since(began), errors.last_refusal >= Some(began));
+        self.suffered(Incident::GaveUp(GivenUp::AfterMistake { call, mistake, text, took, was_refused }));
+        true
     }
 
     fn gave_up(

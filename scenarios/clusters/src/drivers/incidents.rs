@@ -46,9 +46,8 @@ impl Driver {
         if is_ok && call == AppCall::Commit {
             wire.committed = Some(began);
         }
-        let quiet = since(
-            wire.errors.last_time().into_iter().chain(wire.errors.last_produce_response).fold(began, Instant::max),
-        );
+        let quiet =
+            since(wire.errors.last_time.into_iter().chain(wire.errors.last_produce_response).fold(began, Instant::max));
         if quiet > Incident::BACKOFFS {
             let own_waits = match &self.driven.work {
                 Work::Consumer(own) => own.client.max_wait,
@@ -72,8 +71,9 @@ impl Driver {
         // A client that has never opened may not fit its driver, which says nothing about the library.
         if let Some(success) = wire.replacements.success {
             let (got_error, was_refused) =
-                (wire.errors.last_time() >= Some(success), wire.errors.last_refusal >= Some(success));
-            self.suffered(Incident::Replaced { error, since_success: since(success), got_error, was_refused });
+                (wire.errors.last_time >= Some(success), wire.errors.last_refusal >= Some(success));
+            let mistake = wire.errors.mistake_behind(error.code, success);
+            self.suffered(Incident::Replaced { error, since_success: since(success), got_error, was_refused, mistake });
         }
     }
 

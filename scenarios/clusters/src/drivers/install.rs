@@ -4,7 +4,7 @@
 //! folder in which the driver will run, and is told by a flag where to install.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 
@@ -17,6 +17,7 @@ use tribunal_language::{Client, Library};
 
 use super::pipe::Pipe;
 use super::protocol::Hello;
+use super::python::{self, Failure, Installation};
 
 /// A driver that is known to start.
 #[derive(Clone, Debug)]
@@ -80,10 +81,6 @@ macro_rules! sources {
     ($folder:literal: $($name:literal),*) => { &[$(($name, include_str!(concat!("../../drivers/", $folder, "/", $name)))),*] };
 }
 
-/// Prints the version and the path of the interpreter, or fails if it is too old for the drivers.
-const PYTHON_PROBE: &str =
-    "import sys; print(sys.version); sys.exit(1) if sys.version_info < (3, 10) else print(sys.executable)";
-
 /// The files of a driver, its main file first.
 fn sources(library: Library) -> &'static [(&'static str, &'static str)] {
     match library {
@@ -135,6 +132,7 @@ fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<
             toolchain.add_library(version, local, scratch, part)
         })?;
     }
+    let program = python::chosen_for(&folder)?.unwrap_or(toolchain.program);
     let folder = folder.display();
     let arguments = match library {
         Library::Aiokafka | Library::Kafkajs | Library::Librdkafka => vec![format!("{folder}/{}", sources[0].0)],
@@ -145,7 +143,7 @@ fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<
                 .into()
         }
     };
-    Ok([toolchain.program].into_iter().chain(arguments).collect())
+    Ok([program].into_iter().chain(arguments).collect())
 }
 
 /// The tools of a library's language.
@@ -160,7 +158,7 @@ struct Toolchain {
 impl Toolchain {
     fn find(library: Library) -> Result<Toolchain, String> {
         let (program, probe) = match library {
-            Library::Aiokafka | Library::Librdkafka => ("python3".to_owned(), &["-c", PYTHON_PROBE][..]),
+            Library::Aiokafka | Library::Librdkafka => ("python3".to_owned(), &["-c", python::PROBE][..]),
             Library::FranzGo | Library::Sarama => {
                 return Ok(Toolchain { library, program: "go".to_owned(), version: String::new() });
             }
@@ -191,7 +189,7 @@ impl Toolchain {
             local.map_or(format!("{name}{extras}{sign}{version}"), |path| format!("{}{extras}", path.display()))
         };
         match self.library {
-            Library::Aiokafka => self.pip(&requirement("[lz4,snappy,zstd]", "=="), scratch, folder),
+            Library::Aiokafka => self.pip(&requirement("[lz4,snappy,zstd]", "=="), local.is_some(), scratch, folder),
             Library::FranzGo | Library::Sarama => self.go(version, local, scratch, folder),
             Library::Java => {
                 let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.15.0"]];
@@ -217,27 +215,23 @@ impl Toolchain {
                 npm.args(local.map(|_| "--install-links")).arg(requirement("", "@"));
                 self.run(npm, scratch)
             }
-            Library::Librdkafka => self.pip(&requirement("", "=="), scratch, folder),
+            Library::Librdkafka => self.pip(&requirement("", "=="), local.is_some(), scratch, folder),
         }
     }
 
-    /// The interpreter has a full path, so it can run in `scratch`, where no module of the user's hides one of pip's.
-    fn pip(&self, requirement: &str, scratch: &Path, folder: &Path) -> Result<(), String> {
-        let module = |python: &Path, words: &str| {
-            let mut command = Command::new(python);
-            command.arg("-m").args(words.split(' ')).current_dir(scratch);
-            command
+    fn pip(&self, requirement: &str, is_local: bool, scratch: &Path, folder: &Path) -> Result<(), String> {
+        // A build of confluent-kafka gets the machine's librdkafka, and so is not the release that the user has named.
+        let may_build = self.library != Library::Librdkafka;
+        let installation = Installation { package: package(self.library), requirement, may_build, scratch, folder };
+        let added = if is_local {
+            installation.add_source(&self.program)
+        } else {
+            installation.add_release(&self.program, &self.version)
         };
-        let mut python = PathBuf::from(&self.program);
-        // A virtual environment from uv has no pip. One from `venv` has, and uses the same interpreter.
-        if self.run(module(&python, "pip --version"), scratch).is_err() {
-            self.run(module(&python, "venv with-pip"), scratch)?;
-            python = scratch.join("with-pip/bin/python");
-        }
-        let mut pip = module(&python, "pip --disable-pip-version-check --no-input install --no-user");
-        pip.arg("--target").arg(folder).arg("--constraint").arg(folder.join("constraints.txt")).arg(requirement);
-        pip.env("PIP_REQUIRE_VIRTUALENV", "false");
-        self.run(pip, scratch)
+        added.map_err(|failure| match failure {
+            Failure::Interpreter(why) => why,
+            Failure::Pip(why) => failed(self.library, &why),
+        })
     }
 
     /// A module's version decides those of its dependencies.
@@ -260,7 +254,7 @@ impl Toolchain {
     fn run(&self, step: Command, scratch: &Path) -> Result<(), String> {
         let (library, program) = (self.library, step.get_program().display().to_string());
         let ran = cache::run(step, scratch).map_err(|error| missing(library, &program, &error))?;
-        ran.map_err(|why| format!("cannot be installed: check the version, the network and {}{why}", needs(library)))
+        ran.map_err(|why| failed(library, &why))
     }
 }
 
@@ -303,6 +297,10 @@ fn needs(library: Library) -> &'static str {
         Library::Kafkajs => "Node.js 18 or later with npm",
         Library::Librdkafka => "Python 3.10 or later",
     }
+}
+
+fn failed(library: Library, quote: &str) -> String {
+    format!("cannot be installed: check the version, the network and {}{quote}", needs(library))
 }
 
 fn missing(library: Library, program: &str, error: &std::io::Error) -> String {

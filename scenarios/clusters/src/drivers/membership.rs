@@ -11,6 +11,7 @@ use tribunal_world::external::Work;
 use super::Driver;
 use super::errors::WireError;
 use super::incidents::{LOOK_BACK, before, since};
+use super::own_errors::Origin;
 
 #[derive(Debug, Default)]
 pub(super) struct Membership {
@@ -44,9 +45,9 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    /// The application opens or closes its client.
-    pub(super) fn reset(&mut self) {
-        *self = Membership::default();
+    /// The application closes its client, which then gives up its partitions rightly.
+    pub(super) fn close(&mut self) {
+        *self = Membership { is_joining: self.is_joining, ..Membership::default() };
     }
 
     pub(super) fn begin_poll(&mut self) {
@@ -76,16 +77,19 @@ impl Membership {
         false
     }
 
-    /// The coordinator itself, and no fault, has refused the last commit with ILLEGAL_GENERATION.
-    pub(super) fn see_illegal_generation(&mut self) {
-        if self.is_joining || self.commit_generation < self.generation {
+    /// The coordinator itself, and no fault, has refused the last commit with ILLEGAL_GENERATION. Returns whether the member's
+    /// own rebalance is the reason.
+    pub(super) fn see_illegal_generation(&mut self) -> bool {
+        let is_stale = self.is_joining || self.commit_generation < self.generation;
+        if is_stale {
             self.stale_commit = Some(clock::now());
         }
+        is_stale
     }
 
     pub(super) fn see_response(&mut self, response: &ResponseBody) {
-        let now = Some(clock::now());
         self.note_expiry();
+        let now = Some(clock::now());
         match response {
             ResponseBody::JoinGroup(joined) if joined.error_code == 0 => {
                 (self.generation, self.renewed) = (joined.generation_id, now)
@@ -134,6 +138,18 @@ impl Membership {
         self.expired >= Some(time)
     }
 
+    /// When its session was last renewed. `None` if it has no place in its group, or may have lost that since.
+    pub(super) fn renewed_session(&mut self) -> Option<Instant> {
+        let renewed = self.renewed.filter(|_| self.is_member)?;
+        self.note_expiry();
+        // A response that ends a long wait both shows an expiry and renews the session.
+        (self.expired <= Some(renewed)).then_some(renewed)
+    }
+
+    pub(super) fn is_joining(&self) -> bool {
+        self.is_joining
+    }
+
     pub(super) fn has_rebalanced_since(&self, time: Instant) -> bool {
         self.is_joining || self.rebalanced >= Some(time)
     }
@@ -155,6 +171,7 @@ impl Driver {
         let earliest = member.admitted.into_iter().fold(before(confirmed, LOOK_BACK), Instant::max);
         let (start, is_stale) = (stale.unwrap_or(earliest), stale.is_some());
         let is_cause = |one: &WireError| match (one.api, one.code) {
+            _ if matches!(one.origin, Origin::Mistake(_)) => false,
             (ApiKey::OffsetCommit, ErrorCode::IllegalGeneration) => !is_stale,
             (_, code) => code != ErrorCode::RebalanceInProgress,
         };

@@ -5,24 +5,29 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the drivers themselves, and their installation | `../../drivers`, `install.rs` |
+//! | the drivers themselves, and their installation | `../../drivers`, `install.rs`, `python.rs` |
 //! | messages and processes | `protocol.rs`, `settings.rs`, `pipe.rs` |
 //! | what a client calls, and when | `workload.rs` |
 //! | from reports to observations | `sends.rs`, `reads.rs`, `shares.rs` |
 //! | progress while a broker is stopped, and automatic commits | `progress.rs`, `auto_commits.rs` |
 //! | clients that must be replaced, and calls that block | `incidents.rs` |
 //! | failed sends, polls and commits, and lost partitions | `failures.rs`, `membership.rs` |
+//! | members that close without leaving their group | `leaving.rs` |
 //! | what the library's requests and their responses show | `wire.rs`, `errors.rs` |
+//! | the errors that a library has caused itself | `own_errors.rs` |
 
 mod auto_commits;
 mod errors;
 mod failures;
 mod incidents;
 pub(crate) mod install;
+mod leaving;
 mod membership;
+mod own_errors;
 mod pipe;
 mod progress;
 mod protocol;
+mod python;
 mod reads;
 pub mod request_log;
 mod sends;

@@ -14,6 +14,7 @@ use tribunal_reports::words::count;
 use tribunal_sim::stable_hash;
 use tribunal_world::external::LibraryEvidence;
 
+use super::own_errors::{Origin, OwnErrors};
 use super::{Driver, group_of};
 
 /// A client that was opened for less time may not have connected yet.
@@ -39,7 +40,9 @@ pub(super) struct Wire {
     pub(super) violated: Vec<tribunal_model::Property>,
     pub(super) replacements: super::incidents::Replacements,
     pub(super) errors: super::errors::Errors,
+    own_errors: OwnErrors,
     pub(super) membership: super::membership::Membership,
+    pub(super) leaving: super::leaving::Leaving,
     /// The start of the last poll without records or an error, when the library had nothing left to report.
     pub(super) drained: Option<Instant>,
     /// The start of the last commit that has succeeded.
@@ -102,6 +105,11 @@ impl Driver {
         if body.is_some_and(|body| self.wire.borrow_mut().membership.see_request(body)) {
             self.lost_partitions();
         }
+        if let Some(body) = body {
+            self.see_joining_or_leaving(body);
+            let partitions = |name: &Str, id, index| self.cluster().partition(name, id, index);
+            self.wire.borrow_mut().own_errors.see_request(body, version, &partitions);
+        }
         if let Some(RequestBody::Produce(request)) = body {
             for (topic, one) in
                 request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))
@@ -149,7 +157,8 @@ impl Driver {
     /// The client gets a response, which a fault may have changed or made up.
     pub(crate) fn see_received(&self, response: &ResponseBody) {
         let wire = &mut *self.wire.borrow_mut();
-        wire.errors.see_response(response);
+        wire.errors.see_response(response, &mut wire.own_errors);
+        wire.own_errors.see_received(response, &|name, id, index| self.cluster().partition(name, id, index));
         wire.membership.see_response(response);
         let ResponseBody::Produce(response) = response else { return };
         for topic in &response.responses {
@@ -163,11 +172,12 @@ impl Driver {
 
     /// A broker or a fault has ended the connection of a request before its response.
     pub(crate) fn see_disconnection(&self, api: ApiKey) {
-        self.wire.borrow_mut().errors.note(api, ErrorCode::NetworkException);
+        self.wire.borrow_mut().errors.note(api, ErrorCode::NetworkException, Origin::Outside);
     }
 
     pub(crate) fn see_exchange(&self, request: &RequestBody, response: &ResponseBody) {
         let (cluster, wire) = (self.cluster(), &mut *self.wire.borrow_mut());
+        wire.own_errors.see_exchange(request, response, &|name, id, index| cluster.partition(name, id, index));
         match (request, response) {
             (RequestBody::Fetch(request), ResponseBody::Fetch(response)) => {
                 for (topic, one) in partitions!(request.topics) {
@@ -195,7 +205,7 @@ impl Driver {
                     }
                     // The response has no error, but a poll may report the truncation as one.
                     if wire.exposed.get(&id).is_some_and(|end| one.end_offset < *end) {
-                        wire.errors.note(ApiKey::OffsetForLeaderEpoch, ErrorCode::OffsetOutOfRange);
+                        wire.errors.note(ApiKey::OffsetForLeaderEpoch, ErrorCode::OffsetOutOfRange, Origin::Outside);
                     }
                 }
             }
@@ -213,8 +223,10 @@ impl Driver {
             }
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
                 wire.is_refused = partitions!(response.topics).any(|(_, one)| one.error_code != 0);
-                if partitions!(response.topics).any(|(_, one)| one.error_code == ErrorCode::IllegalGeneration.code()) {
-                    wire.membership.see_illegal_generation();
+                let is_illegal =
+                    partitions!(response.topics).any(|(_, one)| one.error_code == ErrorCode::IllegalGeneration.code());
+                if is_illegal && wire.membership.see_illegal_generation() {
+                    wire.own_errors.expect(ApiKey::OffsetCommit, ErrorCode::IllegalGeneration, Origin::Overlap);
                 }
                 if wire.is_refused {
                     self.shared.handovers.borrow_mut().commit_refused(&self.driven.name);
@@ -310,6 +322,11 @@ impl Driver {
 }
 
 impl Wire {
+    /// The application opens a client, which has no place in a group yet.
+    pub(super) fn forget_member(&mut self) {
+        (self.membership, self.leaving) = Default::default();
+    }
+
     /// Whether a coordinator may have accepted a heartbeat since the last call.
     pub(super) fn take_heartbeat(&mut self) -> bool {
         std::mem::take(&mut self.has_new_heartbeat)

@@ -209,7 +209,8 @@ impl Workload {
         self.driver.wire.borrow_mut().auto_commits.called();
         match call {
             Call::AbortTransaction => self.sends.abort(),
-            Call::Close | Call::Open => self.driver.wire.borrow_mut().membership.reset(),
+            Call::Close => self.driver.begin_close(),
+            Call::Open => self.driver.wire.borrow_mut().forget_member(),
             _ => {}
         }
         self.request(call.name(), fields);
@@ -429,7 +430,10 @@ impl Workload {
             _ => {}
         }
         match (call, response.outcome) {
-            (Call::Close, _) => self.stage = Stage::Closed,
+            (Call::Close, _) => {
+                driver.check_leaving();
+                self.stage = Stage::Closed;
+            }
             (Call::Open, Outcome::Ok) => {
                 driver.ignored.borrow_mut().extend(response.ignored);
                 driver.translated.borrow_mut().extend(response.translated);

@@ -64,8 +64,11 @@ impl Run<'_> {
         // A driver sees the errors that its own client gets, except in the APIs that only Kafka has.
         let refuses = matches!(action, Action::Request(own)
  if own.api.ours().is_none() && own.error.is_some_and(|error| !error.is_retriable()));
-        let stops_clients = matches!(action, Action::Crash { .. } | Action::Shutdown { .. })
-            && !action.targets().iter().any(|target| target.is_broker());
+        let stops_clients = match action {
+            Action::Crash { .. } | Action::Shutdown { .. } => action.targets().iter().all(|target| target.is_client()),
+            Action::RollingRestart(rolling) => rolling.of.as_ref().is_some_and(|target| target.is_client()),
+            _ => false,
+        };
         let (began, ended, moves_clock) = (fault.began, ended + recovery, matches!(action, Action::Clock(_)));
         Some(FaultImpact { began, ended, loses_requests, refuses, moves_clock, stops_clients })
     }
