@@ -40,6 +40,11 @@ def test_redpanda_has_its_registry():
         assert requests.get(redpanda.get_schema_registry_address() + "/subjects", timeout=10).json() == []
 
 
+def test_redpanda_answers_at_its_admin_port():
+    with RedpandaContainer().with_exposed_ports(9644) as redpanda:
+        assert requests.get(f"http://localhost:{redpanda.get_exposed_port(9644)}/", timeout=10).status_code == 404
+
+
 def test_mysql_checks_its_password():
     with MySqlContainer("mysql:8.4", username="clerk", password="secret", dbname="shop") as server:
         login = {"host": "127.0.0.1", "port": int(server.get_exposed_port(3306)), "user": "clerk", "database": "shop"}

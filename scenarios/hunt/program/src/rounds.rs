@@ -7,7 +7,6 @@ use tribunal_reports::program_hunt::{Outcome, estimate};
 use crate::choice::{self, Tally};
 use crate::earlier::continue_from;
 use crate::failures::Failures;
-use crate::fault::Episode;
 use crate::options::Problem;
 use crate::queue::{Draft, Origin, Queue};
 use crate::results::settle;

@@ -193,9 +193,16 @@ impl Engine {
     }
 
     fn lead_to_broker(&self, container: &Container, port: u16) -> Result<(), String> {
-        let registry =
-            container.ports.borrow().get(&ImageKind::Registry.port()).copied().filter(|_| is_redpanda(container));
-        self.connect(container, |own| registry.filter(|_| own == ImageKind::Registry.port()).unwrap_or(port), None)
+        if !is_redpanda(container) {
+            return self.connect(container, |_| port, None);
+        }
+        let registry = container.ports.borrow().get(&ImageKind::Registry.port()).copied();
+        let server_of = |own| match registry {
+            Some(registry) if own == ImageKind::Registry.port() => registry,
+            _ if redpanda::ABSENT_SERVICES.contains(&own) => self.port_of_absent_services,
+            _ => port,
+        };
+        self.connect(container, server_of, None)
     }
 
     /// Refuses or names what the container asks for and does not get.

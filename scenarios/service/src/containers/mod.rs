@@ -31,6 +31,7 @@ mod started;
 
 use std::cell::{Cell, RefCell};
 use std::fs;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -39,7 +40,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use tempfile::TempDir;
-use tokio::net::UnixListener;
+use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use tribunal_contract::SortedSet;
 use tribunal_hosts::process::{Watchdog, scratch_in};
@@ -92,12 +93,15 @@ pub fn default_choice() -> Option<Containers> {
 
 enum Listener {
     Real(UnixListener),
+    OnLoopback(TcpListener),
     Simulated(mpsc::UnboundedReceiver<Stream>),
 }
 
 /// Dropping it ends the processes of its containers.
 pub(crate) struct StandIn {
     listener: Listener,
+    /// The ports of the HTTP services that no container has lead here.
+    absent_services: Listener,
     engine: Engine,
     scripts: mpsc::UnboundedReceiver<Rc<Container>>,
     _folder: Option<(TempDir, Watchdog)>,
@@ -119,6 +123,7 @@ struct Engine {
     scripts: mpsc::UnboundedSender<Rc<Container>>,
     /// The names of the data folders that exist.
     databases: RefCell<SortedSet<String>>,
+    port_of_absent_services: u16,
     /// The numbers of the ports and of the unnamed volumes so far.
     ports: Cell<u16>,
     volumes: Cell<u64>,
@@ -161,6 +166,8 @@ impl StandIn {
             (Default::default(), mpsc::unbounded_channel());
         let (images, run) =
             (run.map(|(_, live)| live.serve.images.clone()).unwrap_or_default(), run.map(|(run, _)| run.clone()));
+        let (absent_services, port_of_absent_services) =
+            Listener::on_loopback().map_err(|error| format!("there is no free port: {error}"))?;
         let engine = Engine {
             run,
             images,
@@ -172,6 +179,7 @@ impl StandIn {
             brokers,
             scripts,
             databases,
+            port_of_absent_services,
             ports,
             volumes,
             said,
@@ -191,7 +199,7 @@ impl StandIn {
         let of_other_engine = ["DOCKER_CERT_PATH", "DOCKER_CONTEXT", "DOCKER_TLS_VERIFY"].into_iter();
         environment
             .extend(of_other_engine.filter(|name| std::env::var_os(name).is_some()).map(|name| (name, String::new())));
-        Ok(StandIn { listener, engine, scripts: begun, _folder: own })
+        Ok(StandIn { listener, absent_services, engine, scripts: begun, _folder: own })
     }
 
     /// Serves its clients. It ends only if the run must begin again.
@@ -208,6 +216,7 @@ impl StandIn {
                 () = serving => return,
                 Some(container) = self.scripts.recv() => Box::pin(self.engine.attend(container)),
                 connection = self.listener.accept() => Box::pin(self.engine.serve(connection)),
+                connection = self.absent_services.accept() => Box::pin(redpanda::deny_every_path(connection)),
             };
             connections.push(next);
         }
@@ -215,9 +224,22 @@ impl StandIn {
 }
 
 impl Listener {
+    /// Returns its port too.
+    fn on_loopback() -> io::Result<(Listener, u16)> {
+        if let Some(programs) = Programs::current() {
+            let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ADDRESS.port() + 1);
+            return Ok((Listener::Simulated(programs.listen(address)), address.port()));
+        }
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        listener.set_nonblocking(true)?;
+        let port = listener.local_addr()?.port();
+        Ok((Listener::OnLoopback(TcpListener::from_std(listener)?), port))
+    }
+
     async fn accept(&mut self) -> Connection {
         let accepted = match self {
             Listener::Real(listener) => listener.accept().await.ok().map(|(stream, _)| Connection::new(stream)),
+            Listener::OnLoopback(listener) => listener.accept().await.ok().map(|(stream, _)| Connection::new(stream)),
             Listener::Simulated(streams) => streams.recv().await.map(Connection::new),
         };
         match accepted {

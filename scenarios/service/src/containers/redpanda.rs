@@ -1,9 +1,13 @@
-//! The broker settings with which Tribunal's brokers create topics as a container of Redpanda does.
+//! Where a container of Redpanda differs from one of Kafka: it creates topics in its own way, and has further ports.
 
 use regex_lite::Regex;
 use tribunal_core::CREATE_TOPIC_TIMEOUT;
 
 use super::container::{Container, texts};
+use super::http::{Connection, error};
+
+/// The ports of the HTTP proxy and of the admin API.
+pub(super) const ABSENT_SERVICES: [u16; 2] = [8082, 9644];
 
 /// Redpanda's default for how long a Metadata request waits for the topic that it creates, in milliseconds.
 const WAIT: &str = "2000";
@@ -36,4 +40,12 @@ fn configuration(container: &Container) -> String {
 fn value_in<'c>(configuration: &'c str, name: &str) -> Option<&'c str> {
     let setting = Regex::new(&format!(r"(?m)^[^#\n]*\b{name}(?:=|: *)(\w+)")).ok()?;
     Some(setting.captures(configuration)?.get(1)?.as_str())
+}
+
+/// Testcontainers for Go takes the admin API's status 404 as the sign that Redpanda is ready.
+pub(super) async fn deny_every_path(mut connection: Connection) -> Option<()> {
+    loop {
+        let request = connection.request().await?;
+        connection.respond(&request, error(404, "Tribunal's stand-in has no admin API and no HTTP proxy")).await?;
+    }
 }
