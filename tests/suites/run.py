@@ -37,7 +37,7 @@ def suite(prepare, command, test):
     for _ in range(2):
         assert "is replaced by the installed PostgreSQL" in call(f"tribunal serve {STAND_IN} --no-report -- {command}")
     assert "identical" in call("tribunal replay target/tribunal/latest --no-report")
-    print(call(f"tribunal hunt {STAND_IN} --fail-fast --budget 20m --out hunt.json -- {command}", 110))
+    print(call(f"tribunal hunt --fail-fast --out hunt.json -- {command}", 100))
     found = json.loads(Path("hunt.json").read_text())["findings"][0]
     assert test in found["detail"] and "Produce" in found["signature"], found
     assert test in Path(found["scenario"]).read_text().split("\ncommand = ")[1].splitlines()[0]
@@ -55,20 +55,21 @@ def images():
 
 def records():
     def hunt(selected, code, flags=""):
-        said = call(f"tribunal hunt {STAND_IN} --single-faults --budget 20m --no-report --out out {flags} -- pytest -q -k '{selected}'", code)
+        said = call(f"tribunal hunt --single-faults --budget 20m --no-report --out out {flags} -- pytest -q -k '{selected}'", code)
         return said, [found["signature"] for found in json.loads(Path("out/hunt.json").read_text())["findings"]]
 
-    for selected, fault in [("swallow and not timeout", "INVALID_RECORD"), ("swallow_timeout", "NOT_ENOUGH_REPLICAS for 360 s")]:
+    for selected, fault in [("swallow and not timeout", "INVALID_RECORD"), ("log", "INVALID_RECORD"), ("swallow_timeout", "NOT_ENOUGH_REPLICAS for 360 s")]:
         said, causes = hunt(selected, 100, "--fail-fast")
-        assert causes == ["silent loss at Produce orders"] and fault in said, said
+        assert causes == ["silent loss at Produce orders"] and fault in said and "call:   shop.py:15" in said, said
     assert "silent-loss" in call(said.split("replay: ")[1].splitlines()[0], 100)
     assert hunt("short_lived", 100, "--fail-fast")[1][0].startswith("silent loss at Produce")
-    said, causes = hunt("log or divert or mail", 0, "--requests-only")
+    hunt("log", 0, "--requests-only --allow 'silent loss at Produce orders'")
+    said, causes = hunt("divert or mail", 110, "--requests-only")
+    assert not causes, said
     assert "test_mail is set aside" in said and "no mail server" in next(Path("out/logs").glob("*test_mail*")).read_text(), said
     assert "test_health got no faults, because no fault applies" in hunt("health", 120, "--requests-only")[0]
-    said, causes = hunt("pass_on or own_reader", 110, "--requests-only")
-    assert sorted(causes) == ["error-passed-on", "fragile-test"] and "FAIL" not in said and "--allow fragile-test" in said, said
-    hunt("own_reader", 0, "--requests-only --allow fragile-test")
+    said, causes = hunt("pass_on or own_reader", 0, "--requests-only")
+    assert "The error reaches its caller" in said and "no fault is aimed at the test's own clients" in said, said
     said, causes = hunt("store", 100, "--fail-fast")
     assert causes[0] == "silent loss at INSERT INTO orders" and "compose.yml" in said, said
     assert "dashboards or monitoring: dashboard" in call("tribunal new shop --from compose.yml")
@@ -76,7 +77,7 @@ def records():
 
 def embedded():
     call("mvn -q test -Dgroups=none")
-    said = call("tribunal hunt --deterministic --fail-fast -- mvn -o test", 100)
+    said = call("tribunal hunt --fail-fast -- mvn -o test", 100)
     assert "OrdersTest#needsAMailServer is set aside" in said and "silent loss at Produce orders" in said, said
 
 

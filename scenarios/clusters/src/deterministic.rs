@@ -364,7 +364,7 @@ impl DeterministicWorld {
             settings.remote.extend(
                 (plan.live.serve.attach == Some(true)).then_some(tribunal_service::console::attach_on_host::ADDRESS),
             );
-            settings.remote.extend(serve.containers.map(|_| tribunal_service::containers::ADDRESS));
+            settings.remote.extend(serve.containers.iter().flat_map(|_| tribunal_service::containers::ADDRESSES));
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }

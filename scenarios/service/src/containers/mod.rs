@@ -55,7 +55,10 @@ use crate::commands::Environment;
 use crate::run::handle::Handle;
 
 /// Where simulated programs find it. No socket of this computer has that address.
-pub const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 23_750);
+const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 23_750);
+const OF_ABSENT_SERVICES: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 23_751);
+/// The addresses at which the stand-in answers simulated programs.
+pub const ADDRESSES: [SocketAddrV4; 2] = [ADDRESS, OF_ABSENT_SERVICES];
 
 /// The sockets of Docker and of the engines that replace it, each below the folder that a variable names.
 const ENGINE_SOCKETS: [(&str, &str); 8] = [
@@ -167,7 +170,7 @@ impl StandIn {
         let (images, run) =
             (run.map(|(_, live)| live.serve.images.clone()).unwrap_or_default(), run.map(|(run, _)| run.clone()));
         let (absent_services, port_of_absent_services) =
-            Listener::on_loopback().map_err(|error| format!("there is no free port: {error}"))?;
+            Listener::for_absent_services().map_err(|error| format!("there is no free port: {error}"))?;
         let engine = Engine {
             run,
             images,
@@ -225,10 +228,9 @@ impl StandIn {
 
 impl Listener {
     /// Returns its port too.
-    fn on_loopback() -> io::Result<(Listener, u16)> {
+    fn for_absent_services() -> io::Result<(Listener, u16)> {
         if let Some(programs) = Programs::current() {
-            let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ADDRESS.port() + 1);
-            return Ok((Listener::Simulated(programs.listen(address)), address.port()));
+            return Ok((Listener::Simulated(programs.listen(OF_ABSENT_SERVICES)), OF_ABSENT_SERVICES.port()));
         }
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
