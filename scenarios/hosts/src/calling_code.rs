@@ -132,6 +132,7 @@ fn call_of_thread(process: &ProcessStacks, frames: &[String], side: Side, files:
                 return None;
             }
         }
+        // The innermost frame is the user's, so Python is in a function of librdkafka.
         None => own_frames[0] = call_of_librdkafka(&callers[0], side, is_of_test)?,
     }
     if is_typescript(&file) {
@@ -155,10 +156,15 @@ fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<Strin
     if !is_in_producer || is_of_test && !SENDS.is_match(&text) {
         return None;
     }
-    let lines_so_far = Vec::from_iter(text.lines().take(line));
-    let in_function = lines_so_far.iter().rev().take_while(|earlier| !earlier.trim_start().starts_with("def "));
-    let lines_since_send = in_function.enumerate().find(|(_, earlier)| SENDS.is_match(earlier));
-    Some(place_in(&file, line - lines_since_send.map_or(0, |(count, _)| count)))
+    Some(place_in(&file, last_send_in_function(&text, line).unwrap_or(line)))
+}
+
+/// The last line of a Python function, up to this one, that sends a record.
+fn last_send_in_function(source: &str, line: usize) -> Option<usize> {
+    let lines_so_far = Vec::from_iter((1..=line).zip(source.lines()));
+    let backwards = lines_so_far.into_iter().rev();
+    let mut in_function = backwards.take_while(|(_, text)| !text.trim_start().starts_with("def "));
+    in_function.find(|(_, text)| SENDS.is_match(text)).map(|(number, _)| number)
 }
 
 /// The call of this side in the function of a frame. Of one that waits, Node shows only where it begins.

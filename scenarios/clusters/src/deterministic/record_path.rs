@@ -43,21 +43,23 @@ pub(super) fn add_to_trial(ran: &mut Ran) -> Option<()> {
 }
 
 impl DeterministicWorld {
-    /// Has the first run of a command's hunt take the stacks that show which code uses each client. Returns the folder that this
-    /// needs during the run.
+    /// In the first run of a command's hunt, turns on the stacks that show which code uses each client. Copies of the run print
+    /// them, and their folder is returned, because it must last until the run ends.
     pub(super) fn ask_for_callers(
         &self,
         plan: &Plan,
         following: &mut Following,
     ) -> Result<Option<(TempDir, Watchdog)>, String> {
-        let has_no_counts_yet = plan.live.serve.healthy_records.as_ref().is_some_and(BTreeMap::is_empty);
-        if !self.options.finds_callers || !has_no_counts_yet || !plan.faults.is_empty() {
+        // A hunt asks for counts with an empty table, and fills it in for its later runs.
+        let is_before_counts = plan.live.serve.healthy_records.as_ref().is_some_and(BTreeMap::is_empty);
+        let is_first_run = is_before_counts && plan.faults.is_empty();
+        if !self.options.finds_callers || !is_first_run {
             return Ok(None);
         }
-        let copies = scratch()?;
+        let (folder, watchdog) = scratch()?;
         following.key_for_stacks = Some(key_for_stacks);
-        following.copies = copies.0.path().to_owned();
-        Ok(Some(copies))
+        following.copies = folder.path().to_owned();
+        Ok(Some((folder, watchdog)))
     }
 
     /// `usual` has the complaints of a healthy run. Returns the paths of the first harmed records, if the run explains itself.

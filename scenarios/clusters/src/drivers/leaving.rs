@@ -18,13 +18,13 @@ pub(super) struct Leaving {
     /// Whether it has joined without a `group.instance.id`, and has not left since. A static member keeps its place (KIP-345).
     is_owed: bool,
     /// When its session was last renewed before `close`. `None` unless it had a place in its group at that call.
-    renewed: Option<Instant>,
+    session_renewed_at: Option<Instant>,
     /// Whether its last client has been reported for closing without leaving.
     is_reported: bool,
 }
 
 /// Whether an error can make a member doubt its coordinator or its place in the group.
-fn is_cause(error: &WireError) -> bool {
+fn unsettles_member(error: &WireError) -> bool {
     is_of_coordinator(error.api) && error.code != ErrorCode::RebalanceInProgress
 }
 
@@ -56,23 +56,23 @@ impl Driver {
     /// The application calls `close`.
     pub(super) fn begin_close(&self) {
         let wire = &mut *self.wire.borrow_mut();
-        wire.leaving.renewed = wire.membership.renewed_session();
+        wire.leaving.session_renewed_at = wire.membership.renewed_session();
         wire.membership.close();
     }
 
-    /// `close` has returned.
+    /// Reports a member whose `close` has returned, and that has not left its group.
     pub(super) fn check_leaving(&self) {
         let wire = &mut *self.wire.borrow_mut();
-        let Some(renewed) = wire.leaving.renewed.take() else { return };
+        let Some(session_renewed_at) = wire.leaving.session_renewed_at.take() else { return };
         let is_unseen = wire.cannot_read(|api| is_of_coordinator(api) || api == ApiKey::LeaveGroup);
         // A broker serves a connection's requests in turn, so a LeaveGroup may be waiting behind a JoinGroup.
         if !wire.leaving.is_owed || is_unseen || wire.membership.is_joining() {
             return;
         }
-        let start = before(renewed, IN_FLIGHT);
-        let got_error = wire.errors.since(start).any(|one| is_cause(&one));
+        let last_sure_of_place = before(session_renewed_at, IN_FLIGHT);
+        let got_error = wire.errors.since(last_sure_of_place).any(|error| unsettles_member(&error));
         wire.leaving.is_reported = true;
-        self.suffered(Incident::Stayed { since_renewed: since(start), got_error });
+        self.suffered(Incident::Stayed { since_renewed: since(last_sure_of_place), got_error });
     }
 
     fn withdraw_report(&self) {

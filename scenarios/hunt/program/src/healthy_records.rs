@@ -9,6 +9,7 @@ use tribunal_service::diagnosis::CommandRecords;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::{Observed, Request};
 
+use crate::meaning::Meaning;
 use crate::requests::{Effect, OF_PRODUCERS, Owners};
 use crate::template::HealthyCounts;
 use crate::trial::{Hit, Trial};
@@ -21,35 +22,6 @@ const AT_ONCE: f64 = 1.0;
 const LONG_MS: u64 = 1_000;
 /// The seconds that `healthy_within` adds to the slowest run, in simulated and in real time.
 const SPREAD: (f64, f64) = (1.0, 4.0);
-
-/// What the failure of a command means, if its run has found no lost record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Meaning {
-    /// A send or a call has failed for good, and its caller was told. That is no finding.
-    ErrorReachedCaller,
-    /// The test has not waited for the recovery, or its own client has suffered. That is no finding.
-    TestGaveUp,
-    /// Records are repeated or reordered, which violates this property.
-    Harm(Property),
-    /// No record shows why the command has failed. `--allow` accepts all such failures by this name.
-    NoHarm(&'static str),
-}
-
-impl Meaning {
-    /// The summary's line for failures that are no finding.
-    pub(crate) fn why_no_finding(self) -> Option<&'static str> {
-        match self {
-            Meaning::ErrorReachedCaller => Some(ERROR_REACHES_CALLER),
-            Meaning::TestGaveUp => Some(
-                "a test gives up before its clients have recovered from a fault. No record is harmed, so that is no finding",
-            ),
-            Meaning::Harm(_) | Meaning::NoHarm(_) => None,
-        }
-    }
-}
-
-pub(crate) const ERROR_REACHES_CALLER: &str =
-    "if a send or a call fails for good, the command fails. The error reaches its caller, so that is no finding";
 
 /// The counts of runs without faults, which differ in real time.
 #[derive(Clone, Debug)]
@@ -91,15 +63,11 @@ impl HealthyRecords {
     /// `None` unless the records of each run were counted.
     pub(crate) fn of(runs: &[Observed], owners: &Owners, is_simulated: bool) -> Option<HealthyRecords> {
         let records = runs.iter().map(|run| run.diagnosis.records.as_ref()).collect::<Option<Vec<_>>>()?;
-        let lowest = |of: fn(&CommandRecords) -> &BTreeMap<String, u32>| {
-            let lowest = |name, first| records.iter().filter_map(|run| of(run).get(name)).fold(first, Ord::min);
-            of(records[0]).iter().map(|(name, count)| (name.clone(), *lowest(name, count))).collect()
-        };
         let slowest = runs.iter().map(|run| run.seconds).fold(0.0, f64::max);
         let within = slowest + if is_simulated { SPREAD.0 } else { SPREAD.1 };
         let counts = HealthyCounts {
-            topics: lowest(|run| &run.topics),
-            writes: lowest(|run| &run.writes),
+            topics: lowest_counts(records.iter().map(|run| &run.topics)),
+            writes: lowest_counts(records.iter().map(|run| &run.writes)),
             errors: SortedSet::from_iter(records.iter().flat_map(|run| run.errors.iter().cloned())),
             within_ms: Some((within * 1e3) as u64),
             test_topics: owners.test_topics(&runs[0]),
@@ -150,12 +118,12 @@ impl HealthyRecords {
             return true;
         }
         // A test that has seen a record twice has not been waiting for it.
-        let is_redelivered =
-            records.fetched.1 > self.most.fetched_again && hits.iter().any(|hit| hit.fault.rebalances());
+        let (fetched, fetched_again) = records.fetched;
+        let is_redelivered = fetched_again > self.most.fetched_again && hits.iter().any(|hit| hit.fault.rebalances());
         if is_redelivered {
             return false;
         }
-        let is_unfinished = records.missing.is_some() || records.fetched.0 < self.fewest_fetched;
+        let is_unfinished = records.missing.is_some() || fetched < self.fewest_fetched;
         hits.iter().any(|Hit { fault, at, .. }| {
             let is_recovering = ended < at + fault.cost_ms as f64 / 1e3 + RECOVERY;
             is_recovering && (is_unfinished || fault.cost_ms >= LONG_MS)
@@ -177,11 +145,23 @@ impl HealthyRecords {
                 parts.push(format!("{own} {words}, and without faults {usual}"));
             }
         }
-        if records.fetched.0 < self.fewest_fetched {
-            parts.push(format!("{} fetched, and without faults {}", records.fetched.0, self.fewest_fetched));
+        let (fetched, _) = records.fetched;
+        if fetched < self.fewest_fetched {
+            parts.push(format!("{fetched} fetched, and without faults {}", self.fewest_fetched));
         }
         (!parts.is_empty()).then(|| format!("records: {}", parts.join("; ")))
     }
+}
+
+/// The names of the first run, each with its lowest count in any run that has it.
+fn lowest_counts<'r>(mut runs: impl Iterator<Item = &'r BTreeMap<String, u32>>) -> BTreeMap<String, u32> {
+    let mut lowest = runs.next().cloned().unwrap_or_default();
+    for (name, count) in runs.flatten() {
+        if let Some(so_far) = lowest.get_mut(name) {
+            *so_far = (*so_far).min(*count);
+        }
+    }
+    lowest
 }
 
 /// The last request that a fault has made fail, if the command has ended right after it without a successful retry.

@@ -18,7 +18,7 @@
 //! | which faults there are | `generators/mod.rs`, `requests/mod.rs` |
 //! | which come next | `rounds.rs`, `choice.rs`, `queue/mod.rs` |
 //! | running a trial, and the time limits | `runner.rs`, `trial/mod.rs` |
-//! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs` |
+//! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs`, `meaning.rs` |
 //! | from a failed trial to a finding | `failures/mod.rs`, `mistake.rs` |
 //! | `--accept` and `--continue` | `accepted.rs`, `accepted_by_fault.rs`, `earlier.rs` |
 //! | the request faults of client libraries | `library.rs` |
@@ -38,6 +38,7 @@ mod generators;
 mod healthy_records;
 mod hunt;
 mod library;
+mod meaning;
 mod mistake;
 mod options;
 mod program_files;

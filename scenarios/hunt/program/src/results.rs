@@ -10,7 +10,7 @@ use crate::excuses::SLOW_RECOVERY;
 use crate::failures::{Explanation, Failures};
 use crate::fault::{Class, Episode, Fault, Position, attempt, numbered};
 use crate::generators::{BUSY, Profile};
-use crate::healthy_records::ERROR_REACHES_CALLER;
+use crate::meaning::ERROR_REACHES_CALLER;
 use crate::options::Problem;
 use crate::queue::{ALONE_AFTER, Draft, Origin, Queue};
 use crate::runner::Runner;

@@ -21,7 +21,7 @@ use tribunal_sim::stable_hash;
 use super::portable::Portable;
 use super::steps::{consequences, harmed_call};
 use crate::fault::{Class, Fault, Position, requests_of};
-use crate::healthy_records::Meaning;
+use crate::meaning::Meaning;
 use crate::mistake::Mistake;
 use crate::options::Problem;
 use crate::requests::Effect;

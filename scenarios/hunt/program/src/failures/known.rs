@@ -6,7 +6,7 @@ use tribunal_reports::program_hunt::SAME_AS;
 
 use crate::accepted_by_fault;
 use crate::fault::{Episode, Fault};
-use crate::healthy_records::Meaning;
+use crate::meaning::Meaning;
 use crate::mistake::Mistake;
 use crate::options::Problem;
 use crate::queue::Queue;

@@ -21,7 +21,7 @@ pub(crate) use self::scenario::scenario;
 pub(crate) use self::starts::Starts;
 use self::worker::{LOG, OBSERVED, OUTPUT, Order};
 use crate::fault::{Episode, Fault};
-use crate::healthy_records::Meaning;
+use crate::meaning::Meaning;
 use crate::options::{Options, Problem};
 use crate::requests::Effect;
 

@@ -1,6 +1,6 @@
 //! Compares the numbers of stored records and rows with those of a run without faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A name without the parts that differ from run to run, such as numbers and UUIDs.
 pub fn stable_name(name: &str) -> String {
@@ -30,18 +30,29 @@ pub(super) struct Shortfall {
 
 impl Shortfall {
     pub(super) fn of(counts: &BTreeMap<String, u32>, healthy: Option<&BTreeMap<String, u32>>) -> Shortfall {
-        let (Some(healthy), mut result) = (healthy, Shortfall::default()) else { return Shortfall::default() };
-        // A test may draw its names at random. A new name then stands for one that has not come.
-        let mut absent = healthy.iter().filter(|(name, _)| !counts.contains_key(*name));
-        let mut note = |name: &String, count: u32, expected: u32| {
-            result.lacking.extend((count < expected).then(|| (name.clone(), count, expected)));
-            result.surplus += count.saturating_sub(expected);
-        };
+        let mut result = Shortfall::default();
+        let Some(healthy) = healthy else { return result };
+        let mut absent = VecDeque::from_iter(healthy.iter().filter(|(name, _)| !counts.contains_key(*name)));
         for (name, count) in counts {
-            note(name, *count, healthy.get(name).or_else(|| Some(absent.next()?.1)).map_or(0, |count| *count));
+            let expected = match healthy.get(name) {
+                Some(expected) => *expected,
+                // A test may draw its names at random. A new name then stands for one that has not come.
+                None => absent.pop_front().map_or(0, |(_, expected)| *expected),
+            };
+            result.add(name, *count, expected);
         }
-        absent.for_each(|(name, expected)| note(name, 0, *expected));
+        for (name, expected) in absent {
+            result.add(name, 0, *expected);
+        }
         result
+    }
+
+    fn add(&mut self, name: &str, count: u32, expected: u32) {
+        if count < expected {
+            self.lacking.push((name.to_owned(), count, expected));
+        } else {
+            self.surplus += count - expected;
+        }
     }
 
     pub(super) fn at(&self, name: &str) -> Option<&(String, u32, u32)> {

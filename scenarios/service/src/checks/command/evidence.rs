@@ -165,22 +165,28 @@ impl<'c> Comparison<'c> {
 
     /// The sentence for a send that is lost in silence. `None` if its caller may know of it, or its client may still send it.
     fn why_lost(&self, send: &GivenUp) -> Option<String> {
-        let has_passed = self.evidence.has_passed;
-        let ending = if has_passed { "succeeds" } else { "is told of no error" };
-        let with_counts = self.with_counts(send);
-        let may_be_compacted = send.is_superseded && with_counts.is_none();
-        if send.was_acknowledged && !may_be_compacted {
-            return Some(format!("the command {ending}, but {}", with_counts.as_ref().unwrap_or(&send.what)));
+        let shortfall = self.shortfall_after(send);
+        if send.was_acknowledged {
+            return self.why_acknowledged_is_lost(send, shortfall);
         }
-        let with_counts = with_counts?;
-        if has_passed {
-            return self.is_given_up(send).then(|| format!("the command succeeds, but {with_counts}"));
+        let shortfall = shortfall?;
+        if self.evidence.has_passed {
+            return self.has_client_stopped_retrying(send).then(|| format!("the command succeeds, but {shortfall}"));
         }
-        self.has_waited_in_vain(send).then(|| format!("the command goes on to wait for a failed send: {with_counts}"))
+        self.has_waited_in_vain(send).then(|| format!("the command goes on to wait for a failed send: {shortfall}"))
     }
 
-    /// What has become of a send, if its topic lacks records that are nowhere else.
-    fn with_counts(&self, send: &GivenUp) -> Option<String> {
+    fn why_acknowledged_is_lost(&self, send: &GivenUp, shortfall: Option<String>) -> Option<String> {
+        // Compaction removes a record that has a successor, and does so without faults too.
+        if send.is_superseded && shortfall.is_none() {
+            return None;
+        }
+        let ending = if self.evidence.has_passed { "succeeds" } else { "is told of no error" };
+        Some(format!("the command {ending}, but {}", shortfall.as_ref().unwrap_or(&send.what)))
+    }
+
+    /// The words for a send and for the records that its topic lacks. `None` if it lacks none, or they are elsewhere.
+    fn shortfall_after(&self, send: &GivenUp) -> Option<String> {
         let &(_, stored, healthy) = self.of_topics.at(&send.topic)?;
         if self.is_diverted(stored, healthy) {
             return None;
@@ -190,7 +196,7 @@ impl<'c> Comparison<'c> {
     }
 
     /// Whether the client of a command that has passed would not have sent the record again.
-    fn is_given_up(&self, send: &GivenUp) -> bool {
+    fn has_client_stopped_retrying(&self, send: &GivenUp) -> bool {
         let timeline = &self.evidence.timeline;
         if send.is_final
             || timeline.since_last_failure() >= LONGEST_BACKOFF
@@ -237,7 +243,7 @@ impl<'c> Comparison<'c> {
 
     /// The note for a command that has passed while its client was still retrying.
     fn unfinished_send(&self) -> Option<String> {
-        let why = self.sends_of_application().find_map(|send| self.with_counts(send))?;
+        let why = self.sends_of_application().find_map(|send| self.shortfall_after(send))?;
         Some(format!("the command has ended before its client could send a record again: {why}"))
     }
 }

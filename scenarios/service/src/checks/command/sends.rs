@@ -135,13 +135,16 @@ fn first_lost(sent: &[(Record, Attempt)], stored: &Topic) -> Option<usize> {
     let is_lost = |place: &usize| {
         let (record, attempt) = &sent[*place];
         // A broker may give a record its own timestamp.
-        let is_stored = match is_reported_as_sent(*attempt) {
-            true => stored_contents.contains(&contents(record)),
-            false => stored_identities.contains(&identity(record)),
+        let is_stored = if is_reported_as_sent(*attempt) {
+            stored_contents.contains(&contents(record))
+        } else {
+            stored_identities.contains(&identity(record))
         };
         !is_stored && !is_withdrawn(*attempt)
     };
-    last_attempts.into_values().filter(is_lost).min_by_key(|place| (!is_reported_as_sent(sent[*place].1), *place))
+    let lost = SortedSet::from_iter(last_attempts.into_values().filter(is_lost));
+    let first_reported = lost.iter().find(|place| is_reported_as_sent(sent[**place].1));
+    first_reported.or(lost.first()).copied()
 }
 
 impl GivenUp {

@@ -86,6 +86,7 @@ impl<'a> Project<'a> {
         None
     }
 
+    /// Adds a POM and its active profiles. `None` if it is unknown whether a profile is active.
     fn add_layers(&mut self, pom: &Element) -> Option<()> {
         let (mut active, mut defaults) = (Vec::new(), Vec::new());
         for profile in pom.all("profiles/profile") {
@@ -100,10 +101,13 @@ impl<'a> Project<'a> {
             }
         }
         let profiles = if active.is_empty() { defaults } else { active };
-        self.layers.extend(profiles.into_iter().rev().chain([pom]).cloned());
+        // The first layer with a setting decides it. A later profile overrides an earlier one, and each overrides its POM.
+        self.layers.extend(profiles.into_iter().rev().cloned());
+        self.layers.push(pom.clone());
         Some(())
     }
 
+    /// `None` if that depends on what the files do not tell.
     fn is_activated(&self, profile: &Element) -> Option<bool> {
         let conditions = profile.all("activation").into_iter().flat_map(|activation| &activation.children);
         let (mut is_met, mut is_unknown) = (false, false);
