@@ -40,6 +40,7 @@ def suite(prepare, command, test):
     print(call(f"tribunal hunt --fail-fast --out hunt.json -- {command}", 100))
     found = json.loads(Path("hunt.json").read_text())["findings"][0]
     assert test in found["detail"] and "Produce" in found["signature"], found
+    assert any(line.startswith("call:") for line in found["next"]), found
     assert test in Path(found["scenario"]).read_text().split("\ncommand = ")[1].splitlines()[0]
     assert "at setup" not in call(found["replay"], 100)
 

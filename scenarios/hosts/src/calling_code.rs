@@ -34,6 +34,8 @@ patterns! {
     AWAITS_RECORDS = r"\.(consume|poll|get_watermark_offsets)\(";
     /// The source of a call in which Node awaits the join of a consumer.
     JOINS = r"(?i:consumer\w*\W{0,3})\.run\(|\.run\(\s*\{\s*(each|autoCommit)";
+    /// The first line of a named function in Python or Go.
+    BEGINS_FUNCTION = r"^\s*(async )?def |^func ";
     /// The name of the function in a frame of Node.
     NODE_FUNCTION = r"^(?:async )?(?:[\w$]+\.)*([\w$]+) [(\[]";
     /// The file and the line of a frame.
@@ -73,8 +75,12 @@ pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[P
     let stacks = threads.iter().filter(|(name, _)| !name.starts_with(WAITING_IN_NODE));
     let calls = stacks.filter_map(|(_, frames)| call_of_thread(process, frames, side, files));
     let on_stack = calls.min_by_key(|call| call.is_of_test);
-    if on_stack.is_some() || runtime != Runtime::Node {
+    if on_stack.is_some() {
         return on_stack;
+    }
+    if runtime != Runtime::Node {
+        let mut waiting = threads.iter().filter(|_| side == Side::Producer);
+        return waiting.find_map(|(_, frames)| send_before_wait(process, frames));
     }
     // A library that sends from a queue has no caller on its stack.
     let waiting = threads.iter().flat_map(|(_, frames)| frames).filter(|frame| !is_in_library_folder(frame));
@@ -159,11 +165,20 @@ fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<Strin
     Some(place_in(&file, last_send_in_function(&text, line).unwrap_or(line)))
 }
 
-/// The last line of a Python function, up to this one, that sends a record.
+/// The application's send whose result a thread awaits in the same function, as on a channel. A test that has sent its input
+/// waits in the same way while the application sends, so its sends do not count.
+fn send_before_wait(process: &ProcessStacks, frames: &[String]) -> Option<CallingCode> {
+    let innermost_own = frames.iter().find(own_code(false, &process.printed))?;
+    let (file, line) = file_and_line(innermost_own).filter(|(file, _)| !is_test_file(file))?;
+    let send = last_send_in_function(&tribunal_text::read(&file).ok()?, line)?;
+    Some(CallingCode { is_of_test: false, place: place_in(&file, send) })
+}
+
+/// The last line of a function in Python or Go, up to this one, that sends a record.
 fn last_send_in_function(source: &str, line: usize) -> Option<usize> {
     let lines_so_far = Vec::from_iter((1..=line).zip(source.lines()));
     let backwards = lines_so_far.into_iter().rev();
-    let mut in_function = backwards.take_while(|(_, text)| !text.trim_start().starts_with("def "));
+    let mut in_function = backwards.take_while(|(_, text)| !BEGINS_FUNCTION.is_match(text));
     in_function.find(|(_, text)| SENDS.is_match(text)).map(|(number, _)| number)
 }
 
@@ -299,5 +314,18 @@ mod tests {
         let library = "\tat async send (/node_modules/kafkajs/src/producer/index.js:9:1)";
         let stack = format!("\"main thread\"\n{library}\n\tat async Shop.place ({}:3:9)\n", file.display());
         assert_eq!(found(Runtime::Node, &stack, Side::Producer, &[]), Some((false, "shop.ts:6".into())));
+    }
+
+    #[test]
+    fn a_goroutine_that_awaits_its_callback_stands_for_its_send() {
+        let folder = tempfile::tempdir().unwrap();
+        let waiting_in = |name: &str| {
+            let file = folder.path().join(name);
+            std::fs::write(&file, "func place() error {\n\tclient.Produce(ctx, a, done)\n\treturn <-result\n}\n")
+                .unwrap();
+            let stack = format!("goroutine 1 [chan receive]:\nshop.place()\n\t{}:3 +0x1\n", file.display());
+            found(Runtime::Go, &stack, Side::Producer, &[])
+        };
+        assert_eq!([waiting_in("shop.go"), waiting_in("shop_test.go")], [Some((false, "shop.go:2".into())), None]);
     }
 }

@@ -13,6 +13,7 @@ use tribunal_contract::{SortedMap, Time};
 use super::calls::{Signal, lookup};
 use super::objects::{Descriptor, Endpoint, Family, Peer};
 use super::schedule::STOPS_THE_JVM;
+use super::tracee::Tracee;
 use super::x86_64::Operand::{self, Holding, Number, Result, Space};
 use super::x86_64::{TRAP, WAIT_FOR_EVER, calling_code};
 use super::{Id, Processes};
@@ -64,20 +65,25 @@ fn calls_for(runtime: Runtime, script: u64, function: u64, zeros: u64) -> [Calls
     ]
 }
 
-/// The runtime in a program or library that is loaded at `start`.
-fn runtime_in(path: &Path, start: u64) -> Option<(Runtime, Functions)> {
+/// The interpreter in a program or library that is loaded at `start`.
+fn interpreter_in(path: &Path, start: u64) -> Option<(Runtime, Functions)> {
     let cache = ReadCache::new(File::open(path).ok()?);
     let file = ElfFile64::<Endianness, _>::parse(&cache).ok()?;
     let base = if file.kind() == ObjectKind::Dynamic { start } else { 0 };
     let defined = file.dynamic_symbols().filter(ObjectSymbol::is_definition);
     let functions =
         Functions::from_iter(defined.filter_map(|one| Some((one.name().ok()?.to_owned(), base + one.address()))));
-    let runtime = match () {
-        () if functions.contains_key(PYTHON_RUN) => Runtime::Python,
-        () if functions.contains_key(V8_ISOLATE) => Runtime::Node,
-        () => file.section_by_name(".go.buildinfo").map(|_| Runtime::Go)?,
-    };
-    Some((runtime, functions))
+    if functions.contains_key(PYTHON_RUN) {
+        return Some((Runtime::Python, functions));
+    }
+    functions.contains_key(V8_ISOLATE).then_some((Runtime::Node, functions))
+}
+
+/// Reads the program through its process, because its path may be gone. `go test` builds it in a temporary folder.
+fn is_go(process: Tracee) -> bool {
+    let Ok(program) = File::open(format!("/proc/{}/exe", process.0)) else { return false };
+    let cache = ReadCache::new(program);
+    ElfFile64::<Endianness, _>::parse(&cache).is_ok_and(|file| file.section_by_name(".go.buildinfo").is_some())
 }
 
 impl Processes {
@@ -125,9 +131,13 @@ impl Processes {
         if threads.iter().any(|id| self.threads[*id].name == STOPS_THE_JVM) {
             return Some((Runtime::Jvm, Functions::new()));
         }
-        let mut regions = super::snapshot::regions(self.threads[threads[0]].tracee).ok()?.into_iter();
+        let tracee = self.threads[threads[0]].tracee;
+        if is_go(tracee) {
+            return Some((Runtime::Go, Functions::new()));
+        }
+        let mut regions = super::snapshot::regions(tracee).ok()?.into_iter();
         regions.find_map(|(region, _)| {
-            runtime_in(&region.source.filter(|(file, offset)| *offset == 0 && file.is_file())?.0, region.start)
+            interpreter_in(&region.source.filter(|(file, offset)| *offset == 0 && file.is_file())?.0, region.start)
         })
     }
 
