@@ -24,9 +24,12 @@ patterns! {
     OF_TEST = r"(^|/)(tests?|__tests__|e2e|test-classes|testutils?)/|(^|/)(conftest|test_[^/]*|[^/]*[._-](test|spec))\.\w+$";
     /// A frame of a Kafka library.
     OF_KAFKA = r"^org\.(apache|springframework)\.kafka\.|-packages/(aiokafka|confluent_kafka|kafka)/|/kafkajs/|/sarama@|/kafka-go@|/franz-go@|/confluent-kafka-go";
-    /// The frames of such a library that belong to a producer, and to a consumer.
+    /// The frames of such a library that belong to a producer, to a consumer, and to a commit.
     IN_PRODUCER = r"(?i)produc|KafkaTemplate|\(\*Writer\)|Flush";
     IN_CONSUMER = r"(?i)consumer|\(\*Reader\)|\.Poll";
+    IN_COMMIT = r"(?i)commit";
+    /// The source of a call that commits offsets.
+    COMMITS = r"\.commit(Offsets)?\(";
     /// The source of a call that sends a record.
     SENDS = r"\.(produce|send_and_wait|Produce|ProduceSync|SendMessages?|WriteMessages)\(|(?i:produc\w*\W{0,3})\.(send|sendBatch|Input)\(|\.send(Batch)?\(\s*\{\s*topic";
     /// The source of a call in which Python waits for librdkafka's producer, and for its consumer. Such calls have no frame.
@@ -48,6 +51,8 @@ const WAITING_IN_NODE: &str = "async functions that wait";
 /// What a client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
+    /// It commits offsets.
+    Commit,
     /// It reads, or is the member of a group.
     Consumer,
     /// It writes.
@@ -68,7 +73,7 @@ pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[P
     let runtime = process.runtime?;
     let mut threads = threads(process);
     // Java's consumer sends from the thread that polls it, so other threads are in calls of other consumers.
-    if runtime == Runtime::Jvm && side == Side::Consumer {
+    if runtime == Runtime::Jvm && side != Side::Producer {
         let sender = name_of_jvm_thread(process, thread)?;
         threads.retain(|(name, _)| name.strip_prefix("thread ") == Some(sender));
     }
@@ -130,7 +135,11 @@ fn call_of_thread(process: &ProcessStacks, frames: &[String], side: Side, files:
     let is_of_test = is_test_file(&file);
     match called.last() {
         Some(callee) => {
-            let of_side = if side == Side::Producer { &IN_PRODUCER } else { &IN_CONSUMER };
+            let of_side = match side {
+                Side::Commit => &IN_COMMIT,
+                Side::Consumer => &IN_CONSUMER,
+                Side::Producer => &IN_PRODUCER,
+            };
             let is_in_client = called.iter().any(|frame| OF_KAFKA.is_match(frame) && of_side.is_match(frame));
             // What looks like another library may be the application, installed as a package.
             let is_indirect_call_of_test = is_of_test && !OF_KAFKA.is_match(callee);
@@ -153,6 +162,9 @@ fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<Strin
     let (file, line) = file_and_line(frame)?;
     let text = tribunal_text::read(&file).ok()?;
     let source = text.lines().nth(line.checked_sub(1)?)?;
+    if side == Side::Commit {
+        return COMMITS.is_match(source).then(|| place_in(&file, line));
+    }
     let is_in_producer = SENDS.is_match(source) || AWAITS_SENDS.is_match(source);
     if side == Side::Consumer {
         let is_in_consumer = !is_in_producer && AWAITS_RECORDS.is_match(source);
@@ -190,7 +202,11 @@ fn awaited_in_node(frame: &str, side: Side) -> Option<CallingCode> {
         first_line = line_of_definition(&text, frame).unwrap_or(first_line);
     }
     let function = block_from(&text, first_line)?;
-    let call = if side == Side::Producer { SENDS.find(&function)? } else { JOINS.find(&function)? };
+    let call = match side {
+        Side::Commit => COMMITS.find(&function)?,
+        Side::Consumer => JOINS.find(&function)?,
+        Side::Producer => SENDS.find(&function)?,
+    };
     let line = first_line + line_at(&function, call.start()) - 1;
     Some(CallingCode { is_of_test: is_test_file(&file), place: place_in(&file, line) })
 }

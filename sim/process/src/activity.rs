@@ -14,14 +14,23 @@ pub struct Following {
     pub commands: Vec<String>,
     /// The calls at which stacks are taken, by [`Activity::call`] in an earlier run of the same plan.
     pub stacks_at: SortedSet<u64>,
-    /// Stacks are also taken at the first send to a broker that has each key.
+    /// Stacks are also taken at the first sends to a broker that have each key.
     pub key_for_stacks: Option<KeyOfSend>,
     /// The folder for the copies of the run that print them.
     pub copies: std::path::PathBuf,
 }
 
 /// Gives the key for the bytes of a send, or `None` if it needs no stacks. The runtime is that of the last stacks.
-pub type KeyOfSend = fn(&[u8], Option<crate::Runtime>) -> Option<u64>;
+pub type KeyOfSend = fn(&[u8], Option<crate::Runtime>) -> Option<SendKey>;
+
+/// What the sends of one kind have in common.
+#[derive(Clone, Copy, Debug)]
+pub struct SendKey {
+    /// Equal for all of them.
+    pub hash: u64,
+    /// How many of them need their stacks.
+    pub samples: usize,
+}
 
 /// What a run has noted.
 #[derive(Clone, Default)]

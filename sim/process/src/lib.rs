@@ -46,7 +46,7 @@ use std::time::Duration;
 use tribunal_contract::{Span, Time};
 use tribunal_sim::Seed;
 
-pub use self::activity::{Act, Activity, FileCall, Followed, Following, KeyOfSend, Link, Transfer};
+pub use self::activity::{Act, Activity, FileCall, Followed, Following, KeyOfSend, Link, SendKey, Transfer};
 pub use self::effect::{Effect, EffectWatcher, PauseAt};
 pub use self::evidence::{Incident, IncidentKind, ProcessStacks, Runtime};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

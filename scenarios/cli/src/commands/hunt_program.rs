@@ -259,9 +259,10 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
         record.problem = task.is_none().then(|| record.problem.take().unwrap_or("the hunt was interrupted".to_owned()));
     }
     bar.finish_and_clear();
+    let has_time_left = args.budget.is_none_or(|budget| record.wall_s < budget.as_secs_f64());
     if let Some(why) = problem
         .as_ref()
-        .filter(|_| program.may_take_real_time && task.is_none())
+        .filter(|_| program.may_take_real_time && has_time_left && task.is_none())
         .and_then(|problem| failure_of_simulation(&record, problem))
     {
         return real_time::hunt_again(why, output);

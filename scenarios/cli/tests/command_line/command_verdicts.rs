@@ -22,7 +22,7 @@ const HUNT: [&str; 5] = ["hunt", "--brokers=1", "--create=orders:1:1", "--no-rep
 const ROLES: [(&str, i32, Option<&str>); 3] = [
     ("swallows", 100, Some("silent loss at Produce orders")),
     ("raises", 0, None),
-    ("rejects duplicates", 100, Some("duplicate at Produce orders")),
+    ("rejects duplicates", 100, Some("failure at Produce orders")),
 ];
 
 /// Words of libraries, loggers and test runners, which a reader of the output would take for a verdict.

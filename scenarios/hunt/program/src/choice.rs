@@ -9,7 +9,7 @@ use crate::queue::{Draft, Origin, Queue};
 const START_MS: u64 = 20_000;
 /// The new faults that the first dense trial of a service counts as, and that of a command. Each further one counts half as much,
 /// because it mostly repeats the earlier ones.
-const OF_FIRST_DENSE: (f64, f64) = (32.0, 8.0);
+const OF_FIRST_DENSE: (f64, f64) = (32.0, 3.0);
 /// The new faults that a refused send counts as. It cannot share a trial, and it is the only test of what a program does with an error.
 const OF_REFUSAL: f64 = 4.0;
 /// Once the single faults are done, a service has so many dense trials for each combination. For a command it is the reverse.

@@ -280,7 +280,7 @@ impl Suite<'_> {
                 .filter(|_| options.min_coverage > 0 || !record.has_injected())
                 .or(none.map(String::from))
                 .or(shortfall(record, options.min_coverage))
-                .or((self.set_aside > 0).then(|| "a test got no faults, for the reason in its warning".to_owned()))
+                .or((self.set_aside > 0).then(|| "a test is set aside, for the reason in its warning".to_owned()))
                 .map(Problem::Unhealthy);
         }
         if problem.is_none() && self.waiting.is_empty() && self.set_aside == 0 {

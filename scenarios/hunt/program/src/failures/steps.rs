@@ -2,8 +2,7 @@
 
 use tribunal_service::run::observed::{Observed, Request};
 
-use crate::requests::Injection;
-use crate::requests::Owners;
+use crate::requests::{Injection, Owners};
 
 /// The number of lines about the client's next requests.
 const STEPS: usize = 4;
@@ -11,14 +10,13 @@ const STEPS: usize = 4;
 /// The line that names the user's code behind a command's lost send, or else behind the first request that a fault has hit.
 pub(super) fn harmed_call(owners: &Owners, run: &Observed) -> Option<String> {
     let lost_topic = run.diagnosis.records.as_ref()?.lost_topic.as_ref();
-    let request = match lost_topic {
-        Some(topic) => run
-            .requests
-            .iter()
-            .find(|request| request.api == "Produce" && request.topics.contains(topic) && !owners.is_spared(request))?,
-        None => run.requests.iter().find(|request| request.injected)?,
+    let is_harmed = |request: &&Request| match lost_topic {
+        Some(topic) => request.api == "Produce" && request.topics.contains(topic) && !owners.is_spared(request),
+        None => request.injected,
     };
-    Some(format!("call:   {}", owners.place_of(request)?))
+    let mut candidates = run.requests.iter().filter(is_harmed);
+    let request = candidates.clone().find(|request| request.injected).or_else(|| candidates.next())?;
+    Some(format!("call:   {}", owners.place_of(request, run)?))
 }
 
 /// What the client did after the fault, and what became of the records of a violation.

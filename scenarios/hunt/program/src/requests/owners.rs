@@ -12,7 +12,7 @@ pub(crate) const OF_PRODUCERS: [&str; 5] =
 #[derive(Debug, Default)]
 pub(crate) struct Owners {
     uses: Vec<ClientUse>,
-    /// Each client with a group and a topic that it reads as its member.
+    /// Each client with a group and a topic that it reads with that group's offsets.
     memberships: SortedSet<(String, Subject, Subject)>,
     /// Whether some clients are the test's, and others the application's. A test without an application is itself the program.
     pub(crate) spares_test: bool,
@@ -22,7 +22,9 @@ impl Owners {
     pub(crate) fn of(healthy: &Observed) -> Owners {
         let uses = healthy.diagnosis.records.iter().flat_map(|records| records.uses.iter().cloned()).collect();
         let mut owners = Owners { uses, ..Owners::default() };
-        for request in healthy.requests.iter().filter(|request| request.api == "OffsetFetch") {
+        for request in
+            healthy.requests.iter().filter(|request| ["OffsetCommit", "OffsetFetch"].contains(&&*request.api))
+        {
             let Some(group) = request.groups.first() else { continue };
             for topic in &request.topics {
                 let (group, topic) = (Subject::Group(group.clone()), Subject::Reads(topic.clone()));
@@ -53,16 +55,21 @@ impl Owners {
         topics(spared).difference(&topics(others)).cloned().collect()
     }
 
-    /// The place in the user's code from which a request has come, at best in the application.
-    pub(crate) fn place_of(&self, request: &Request) -> Option<&str> {
+    /// The place in the user's code from which a request of this run has come. If the stacks do not tell, it names the candidates.
+    pub(crate) fn place_of(&self, request: &Request, run: &Observed) -> Option<String> {
         let subjects = self.subjects_of(request);
-        let uses = subjects.iter().flat_map(|subject| self.uses_of(&request.client, subject));
-        let by_certainty = |one: &&ClientUse| match one.is_of_test {
-            Some(false) => 0,
-            Some(true) => 1,
-            None => 2,
+        let all = subjects.iter().flat_map(|subject| self.uses_of(&request.client, subject));
+        let mut uses = Vec::from_iter(all.filter(|one| one.place.is_some()));
+        let is_alike = |other: &&Request| {
+            other.api == request.api && other.client == request.client && self.subjects_of(other) == subjects
         };
-        uses.filter(|one| one.place.is_some()).min_by_key(by_certainty)?.place.as_deref()
+        let nth = run.requests.iter().take_while(|other| other.at <= request.at).filter(is_alike).count();
+        prefer(&mut uses, |one| one.is_of_test.is_some());
+        prefer(&mut uses, |one| one.api == request.api);
+        prefer(&mut uses, |one| one.api == request.api && one.nth == nth);
+        prefer(&mut uses, |one| one.is_of_test == Some(false));
+        let places = SortedSet::from_iter(uses.iter().filter_map(|one| one.place.as_deref()));
+        places.into_iter().map(str::to_owned).reduce(|all, place| format!("{all}; or {place}"))
     }
 
     fn is_used_only_by_test(&self, client: &str, subject: &Subject) -> bool {
@@ -96,6 +103,13 @@ impl Owners {
     }
 }
 
+/// Keeps only the better uses, if there is one.
+fn prefer(uses: &mut Vec<&ClientUse>, is_better: impl Fn(&ClientUse) -> bool) {
+    if uses.iter().any(|one| is_better(one)) {
+        uses.retain(|one| is_better(one));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use tribunal_service::diagnosis::CommandRecords;
@@ -111,10 +125,12 @@ mod tests {
         let client_use = |(subject, is_of_test): &(Subject, _)| ClientUse {
             client: String::new(),
             subject: subject.clone(),
+            api: "Produce".into(),
+            nth: 1,
             is_of_test: *is_of_test,
             place: None,
         };
-        let mut run = Observed { requests: vec![request("OffsetFetch", &["out"], &["check"])], ..Observed::default() };
+        let mut run = Observed { requests: vec![request("OffsetCommit", &["out"], &["check"])], ..Observed::default() };
         run.diagnosis.records = Some(CommandRecords::default());
         run.diagnosis.records.as_mut().unwrap().uses = uses.iter().map(client_use).collect();
         Owners::of(&run)
@@ -130,5 +146,17 @@ mod tests {
             let owners = owners(&[reader.clone(), (Subject::Writes("out".into()), writer_is_test)]);
             assert_eq!([&send, &commit].map(|one| owners.is_spared(one)), spared, "{writer_is_test:?}");
         }
+    }
+
+    #[test]
+    fn each_send_has_its_own_line() {
+        let mut owners = owners(&vec![(Subject::Writes("out".into()), Some(false)); 2]);
+        for (nth, one) in (1..).zip(&mut owners.uses) {
+            (one.nth, one.place) = (nth, Some(format!("shop.py:{nth}")));
+        }
+        let sends = [1.0, 2.0, 3.0].map(|at| Request { at, ..request("Produce", &["out"], &[]) });
+        let run = Observed { requests: sends.to_vec(), ..Observed::default() };
+        let places = sends.map(|send| owners.place_of(&send, &run).unwrap());
+        assert_eq!(places, ["shop.py:1", "shop.py:2", "shop.py:1; or shop.py:2"]);
     }
 }

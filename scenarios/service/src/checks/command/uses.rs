@@ -1,14 +1,19 @@
-//! Which code writes each topic, reads it, or joins a group. The stacks at the first such request show that.
+//! Which code writes each topic, reads it, or joins a group. The stacks at the first such requests show that.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::SortedMap;
 use tribunal_hosts::calling_code::{Side, calling_code, only_send};
-use tribunal_process::{Act, Followed, Runtime, Transfer};
+use tribunal_process::{Act, Followed, Runtime, SendKey, Transfer};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{ApiKey, Frames, RequestBody, Str, Uuid, decode_request};
 use tribunal_sim::stable_hash;
+
+/// The sends and the commits of one kind whose stacks are taken, because each may come from another line. Those of the JVM and of
+/// Node cost most.
+const SAMPLES: usize = 8;
+const COSTLY_SAMPLES: usize = 3;
 
 /// What a client works on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,6 +33,10 @@ pub struct ClientUse {
     pub client: String,
     /// What the request was about.
     pub subject: Subject,
+    /// The API of the request.
+    pub api: String,
+    /// Its number among the client's requests of that API and subject, from 1.
+    pub nth: usize,
     /// Whether that code is a test's. `None` if no thread was in a call of the client.
     pub is_of_test: Option<bool>,
     /// The file and the line of the call.
@@ -42,36 +51,56 @@ struct TellingRequest {
     subjects: Vec<Subject>,
 }
 
-/// What the requests have in common of which only the first needs its stacks. `None` for a send that needs none.
-pub fn key_for_stacks(sent: &[u8], runtime: Option<Runtime>) -> Option<u64> {
+/// What the requests have in common of which only the first few need their stacks. `None` for a send that needs none.
+pub fn key_for_stacks(sent: &[u8], runtime: Option<Runtime>) -> Option<SendKey> {
     let request = TellingRequest::of(sent, &SortedMap::new())?;
     // The stacks of Node take seconds, and at these requests no function of the user waits.
     let is_useless_in_node = matches!(request.api, ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::Metadata);
     if runtime == Some(Runtime::Node) && is_useless_in_node {
         return None;
     }
-    Some(stable_hash(&request))
+    let is_costly = matches!(runtime, Some(Runtime::Jvm | Runtime::Node));
+    let samples = match request.api {
+        ApiKey::OffsetCommit | ApiKey::Produce if is_costly => COSTLY_SAMPLES,
+        ApiKey::OffsetCommit | ApiKey::Produce => SAMPLES,
+        _ => 1,
+    };
+    Some(SendKey { hash: stable_hash(&request), samples })
 }
 
 /// What the stacks of a run show. `topics` has the name of each topic's id, and `files` are those that the run has read.
 pub(super) fn client_uses(followed: &Followed, topics: &SortedMap<Uuid, String>, files: &[PathBuf]) -> Vec<ClientUse> {
-    let (mut uses, mut seen) = (Vec::new(), SortedSet::new());
+    let mut uses = Vec::new();
+    let mut counts = SortedMap::<_, usize>::new();
     for activity in &followed.activities {
         let Act::Connection(_, Transfer::Sent(sent)) = &activity.what else { continue };
         let Some(stacks) = followed.stacks.get(&activity.call) else { continue };
         let Some(TellingRequest { api, client, subjects }) = TellingRequest::of(sent, topics) else { continue };
         for subject in subjects {
-            // A request may also name the topics of earlier calls.
-            if !seen.insert((api, client.clone(), subject.clone())) {
+            let nth = counts.entry((api, client.clone(), subject.clone())).or_default();
+            *nth += 1;
+            // Other requests also name the topics of earlier calls.
+            if *nth > 1 && !matches!(api, ApiKey::OffsetCommit | ApiKey::Produce) {
                 continue;
             }
-            let side = if matches!(subject, Subject::Writes(_)) { Side::Producer } else { Side::Consumer };
+            let side = match subject {
+                Subject::Writes(_) => Side::Producer,
+                _ if api == ApiKey::OffsetCommit => Side::Commit,
+                _ => Side::Consumer,
+            };
             let (is_of_test, place) = match calling_code(stacks, activity.thread, side, files) {
                 Some(code) => (Some(code.is_of_test), Some(code.place)),
                 None if side == Side::Producer => (None, only_send(files)),
                 None => (None, None),
             };
-            uses.push(ClientUse { client: client.clone(), subject, is_of_test, place });
+            uses.push(ClientUse {
+                client: client.clone(),
+                subject,
+                api: api.name().to_owned(),
+                nth: *nth,
+                is_of_test,
+                place,
+            });
         }
     }
     uses
@@ -103,6 +132,7 @@ impl TellingRequest {
                 let names = metadata.topics.iter().flatten().filter_map(|one| one.name.as_ref());
                 Vec::from_iter(names.map(|name| Subject::Writes(name.to_string())))
             }
+            RequestBody::OffsetCommit(commit) => vec![Subject::Group(commit.group_id.to_string())],
             RequestBody::Produce(produce) => {
                 Vec::from_iter(produce.topic_data.iter().map(|one| Subject::Writes(topic(&one.name, one.topic_id))))
             }

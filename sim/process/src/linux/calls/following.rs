@@ -7,13 +7,14 @@ use tribunal_contract::{SortedMap, SortedSet, Time};
 use super::{Arguments, Halt, Reply};
 use crate::linux::objects::{Address, Kind};
 use crate::linux::{Id, Processes};
-use crate::{Act, Activity, FileCall, Followed, Link, Transfer, Tree};
+use crate::{Act, Activity, FileCall, Followed, Link, SendKey, Transfer, Tree};
 
 /// The most bytes of a run that are kept, and of one call on a file.
 const MOST_BYTES: usize = 256 << 20;
 const MOST_OF_FILE: u64 = 1 << 20;
-/// The most sends whose stacks are taken for their keys. Each costs a copy of a process.
-const MOST_KEYS: usize = 16;
+/// The most keys whose first send gets its stacks, and the most later sends that do. Each costs a copy of a process.
+const MOST_KEYS: usize = 20;
+const MOST_REPEATS: usize = 16;
 
 #[derive(Clone, Default)]
 pub(in crate::linux) struct Follower {
@@ -25,10 +26,24 @@ pub(in crate::linux) struct Follower {
     /// The number of each thread's present call, and the object of its first argument, which `close` removes.
     entered: SortedMap<Id, (u64, Option<u64>)>,
     links: SortedMap<u64, Link>,
-    /// The keys of the sends whose stacks were taken.
-    keys: SortedSet<u64>,
+    /// The number of sends with each key whose stacks were taken.
+    keys: SortedMap<u64, usize>,
     /// Programs also read their own code, so only these files' reads count.
     written: SortedSet<String>,
+}
+
+impl Follower {
+    /// Returns whether a send with this key gets its stacks.
+    fn count_sample(&mut self, key: SendKey) -> bool {
+        let taken = self.keys.get(&key.hash).copied().unwrap_or(0);
+        let repeats = self.keys.values().sum::<usize>() - self.keys.len();
+        let has_room = if taken == 0 { self.keys.len() < MOST_KEYS } else { repeats < MOST_REPEATS };
+        if taken >= key.samples || !has_room {
+            return false;
+        }
+        self.keys.insert(key.hash, taken + 1);
+        true
+    }
 }
 
 impl Processes {
@@ -74,7 +89,9 @@ impl Processes {
         self.follower.calls += 1;
         let (call, object) = (self.follower.calls, self.process().descriptors.get(&(fd as i32)).map(|own| own.object));
         self.follower.entered.insert(thread, (call, object));
-        if self.settings.following.stacks_at.contains(&call) || self.take_new_key(object).is_some() {
+        if self.settings.following.stacks_at.contains(&call)
+            || self.key_of_send(object).is_some_and(|key| self.follower.count_sample(key))
+        {
             let folder = self.settings.following.copies.join(call.to_string());
             let copy = std::fs::create_dir(&folder)
                 .ok()
@@ -85,19 +102,18 @@ impl Processes {
         }
     }
 
-    /// Notes the key of the present call, if that is the first send to a broker with it.
-    fn take_new_key(&mut self, object: Option<u64>) -> Option<u64> {
+    /// The key of the present call, if that is a send to a broker.
+    fn key_of_send(&mut self, object: Option<u64>) -> Option<SendKey> {
         let key_of = self.settings.following.key_for_stacks?;
         let (number, arguments) = (self.call().registers.number(), self.call().registers.arguments());
         let is_send = matches!(number, libc::SYS_sendmsg | libc::SYS_sendto | libc::SYS_write | libc::SYS_writev);
         let is_to_broker = self.follower.links.get(&object?)?.is_to_broker;
-        if !is_send || !is_to_broker || self.follower.keys.len() >= MOST_KEYS {
+        if !is_send || !is_to_broker {
             return None;
         }
         let sent = self.first_bytes(number, arguments, MOST_OF_FILE).ok()?;
         let runtime = self.follower.noted.stacks.values().next_back().and_then(|stacks| stacks.runtime);
-        let key = key_of(&sent, runtime)?;
-        self.follower.keys.insert(key).then_some(key)
+        key_of(&sent, runtime)
     }
 
     /// That call has this result, or must wait.
