@@ -176,6 +176,8 @@ pub struct Serve {
     pub healthy_writes: Option<BTreeMap<String, u32>>,
     /// Hashes of the errors that its calls to other servers then get.
     pub healthy_errors: Option<Vec<String>>,
+    /// Hashes of the SQL statements with which it then changes rows. `None` if they are unknown.
+    pub healthy_statements: Option<Vec<String>>,
     /// The time within which it then ends.
     pub healthy_within: Option<Span>,
     /// The topics to which only the test's own code sends.
@@ -437,6 +439,11 @@ impl Keys for Serve {
             "healthy_errors",
             "Hashes of the errors that its calls to other servers get without faults.",
             &mut self.healthy_errors,
+        );
+        v.key(
+            "healthy_statements",
+            "Hashes of the SQL statements with which it changes rows without faults. Any other is taken to store a failed send.",
+            &mut self.healthy_statements,
         );
         v.key("healthy_within", "The time within which it ends without faults. If it reads on for longer after a refused send, the error has not reached it.", &mut self.healthy_within);
         v.key(

@@ -76,6 +76,8 @@ pub struct CommandRecords {
     pub writes: BTreeMap<String, u32>,
     /// The hashes of the errors of its calls to other servers: the value for `healthy_errors`.
     pub errors: Vec<String>,
+    /// The hashes of its statements that have changed rows: the value for `healthy_statements`.
+    pub statements: Vec<String>,
     /// The numbers of fetched offsets, and of further fetches of them.
     pub fetched: (usize, usize),
     /// The number of further copies of records.

@@ -41,6 +41,17 @@ def pass_on(order):
         raise KafkaException(error)
 
 
+def relay(url):
+    """Sends the row of an outbox, and keeps it with the result."""
+    with psycopg.connect(url, autocommit=True) as db:
+        db.execute("CREATE TABLE outbox AS SELECT 'new' AS status")
+        if not (child := os.fork()):
+            os.close(db.fileno())
+            os._exit(0)
+        os.waitpid(child, 0)
+        db.execute("UPDATE outbox SET status = %s", ["dead" if send("orders", "a") else "sent"])
+
+
 def store(url):
     """Stores one order, and commits its offset whatever the database has said."""
     consumer = Consumer({**BROKERS, "group.id": "shop", "auto.offset.reset": "earliest", "enable.auto.commit": False})

@@ -23,6 +23,9 @@ const LONG_MS: u64 = 1_000;
 /// The seconds that `healthy_within` adds to the slowest run, in simulated and in real time.
 const SPREAD: (f64, f64) = (1.0, 4.0);
 
+/// A command with more different statements has generated words in them, so a new one would mean nothing.
+const MOST_STATEMENTS: usize = 200;
+
 /// The counts of runs without faults, which differ in real time.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthyRecords {
@@ -65,10 +68,12 @@ impl HealthyRecords {
         let records = runs.iter().map(|run| run.diagnosis.records.as_ref()).collect::<Option<Vec<_>>>()?;
         let slowest = runs.iter().map(|run| run.seconds).fold(0.0, f64::max);
         let within = slowest + if is_simulated { SPREAD.0 } else { SPREAD.1 };
+        let statements = SortedSet::from_iter(records.iter().flat_map(|run| run.statements.iter().cloned()));
         let counts = HealthyCounts {
             topics: lowest_counts(records.iter().map(|run| &run.topics)),
             writes: lowest_counts(records.iter().map(|run| &run.writes)),
             errors: SortedSet::from_iter(records.iter().flat_map(|run| run.errors.iter().cloned())),
+            statements: if statements.len() <= MOST_STATEMENTS { statements } else { SortedSet::new() },
             within_ms: Some((within * 1e3) as u64),
             test_topics: owners.test_topics(&runs[0]),
         };

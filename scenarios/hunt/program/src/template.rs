@@ -79,6 +79,8 @@ pub(crate) struct HealthyCounts {
     pub(crate) topics: BTreeMap<String, u32>,
     pub(crate) writes: BTreeMap<String, u32>,
     pub(crate) errors: SortedSet<String>,
+    /// Empty if there are too many to list.
+    pub(crate) statements: SortedSet<String>,
     pub(crate) within_ms: Option<u64>,
     pub(crate) test_topics: SortedSet<String>,
 }
@@ -139,6 +141,9 @@ impl Template {
         }
         if !healthy.errors.is_empty() {
             serve["healthy_errors"] = value(Array::from_iter(&healthy.errors));
+        }
+        if !healthy.statements.is_empty() {
+            serve["healthy_statements"] = value(Array::from_iter(&healthy.statements));
         }
         if let Some(millis) = healthy.within_ms {
             serve["healthy_within"] = value(format!("{millis}ms"));

@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::SortedMap;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::HostEvents;
 use tribunal_process::Activity;
+use tribunal_sim::stable_hash;
 
 use super::calls::{Call, Fate, Kind, Outcome, Purpose, decode};
+
+const SHORTEST_WORD: usize = 4;
 
 #[derive(Default)]
 pub(crate) struct Writes {
     /// The number of changed rows or keys by request, such as `INSERT INTO orders`.
     pub(crate) counts: BTreeMap<String, u32>,
     pub(crate) failures: Vec<FailedCall>,
+    /// The hashes of the SQL statements that have changed rows.
+    pub(crate) statements: SortedSet<String>,
 }
 
 pub(crate) struct FailedCall {
@@ -32,6 +37,10 @@ pub(crate) fn of(activities: Vec<Activity>, may_be_applied: bool) -> Writes {
                 request.fate == Fate::Stored || request.fate == Fate::Unknown && may_be_applied && !call.is_refused();
             let rows = if is_kept { request.rows.unwrap_or(1) as u32 } else { 0 };
             *writes.counts.entry(request.name.clone()).or_default() += rows;
+            // Only the reply to SQL has a number of rows.
+            if request.rows.is_some() && rows > 0 {
+                writes.statements.insert(hash_of_statement(&call.sent));
+            }
         }
         if let (Outcome::Failed(error), Some(_)) = (&call.outcome, call.connection) {
             let what = call.request().map(|request| &*request.name).filter(|name| !name.is_empty());
@@ -43,6 +52,13 @@ pub(crate) fn of(activities: Vec<Activity>, may_be_applied: bool) -> Writes {
         }
     }
     writes
+}
+
+/// Hashes the words of a statement and of its parameters. Those with digits are times and ids, and binary values have short ones.
+fn hash_of_statement(sent: &[u8]) -> String {
+    let words = sent.split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-');
+    let stable = words.filter(|word| word.len() >= SHORTEST_WORD && word.iter().all(u8::is_ascii_alphabetic));
+    format!("{:08x}", stable_hash(&SortedSet::from_iter(stable)) as u32)
 }
 
 fn commit_past((before, after): (&[Call], &[Call])) -> Option<(String, i64)> {
@@ -59,4 +75,18 @@ fn commit_past((before, after): (&[Call], &[Call])) -> Option<(String, i64)> {
         }
         _ => None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::hash_of_statement;
+
+    #[test]
+    fn a_statement_is_known_by_its_words_and_not_by_its_ids() {
+        let update = |status: &str, id: &str| {
+            hash_of_statement(format!("UPDATE outbox SET status = $1\0{status}\0{id}").as_bytes())
+        };
+        assert_eq!(update("SENT", "17"), update("SENT", "f315bab6-cafe-41a0"));
+        assert_ne!(update("SENT", "17"), update("DEAD", "17"));
+    }
 }

@@ -36,6 +36,10 @@ def test_mail():
     raise ConnectionRefusedError("no mail server")
 
 
+def test_outbox():
+    shop.relay("postgresql://clerk:clerks-own@localhost:15432/shop")
+
+
 def test_store():
     """It expects the Compose project to run."""
     url = "postgresql://clerk:clerks-own@localhost:15432/shop"

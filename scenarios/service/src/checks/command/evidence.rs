@@ -87,6 +87,7 @@ impl Evidence {
         if let Some(writes) = &self.writes {
             records.writes = stable_names(&writes.counts);
             records.errors = writes.failures.iter().map(|call| hash_of_error(&call.error)).collect();
+            records.statements = writes.statements.iter().cloned().collect();
         }
     }
 }
@@ -146,6 +147,12 @@ impl<'c> Comparison<'c> {
         stored + self.of_topics.surplus + self.of_writes.surplus >= healthy
     }
 
+    /// Whether the command has changed rows with a statement that no healthy run has, as an outbox does to keep a failed send.
+    fn has_stored_failure(&self) -> bool {
+        let (Some(writes), Some(usual)) = (&self.evidence.writes, &self.serve.healthy_statements) else { return false };
+        writes.statements.iter().any(|statement| !usual.contains(statement))
+    }
+
     fn sends_of_application(&self) -> impl Iterator<Item = &GivenUp> {
         self.evidence.sends.given_up.iter().filter(|send| !self.is_test_input(&send.topic))
     }
@@ -188,7 +195,7 @@ impl<'c> Comparison<'c> {
     /// The words for a send and for the records that its topic lacks. `None` if it lacks none, or they are elsewhere.
     fn shortfall_after(&self, send: &GivenUp) -> Option<String> {
         let &(_, stored, healthy) = self.of_topics.at(&send.topic)?;
-        if self.is_diverted(stored, healthy) {
+        if self.is_diverted(stored, healthy) || !send.was_acknowledged && self.has_stored_failure() {
             return None;
         }
         let records = count(stored.into(), "record");

@@ -139,6 +139,10 @@ impl Processes {
             self.note_call(tree, when, what);
             return synced.map(|path| self.note_call(tree, when, Act::File(path, FileCall::Synced)));
         };
+        // A child that closes the descriptors it has inherited ends no connection.
+        if number == libc::SYS_close && self.has_descriptor(link.id) {
+            return None;
+        }
         let transfer = self.transfer_of(number, arguments, result)?;
         // The bytes of a failed send say which request it was.
         if result.is_err()
@@ -148,6 +152,10 @@ impl Processes {
         }
         self.note_call(tree, when, Act::Connection(link, transfer));
         Some(())
+    }
+
+    fn has_descriptor(&self, object: u64) -> bool {
+        self.processes.values().any(|process| process.descriptors.values().any(|own| own.object == object))
     }
 
     fn add_link(&mut self, id: u64) -> Option<()> {
