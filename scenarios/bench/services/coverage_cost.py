@@ -41,7 +41,7 @@ def cost(tribunal: str, service: str, folder: Path) -> float:
             while True:
                 for done, possible in PROGRESS.findall(os.read(screen, 65_536)):
                     if int(done) >= SHARE * int(possible) > 0:
-                        return cpu_seconds(hunt.pid)
+                        return float(cpu_seconds(hunt.pid))
         finally:
             hunt.terminate()
             os.close(screen)

@@ -223,7 +223,7 @@ fn a_changed_program_is_hunted_again_and_its_wrong_result_is_found() {
     fs::write(folder.join("module"), "ROLE='gives up'").unwrap();
     check(&folder, "", &hunt("--out=first"), 0, &["excused by `long-fault`"]);
     fs::write(folder.join("module"), "ROLE=resends").unwrap();
-    check(&folder, "", &hunt("--continue=first"), 110, &["module has changed", "a duplicate"]);
+    check(&folder, "", &hunt("--continue=first"), 100, &["module has changed", "a duplicate"]);
     check(&folder, "", &["merge", "first", "target/tribunal/hunt"], 96, &["different versions of module"]);
     let mut other = record(&folder);
     other.tribunal = "0.0.1".to_owned();

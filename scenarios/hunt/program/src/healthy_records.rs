@@ -131,7 +131,9 @@ impl HealthyRecords {
         let is_unfinished = records.missing.is_some() || fetched < self.fewest_fetched;
         hits.iter().any(|Hit { fault, at, .. }| {
             let is_recovering = ended < at + fault.cost_ms as f64 / 1e3 + RECOVERY;
-            is_recovering && (is_unfinished || fault.cost_ms >= LONG_MS)
+            // A command that ends as soon as its broker is gone has met an error, and no deadline.
+            let has_waited = fault.request.is_some() || ended >= at + AT_ONCE;
+            is_recovering && has_waited && (is_unfinished || fault.cost_ms >= LONG_MS)
         })
     }
 

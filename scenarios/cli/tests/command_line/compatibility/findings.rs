@@ -141,7 +141,7 @@ mod with_programs {
                 prints(&folder, &format!("replay --deterministic {finding} --no-report"), 100, &[TEST_OUTPUT]);
             }
             let hunt = |flags: &str| format!("{HUNT} --brokers 1 --create orders:1:1 {flags} -- ./shop.test");
-            prints(&folder, &hunt("--fail-fast --continue suite-hunt.json"), 110, &[STARTS_OVER, TEST_OUTPUT]);
+            prints(&folder, &hunt("--fail-fast --continue suite-hunt.json"), 100, &[STARTS_OVER, TEST_OUTPUT]);
             prints(&folder, &hunt("--single-faults --accept suite-accept.toml"), 0, &["This mistake is known."]);
         }
     }
