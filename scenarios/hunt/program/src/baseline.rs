@@ -324,7 +324,7 @@ fn spared_clients(classes: &[RequestClass]) -> Option<String> {
     let mut parts = SortedSet::new();
     for class in classes.iter().filter(|class| class.is_spared) {
         match (class.selector.api.as_str(), &class.selector.topic) {
-            ("Fetch", Some(topic)) => parts.insert(format!("its consumer of {topic}")),
+            ("Fetch" | "ListOffsets", Some(topic)) => parts.insert(format!("its consumer of {topic}")),
             ("Produce", Some(topic)) => parts.insert(format!("its producer for {topic}")),
             _ => false,
         };
