@@ -28,10 +28,12 @@ patterns! {
     IN_PRODUCER = r"(?i)produc|KafkaTemplate|\(\*Writer\)|Flush";
     IN_CONSUMER = r"(?i)consumer|\(\*Reader\)|\.Poll";
     IN_COMMIT = r"(?i)commit";
+    /// The outermost of them, if it waits for earlier sends.
+    IN_FLUSH = r"(?i)^[^ ]*\b(close|flush|stop)\b";
     /// The source of a call that commits offsets.
     COMMITS = r"\.commit(Offsets)?\(";
     /// The source of a call that sends a record.
-    SENDS = r"\.(produce|send_and_wait|Produce|ProduceSync|SendMessages?|WriteMessages)\(|(?i:produc\w*\W{0,3})\.(send|sendBatch|Input)\(|\.send(Batch)?\(\s*\{\s*topic";
+    SENDS = r"\.(produce|send_and_wait|Produce|ProduceSync|SendMessages?|WriteMessages)\(|(?i:produc\w*\W{0,3})\.(send|sendBatch|Input)\(|\.send(Batch)?\(\s*\{\s*topic|\.send\([^()\n]*,\s*(value=|key=|b[\x22'])|\.send\(\s*[\x22'][\w.-]+[\x22'],";
     /// The source of a call in which Python waits for librdkafka's producer, and for its consumer. Such calls have no frame.
     AWAITS_SENDS = r"\.(flush|commit_transaction)\(|(?i:produc\w*)\.poll\(";
     AWAITS_RECORDS = r"\.(consume|poll|get_watermark_offsets)\(";
@@ -66,30 +68,40 @@ pub struct CallingCode {
     pub is_of_test: bool,
     /// Such as `orders.py:14, called from shop.py:30`.
     pub place: String,
+    /// Whether that place only waits for sends that were made elsewhere, as a `flush` does.
+    pub awaits_sends: bool,
 }
 
-/// The code that is in a call of this side while `thread` sends a request. `files` are those that the run has read.
-pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[PathBuf]) -> Option<CallingCode> {
-    let runtime = process.runtime?;
+impl CallingCode {
+    fn at(file: &Path, line: usize) -> CallingCode {
+        CallingCode { is_of_test: is_test_file(file), place: place_in(file, line), awaits_sends: false }
+    }
+}
+
+/// The code that is in a call of this side while `thread` sends a request. Most libraries send from threads of their own, so each
+/// thread in such a call is a candidate. `files` are those that the run has read.
+pub fn calling_code(process: &ProcessStacks, thread: i32, side: Side, files: &[PathBuf]) -> Vec<CallingCode> {
+    let Some(runtime) = process.runtime else { return Vec::new() };
     let mut threads = threads(process);
     // Java's consumer sends from the thread that polls it, so other threads are in calls of other consumers.
     if runtime == Runtime::Jvm && side != Side::Producer {
-        let sender = name_of_jvm_thread(process, thread)?;
-        threads.retain(|(name, _)| name.strip_prefix("thread ") == Some(sender));
+        let sender = name_of_jvm_thread(process, thread);
+        threads.retain(|(name, _)| name.strip_prefix("thread ") == sender);
     }
     let stacks = threads.iter().filter(|(name, _)| !name.starts_with(WAITING_IN_NODE));
-    let calls = stacks.filter_map(|(_, frames)| call_of_thread(process, frames, side, files));
-    let on_stack = calls.min_by_key(|call| call.is_of_test);
-    if on_stack.is_some() {
-        return on_stack;
+    let on_stacks = Vec::from_iter(stacks.filter_map(|(_, frames)| call_of_thread(process, frames, side, files)));
+    if !on_stacks.is_empty() {
+        return on_stacks;
     }
-    if runtime != Runtime::Node {
-        let mut waiting = threads.iter().filter(|_| side == Side::Producer);
-        return waiting.find_map(|(_, frames)| send_before_wait(process, frames));
+    if runtime == Runtime::Node {
+        // A library that sends from a queue has no caller on its stack.
+        let waiting = threads.iter().flat_map(|(_, frames)| frames).filter(|frame| !is_in_library_folder(frame));
+        return waiting.filter_map(|frame| awaited_in_node(frame, side)).collect();
     }
-    // A library that sends from a queue has no caller on its stack.
-    let waiting = threads.iter().flat_map(|(_, frames)| frames).filter(|frame| !is_in_library_folder(frame));
-    waiting.filter_map(|frame| awaited_in_node(frame, side)).min_by_key(|call| call.is_of_test)
+    if side != Side::Producer {
+        return Vec::new();
+    }
+    threads.iter().filter_map(|(_, frames)| send_before_wait(process, frames)).collect()
 }
 
 /// The place of the application's send, if its source files have only one. A send that nobody awaits is on no stack.
@@ -100,7 +112,7 @@ pub fn only_send(files: &[PathBuf]) -> Option<String> {
             continue;
         }
         let text = tribunal_text::read(&file).unwrap_or_default();
-        sends.extend(SENDS.find_iter(&text).map(|send| place_in(&file, line_at(&text, send.start()))));
+        sends.extend(lines_of_sends(&text).into_iter().map(|line| place_in(&file, line)));
     }
     <[String; 1]>::try_from(sends).ok().map(|[only]| only)
 }
@@ -131,50 +143,68 @@ fn call_of_thread(process: &ProcessStacks, frames: &[String], side: Side, files:
     };
     let (depth, file) = frames.iter().enumerate().find_map(|(depth, frame)| Some((depth, own_file(frame)?)))?;
     let (called, callers) = frames.split_at(depth);
-    let mut own_frames = Vec::from_iter(callers.iter().filter(|frame| own_file(frame).is_some()).cloned());
     let is_of_test = is_test_file(&file);
-    match called.last() {
+    let innermost = match called.last() {
         Some(callee) => {
-            let of_side = match side {
-                Side::Commit => &IN_COMMIT,
-                Side::Consumer => &IN_CONSUMER,
-                Side::Producer => &IN_PRODUCER,
-            };
-            let is_in_client = called.iter().any(|frame| OF_KAFKA.is_match(frame) && of_side.is_match(frame));
             // What looks like another library may be the application, installed as a package.
             let is_indirect_call_of_test = is_of_test && !OF_KAFKA.is_match(callee);
-            if !is_in_client || is_indirect_call_of_test {
+            if !is_in_client(called, side) || is_indirect_call_of_test {
                 return None;
             }
+            let awaits_sends = side == Side::Producer && IN_FLUSH.is_match(callee);
+            CallingCode { is_of_test, place: callers[0].clone(), awaits_sends }
         }
         // The innermost frame is the user's, so Python is in a function of librdkafka.
-        None => own_frames[0] = call_of_librdkafka(&callers[0], side, is_of_test)?,
-    }
+        None => call_of_librdkafka(&callers[0], side)?,
+    };
     if is_typescript(&file) {
-        let in_source = awaited_in_node(&callers[0], side);
-        return in_source.or(Some(CallingCode { is_of_test, place: file.file_name()?.display().to_string() }));
+        let place = file.file_name()?.display().to_string();
+        return awaited_in_node(&callers[0], side).or(Some(CallingCode { place, ..innermost }));
     }
-    Some(CallingCode { is_of_test, place: places(own_frames.iter())? })
+    let innermost = with_send_instead_of_flush(innermost, &callers[0]);
+    let outer = callers[1..].iter().filter(|frame| own_file(frame).is_some());
+    Some(CallingCode { place: places([&innermost.place].into_iter().chain(outer))?, ..innermost })
 }
 
-/// The place of the call that this frame of Python waits for. For a `flush` that is the send before it.
-fn call_of_librdkafka(frame: &str, side: Side, is_of_test: bool) -> Option<String> {
+fn is_in_client(frames: &[String], side: Side) -> bool {
+    let of_side = match side {
+        Side::Commit => &IN_COMMIT,
+        Side::Consumer => &IN_CONSUMER,
+        Side::Producer => &IN_PRODUCER,
+    };
+    frames.iter().any(|frame| OF_KAFKA.is_match(frame) && of_side.is_match(frame))
+}
+
+/// The call of this side on the line of a Python frame.
+fn call_of_librdkafka(frame: &str, side: Side) -> Option<CallingCode> {
     let (file, line) = file_and_line(frame)?;
     let text = tribunal_text::read(&file).ok()?;
     let source = text.lines().nth(line.checked_sub(1)?)?;
-    if side == Side::Commit {
-        return COMMITS.is_match(source).then(|| place_in(&file, line));
-    }
-    let is_in_producer = SENDS.is_match(source) || AWAITS_SENDS.is_match(source);
-    if side == Side::Consumer {
-        let is_in_consumer = !is_in_producer && AWAITS_RECORDS.is_match(source);
-        return is_in_consumer.then(|| place_in(&file, line));
-    }
+    let awaits_sends = AWAITS_SENDS.is_match(source);
+    let is_in_producer = awaits_sends || SENDS.is_match(source);
     // A test that sends nothing itself flushes the application's producer.
-    if !is_in_producer || is_of_test && !SENDS.is_match(&text) {
-        return None;
-    }
-    Some(place_in(&file, last_send_in_function(&text, line).unwrap_or(line)))
+    let is_for_application = is_test_file(&file) && !SENDS.is_match(&text);
+    let is_of_side = match side {
+        Side::Commit => COMMITS.is_match(source),
+        Side::Consumer => !is_in_producer && AWAITS_RECORDS.is_match(source),
+        Side::Producer => is_in_producer && !is_for_application,
+    };
+    is_of_side.then(|| CallingCode { awaits_sends, ..CallingCode::at(&file, line) })
+}
+
+/// Moves a `flush` to the send before it in its function, or else to the only send in its file.
+fn with_send_instead_of_flush(call: CallingCode, frame: &str) -> CallingCode {
+    let find_send = || {
+        let (file, line) = file_and_line(frame)?;
+        let text = tribunal_text::read(&file).ok()?;
+        let only_one = || <[usize; 1]>::try_from(lines_of_sends(&text)).ok().map(|[only]| only);
+        Some(CallingCode::at(&file, last_send_in_function(&text, line).or_else(only_one)?))
+    };
+    if call.awaits_sends { find_send().unwrap_or(call) } else { call }
+}
+
+fn lines_of_sends(source: &str) -> Vec<usize> {
+    SENDS.find_iter(source).map(|send| line_at(source, send.start())).collect()
 }
 
 /// The application's send whose result a thread awaits in the same function, as on a channel. A test that has sent its input
@@ -183,7 +213,7 @@ fn send_before_wait(process: &ProcessStacks, frames: &[String]) -> Option<Callin
     let innermost_own = frames.iter().find(own_code(false, &process.printed))?;
     let (file, line) = file_and_line(innermost_own).filter(|(file, _)| !is_test_file(file))?;
     let send = last_send_in_function(&tribunal_text::read(&file).ok()?, line)?;
-    Some(CallingCode { is_of_test: false, place: place_in(&file, send) })
+    Some(CallingCode::at(&file, send))
 }
 
 /// The last line of a function in Python or Go, up to this one, that sends a record.
@@ -208,7 +238,7 @@ fn awaited_in_node(frame: &str, side: Side) -> Option<CallingCode> {
         Side::Producer => SENDS.find(&function)?,
     };
     let line = first_line + line_at(&function, call.start()) - 1;
-    Some(CallingCode { is_of_test: is_test_file(&file), place: place_in(&file, line) })
+    Some(CallingCode::at(&file, line))
 }
 
 /// Its frames have the lines of the compiled code.
@@ -273,7 +303,7 @@ mod tests {
         let process = ProcessStacks { program: String::new(), runtime, printed, calls: Vec::new() };
         let project = std::env::current_dir().unwrap();
         let files = Vec::from_iter(files.iter().map(|file| project.join(file)));
-        calling_code(&process, 7, side, &files).map(|code| (code.is_of_test, code.place))
+        calling_code(&process, 7, side, &files).pop().map(|code| (code.is_of_test, code.place))
     }
 
     #[test]
@@ -300,6 +330,7 @@ mod tests {
         assert_eq!(flushing("shop.py", "p.produce('t')"), Some((false, "shop.py:2".into())));
         assert_eq!(flushing("test_shop.py", "p.produce('t')"), Some((true, "test_shop.py:2".into())));
         assert_eq!(flushing("test_shop.py", "shop.place(p)"), None);
+        assert_eq!(flushing("shop.py", "p.produce('t')\ndef close(): p.flush()"), Some((false, "shop.py:2".into())));
     }
 
     #[test]

@@ -26,6 +26,8 @@ const AT_FILES: [(PlaceEvent, bool, u32); 5] =
     [(Kill, false, 3), (Kill, true, 6), (Pause, false, 32), (PowerLoss, true, 30), (Restart, false, 45)];
 /// What a place adds to a rank if it changes nothing for good, and if it is one of a downstream app.
 const UNLIKELY: u32 = 30;
+/// What it adds if each of its faults costs the build and the start of a JVM. That puts it behind all others.
+const NEW_JVM: u32 = 3_000;
 /// The time for which a call keeps failing. It outlasts a few retries with a back-off.
 pub(super) const KEEPS_FAILING_MS: u64 = 20_000;
 /// The same for as many failures as a pool has connections, even with a second between them.
@@ -47,7 +49,10 @@ impl Profile<'_> {
     pub(crate) fn at_place(&self, app: &App, seen: &SeenPlace) -> Vec<Fault> {
         let (place, mut all) = (&seen.place, Vec::new());
         let (is_send, peer) = (place.call == PlaceCall::Send, self.app(&place.to));
-        let later = UNLIKELY * (u32::from(!place.is_lasting) + u32::from(self.is_downstream(app)));
+        let mut later = UNLIKELY * (u32::from(!place.is_lasting) + u32::from(self.is_downstream(app)));
+        if is_command(app) && self.needs_new_jvm(seen) {
+            later += NEW_JVM;
+        }
         let first = if self.can_feed { 1 + u32::from(seen.count > 2) } else { seen.count.div_ceil(2) };
         // Calls of one name may be several steps of one piece of work.
         let steps =
@@ -124,6 +129,12 @@ impl Profile<'_> {
             ..planned
         }
         .assuming(Circumstance::Burst, None)
+    }
+
+    /// Whether a command makes this call before its first Kafka request, and so before its first checkpoint.
+    fn needs_new_jvm(&self, seen: &SeenPlace) -> bool {
+        let first_request = self.baseline.run.requests.first();
+        self.baseline.has_jvm() && first_request.is_some_and(|request| seen.first_at < request.at)
     }
 
     /// Whether each process has made this call only once, although there were several records.

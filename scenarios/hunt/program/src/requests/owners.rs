@@ -64,6 +64,7 @@ impl Owners {
             other.api == request.api && other.client == request.client && self.subjects_of(other) == subjects
         };
         let nth = run.requests.iter().take_while(|other| other.at <= request.at).filter(is_alike).count();
+        prefer(&mut uses, |one| !one.awaits_sends);
         prefer(&mut uses, |one| one.is_of_test.is_some());
         prefer(&mut uses, |one| one.api == request.api);
         prefer(&mut uses, |one| one.api == request.api && one.nth == nth);
@@ -129,6 +130,7 @@ mod tests {
             nth: 1,
             is_of_test: *is_of_test,
             place: None,
+            awaits_sends: false,
         };
         let mut run = Observed { requests: vec![request("OffsetCommit", &["out"], &["check"])], ..Observed::default() };
         run.diagnosis.records = Some(CommandRecords::default());

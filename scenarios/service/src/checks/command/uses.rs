@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::SortedMap;
-use tribunal_hosts::calling_code::{Side, calling_code, only_send};
+use tribunal_hosts::calling_code::{CallingCode, Side, calling_code, only_send};
 use tribunal_process::{Act, Followed, Runtime, SendKey, Transfer};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{ApiKey, Frames, RequestBody, Str, Uuid, decode_request};
@@ -41,6 +41,32 @@ pub struct ClientUse {
     pub is_of_test: Option<bool>,
     /// The file and the line of the call.
     pub place: Option<String>,
+    /// Whether that call only waits for a send that was made elsewhere.
+    pub awaits_sends: bool,
+}
+
+/// The group for which each place of the application polls, where it has been the only candidate.
+#[derive(Default)]
+struct PollLoops(SortedMap<String, Subject>);
+
+impl PollLoops {
+    /// Chooses among the threads that are in a client. `None` if they do not tell whose request it is.
+    fn choose(&mut self, mut candidates: Vec<CallingCode>, subject: &Subject) -> Option<CallingCode> {
+        if let Subject::Group(_) = subject {
+            candidates.retain(|code| self.0.get(&code.place).is_none_or(|group| group == subject));
+            if let [only] = &candidates[..]
+                && !only.is_of_test
+            {
+                self.0.insert(only.place.clone(), subject.clone());
+            }
+        }
+        let has_both = candidates.iter().any(|code| code.is_of_test) && candidates.iter().any(|code| !code.is_of_test);
+        // The group with which the topic is read decides then.
+        if has_both && matches!(subject, Subject::Reads(_)) {
+            return None;
+        }
+        candidates.into_iter().min_by_key(|code| code.is_of_test)
+    }
 }
 
 /// A request during which the code that has asked for it is likely to be waiting.
@@ -71,6 +97,7 @@ pub fn key_for_stacks(sent: &[u8], runtime: Option<Runtime>) -> Option<SendKey> 
 /// What the stacks of a run show. `topics` has the name of each topic's id, and `files` are those that the run has read.
 pub(super) fn client_uses(followed: &Followed, topics: &SortedMap<Uuid, String>, files: &[PathBuf]) -> Vec<ClientUse> {
     let mut uses = Vec::new();
+    let mut loops = PollLoops::default();
     let mut counts = SortedMap::<_, usize>::new();
     for activity in &followed.activities {
         let Act::Connection(_, Transfer::Sent(sent)) = &activity.what else { continue };
@@ -88,19 +115,24 @@ pub(super) fn client_uses(followed: &Followed, topics: &SortedMap<Uuid, String>,
                 _ if api == ApiKey::OffsetCommit => Side::Commit,
                 _ => Side::Consumer,
             };
-            let (is_of_test, place) = match calling_code(stacks, activity.thread, side, files) {
-                Some(code) => (Some(code.is_of_test), Some(code.place)),
-                None if side == Side::Producer => (None, only_send(files)),
-                None => (None, None),
-            };
-            uses.push(ClientUse {
+            let code = loops.choose(calling_code(stacks, activity.thread, side, files), &subject);
+            let mut found = ClientUse {
                 client: client.clone(),
                 subject,
                 api: api.name().to_owned(),
                 nth: *nth,
-                is_of_test,
-                place,
-            });
+                is_of_test: code.as_ref().map(|code| code.is_of_test),
+                awaits_sends: code.as_ref().is_some_and(|code| code.awaits_sends),
+                place: code.map(|code| code.place),
+            };
+            let lacks_send = side == Side::Producer && (found.place.is_none() || found.awaits_sends);
+            if lacks_send
+                && found.is_of_test != Some(true)
+                && let Some(send) = only_send(files)
+            {
+                (found.place, found.awaits_sends) = (Some(send), false);
+            }
+            uses.push(found);
         }
     }
     uses
@@ -139,5 +171,25 @@ impl TellingRequest {
             _ => Vec::new(),
         };
         (!subjects.is_empty()).then(|| TellingRequest { api: body.api_key(), client, subjects })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_loop_that_polls_for_one_group_owns_no_other() {
+        let code = |place: &str, is_of_test| CallingCode { is_of_test, place: place.into(), awaits_sends: false };
+        let (relay, test) = (code("relay.py:9", false), code("test_relay.py:5", true));
+        let both = vec![relay.clone(), test.clone()];
+        let group = |name: &str| Subject::Group(name.into());
+        assert_eq!(PollLoops::default().choose(both.clone(), &group("check")), Some(relay.clone()));
+
+        let mut loops = PollLoops::default();
+        loops.choose(vec![relay.clone()], &group("relay"));
+        assert_eq!(loops.choose(both.clone(), &group("check")), Some(test));
+        assert_eq!(loops.choose(both.clone(), &group("relay")), Some(relay));
+        assert_eq!(loops.choose(both, &Subject::Reads("out".into())), None);
     }
 }
