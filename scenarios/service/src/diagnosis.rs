@@ -95,7 +95,7 @@ pub struct CommandRecords {
     /// Whether a record that the test itself has sent is missing or repeated.
     pub has_harmed_test_input: bool,
     /// The code that uses each client, if the run has taken stacks for that.
-    pub uses: Vec<crate::checks::command::ClientUse>,
+    pub uses: Vec<crate::client_use::ClientUse>,
     /// Whether the command has failed, and `allows_reported_loss` allows that.
     pub is_failure_allowed: bool,
     /// Why a failure or a missing record is allowed.

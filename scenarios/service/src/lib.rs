@@ -12,6 +12,7 @@
 //! | set-up and other commands beside it | `fixture.rs`, `commands.rs` |
 //! | deliveries, verifiers, and why a record is missing | `checks/mod.rs`, `checks/verify.rs`, `checks/evidence.rs`, `diagnosis.rs` |
 //! | programs that hang or never connect | `waiting.rs`, `unconnected.rs` |
+//! | the records of a command, and whose its clients are | `checks/command/mod.rs`, `client_use.rs` |
 //! | the verdict and the folder | `verdict.rs`, `conclusion.rs` |
 //! | saved findings, and their variations | `regression.rs`, `regression/targets.rs` |
 //! | the stand-in for Docker | `containers/mod.rs` |
@@ -23,6 +24,7 @@
 pub mod app_faults;
 pub mod broker_reports;
 pub mod checks;
+pub mod client_use;
 pub mod cluster;
 pub mod commands;
 pub mod conclusion;

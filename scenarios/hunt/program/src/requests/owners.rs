@@ -1,7 +1,8 @@
 //! Tells the requests of a test's own clients from those of the application.
 
 use tribunal_contract::SortedSet;
-use tribunal_service::checks::command::{ClientUse, Subject, stable_name};
+use tribunal_service::checks::command::stable_name;
+use tribunal_service::client_use::{ClientUse, Subject};
 use tribunal_service::run::observed::{Observed, Request};
 
 /// The requests of a producer that name neither a topic nor a group of consumers.

@@ -26,7 +26,7 @@ pub use self::counts::stable_name;
 use self::evidence::Evidence;
 use self::sends::Sends;
 use self::timeline::Timeline;
-pub use self::uses::{ClientUse, Subject, key_for_stacks};
+pub use self::uses::key_for_stacks;
 use super::QUIET_UNSURE;
 use super::reader::Reader;
 use crate::diagnosis::CommandRecords;

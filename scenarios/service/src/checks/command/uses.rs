@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
 use tribunal_contract::SortedMap;
 use tribunal_hosts::calling_code::{CallingCode, Side, calling_code, only_send};
 use tribunal_process::{Act, Followed, Runtime, SendKey, Transfer};
@@ -10,40 +9,12 @@ use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{ApiKey, Frames, RequestBody, Str, Uuid, decode_request};
 use tribunal_sim::stable_hash;
 
+use crate::client_use::{ClientUse, Subject};
+
 /// The sends and the commits of one kind whose stacks are taken, because each may come from another line. Those of the JVM and of
 /// Node cost most.
 const SAMPLES: usize = 8;
 const COSTLY_SAMPLES: usize = 3;
-
-/// What a client works on.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Subject {
-    /// It is a member of this group.
-    Group(String),
-    /// It reads this topic.
-    Reads(String),
-    /// It writes this topic.
-    Writes(String),
-}
-
-/// The code that a request has come from. A subject may have several, from different requests.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ClientUse {
-    /// The `client.id`.
-    pub client: String,
-    /// What the request was about.
-    pub subject: Subject,
-    /// The API of the request.
-    pub api: String,
-    /// Its number among the client's requests of that API and subject, from 1.
-    pub nth: usize,
-    /// Whether that code is a test's. `None` if no thread was in a call of the client.
-    pub is_of_test: Option<bool>,
-    /// The file and the line of the call.
-    pub place: Option<String>,
-    /// Whether that call only waits for a send that was made elsewhere.
-    pub awaits_sends: bool,
-}
 
 /// The group for which each place of the application polls, where it has been the only candidate.
 #[derive(Default)]
