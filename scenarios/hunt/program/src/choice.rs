@@ -7,9 +7,11 @@ use crate::queue::{Draft, Origin, Queue};
 
 /// A trial costs as much as so many further milliseconds of an episode.
 const START_MS: u64 = 20_000;
-/// The new faults that the first dense trial of a service counts as, and that of a command. Each further one counts half as much,
-/// because it mostly repeats the earlier ones.
-const OF_FIRST_DENSE: (f64, f64) = (32.0, 3.0);
+/// The new faults that the first dense trial of a service counts as, and that of a command. Only such a trial makes a service's
+/// tasks meet, and so shows its races.
+const OF_FIRST_DENSE: (f64, f64) = (160.0, 3.0);
+/// What each further one counts as beside the one before, which it mostly repeats.
+const OF_NEXT_DENSE: f64 = 0.25;
 /// The new faults that a refused send counts as. It cannot share a trial, and it is the only test of what a program does with an error.
 const OF_REFUSAL: f64 = 4.0;
 /// Once the single faults are done, a service has so many dense trials for each combination. For a command it is the reverse.
@@ -65,7 +67,7 @@ pub(crate) fn after_singles(queue: &mut Queue<'_>, tally: Tally) -> Option<Draft
 fn new_faults(draft: &Draft, tally: Tally) -> f64 {
     if draft.origin == Origin::Dense {
         let of_first = if draft.is_fixed() { OF_FIRST_DENSE.1 } else { OF_FIRST_DENSE.0 };
-        return of_first * 0.5_f64.powf(tally.dense as f64);
+        return of_first * OF_NEXT_DENSE.powf(tally.dense as f64);
     }
     if draft.faults().any(Fault::is_refusal) {
         return OF_REFUSAL;
