@@ -51,12 +51,7 @@ impl Profile<'_> {
             if self.is_client(app) {
                 all.push(of_class(Class::Outage, self.cut_off(app, 2, 0)));
             }
-            // An app that takes requests or writes files may have state that a second instance would lack.
-            let is_worker = self.callers(app).is_empty()
-                && !self.peers(app).is_empty()
-                && !self.can_lose_power(app)
-                && !self.plan.workloads.is_empty();
-            if app.instances == 1 && (self.is_client(app) || is_worker) {
+            if app.instances == 1 && (self.is_client(app) || self.is_worker(app)) {
                 all.push(of_class(Class::Background, self.extra_instance(app, seconds + 4)));
             }
         }

@@ -111,6 +111,14 @@ impl<'p> Profile<'p> {
         !self.is_client(app) && !self.callers(app).is_empty()
     }
 
+    /// Whether an app only calls others. One that takes requests or writes files may have state that a second instance would lack.
+    pub(crate) fn is_worker(&self, app: &App) -> bool {
+        self.callers(app).is_empty()
+            && !self.peers(app).is_empty()
+            && !self.can_lose_power(app)
+            && !self.plan.workloads.is_empty()
+    }
+
     pub(crate) fn syncs(&self, app: &App) -> bool {
         self.files(app).any(|place| place.call == PlaceCall::Sync)
     }

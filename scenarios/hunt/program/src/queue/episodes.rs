@@ -4,7 +4,7 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
 use super::{Draft, Origin, Queue};
 use crate::fault::{Class, Episode, Fault, Position};
-use crate::generators::RETRY_MS;
+use crate::generators::{OVERTAKEN_CALL, RETRY_MS};
 
 /// The lowest rank of a fault that has an episode to itself, and is not the first of its kind. Shared episodes have more faults
 /// for their cost.
@@ -78,7 +78,9 @@ impl Queue<'_> {
         new.stable_sort_by_key(|one| one.rank);
         for one in new.iter_mut().filter(|one| !one.is_fixed()) {
             one.rank = if self.is_alone(one) {
-                self.rank_alone(one, seen_kinds.insert((one.generator, one.kind)))
+                // Each change needs its own guard against a stale write, so one says nothing about another.
+                let is_first_of_kind = seen_kinds.insert((one.generator, one.kind)) || one.kind == OVERTAKEN_CALL;
+                self.rank_alone(one, is_first_of_kind)
             } else if one.cost_ms <= LONG_MS {
                 // It takes only a small part of an episode.
                 one.rank / 6

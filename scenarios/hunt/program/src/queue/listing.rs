@@ -51,8 +51,14 @@ impl Queue<'_> {
 
     fn list_beyond_requests(&mut self) {
         let (profile, (part, parts)) = (self.profile, self.profile.options.part);
-        let mut all =
-            [profile.at_places(), profile.at_requests(), profile.operations(), profile.after_restarts()].concat();
+        let mut all = [
+            profile.at_places(),
+            profile.at_requests(),
+            profile.operations(),
+            profile.races(),
+            profile.after_restarts(),
+        ]
+        .concat();
         all.retain(|one| stable_hash(&(&one.subject, one.kind)) % parts + 1 == part);
         let done = SortedSet::from_iter(self.settled.iter().map(|id| self.all[*id].described()));
         all.retain(|one| !done.contains(&one.described()));

@@ -199,7 +199,11 @@ fn a_service_and_a_command_get_these_kinds_of_faults_in_valid_scenarios() {
         format!("{COMMAND}\napp = [{{ name = 'db', server = 'redis' }}, {{ name = 'api', command = ['true'] }}]");
     let of_both = ["call that keeps failing", "lost reply", "outage of a dependency", "rolling restart"];
     for (scenario, program, own) in [
-        (SERVICE, "sink", &["exhausted pool", "fault in a recovery", "hours without input"][..]),
+        (
+            SERVICE,
+            "sink",
+            &["exhausted pool", "fault in a recovery", "hours without input", "kill during a late call"][..],
+        ),
         (&command, tribunal_language::PlaceFault::COMMAND, &["broker restart", "brokers unreachable"]),
     ] {
         with_queue(&options(scenario, true), calling(program), |queue| {
