@@ -11,7 +11,7 @@ const START_MS: u64 = 20_000;
 /// tasks meet, and so shows its races.
 const OF_FIRST_DENSE: (f64, f64) = (160.0, 3.0);
 /// What each further one counts as beside the one before, which it mostly repeats.
-const OF_NEXT_DENSE: f64 = 0.25;
+const OF_NEXT_DENSE: f64 = 0.15;
 /// The new faults that a refused send counts as. It cannot share a trial, and it is the only test of what a program does with an error.
 const OF_REFUSAL: f64 = 4.0;
 /// Once the single faults are done, a service has so many dense trials for each combination. For a command it is the reverse.

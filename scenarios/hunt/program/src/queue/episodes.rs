@@ -22,7 +22,7 @@ const SHORT_MS: u64 = 4_000;
 /// A fault that takes longer comes later.
 const LONG_MS: u64 = 15_000;
 /// The batches of input that each fault of a shared episode needs.
-const BATCHES_PER_FAULT: u64 = 3;
+const BATCHES_PER_FAULT: u64 = 2;
 /// So many sends and writes for its input add one to the rank of a fault that has an episode to itself.
 const CALLS_PER_RANK: u32 = 200;
 /// The same for the milliseconds that this episode costs, for the first fault of a kind and for the others.
