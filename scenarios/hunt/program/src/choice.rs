@@ -24,12 +24,17 @@ pub(crate) struct Tally {
     pub(crate) dense: u64,
     /// The trials since the single faults are done.
     pub(crate) later: u64,
+    /// The single faults that the coverage still needs. `None` once it is reached.
+    pub(crate) lacking: Option<usize>,
 }
 
 impl Tally {
     pub(crate) fn add(&mut self, draft: &Draft, are_singles_done: bool) {
         self.dense += u64::from(draft.origin == Origin::Dense);
         self.later += u64::from(are_singles_done);
+        if draft.origin != Origin::Dense {
+            self.lacking = self.lacking.map(|lacking| lacking.saturating_sub(draft.singles()));
+        }
     }
 }
 
@@ -38,7 +43,8 @@ pub(crate) fn among_singles(queue: &mut Queue<'_>, tally: Tally) -> Option<Draft
     if let Some(opening) = queue.opening() {
         return Some(opening);
     }
-    let mut candidates = Vec::from_iter([queue.in_episodes(), queue.with_fixed_input()].into_iter().flatten());
+    let mut candidates =
+        Vec::from_iter([queue.in_episodes(tally.lacking), queue.with_fixed_input()].into_iter().flatten());
     if candidates.is_empty() {
         return None;
     }

@@ -278,6 +278,10 @@ impl Episode {
         CHECK_MS + length.min(BUSY_MS) + length.saturating_sub(BUSY_MS) / 4 + self.restarts() * RESTART_MS
     }
 
+    pub(crate) fn singles(&self) -> usize {
+        self.faults.iter().filter(|one| one.is_single()).count()
+    }
+
     pub(crate) fn restarts(&self) -> u64 {
         self.faults.iter().filter(|one| one.restarts()).count() as u64
     }

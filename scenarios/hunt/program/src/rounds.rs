@@ -1,5 +1,7 @@
 //! The rounds of a hunt in a program: which trials run together, and how long the hunt goes on.
 
+use std::time::Duration;
+
 use tribunal_contract::SortedSet;
 use tribunal_hunt::Search;
 use tribunal_reports::program_hunt::{Outcome, estimate};
@@ -16,6 +18,23 @@ use crate::trial::{Course, Trial};
 /// The trials of the first simulated rounds, and the most. Early rounds are short, because their results decide most.
 const TRIALS: (usize, usize) = (4, 128);
 
+/// The time that single faults take in the trials that pass. A failure says nothing about the time that other faults need.
+#[derive(Default)]
+struct Pace {
+    seconds: f64,
+    faults: f64,
+}
+
+impl Pace {
+    /// Cheap faults come first, so an earlier trial counts only so much of the next one.
+    const OF_EARLIER: f64 = 0.6;
+
+    fn add(&mut self, wall: Duration, faults: usize) {
+        self.seconds = Pace::OF_EARLIER * self.seconds + wall.as_secs_f64();
+        self.faults = Pace::OF_EARLIER * self.faults + faults as f64;
+    }
+}
+
 pub(crate) struct Hunter<'h> {
     runner: &'h Runner<'h>,
     queue: Queue<'h>,
@@ -25,9 +44,7 @@ pub(crate) struct Hunter<'h> {
     /// The number of drawn trials that have a result, and of all trials before this round.
     taken: usize,
     trials_before: usize,
-    /// The seconds of the trials that have passed, and the single faults that they have settled. A failure says nothing about the
-    /// time that other faults need.
-    passed: (f64, usize),
+    pace: Pace,
 }
 
 impl<'h> Hunter<'h> {
@@ -38,7 +55,7 @@ impl<'h> Hunter<'h> {
         record.warnings.clone_from(&baseline.warnings);
         drop(record);
         let (queue, failures) = (Queue::new(runner), Failures::new(runner));
-        Hunter { runner, queue, failures, later_trials: 0, taken: 0, trials_before: 0, passed: (0.0, 0) }
+        Hunter { runner, queue, failures, later_trials: 0, taken: 0, trials_before: 0, pace: Pace::default() }
     }
 
     pub(crate) fn search(&mut self) -> Result<(), Problem> {
@@ -63,8 +80,8 @@ impl<'h> Hunter<'h> {
 
     /// The time that so many further single faults would take. `None` until a trial has passed.
     fn seconds_for(&self, faults: usize) -> Option<f64> {
-        let (seconds, settled) = self.passed;
-        (settled > 0).then(|| seconds * faults as f64 / (settled * self.jobs()) as f64)
+        let pace = &self.pace;
+        (pace.faults >= 1.0).then(|| faults as f64 * pace.seconds / pace.faults / self.jobs() as f64)
     }
 
     /// Whether the hunt goes on for its coverage, whatever the time.
@@ -121,18 +138,15 @@ impl Search for Hunter<'_> {
             return Vec::new();
         }
         let next_trial = if are_singles_done { choice::after_singles } else { choice::among_singles };
-        let mut tally = Tally { dense: record.lock().dense_trials, later: self.later_trials };
+        let lacking = self.runner.covered_at.get().is_none().then(|| self.queue.lacking());
+        let mut tally = Tally { dense: record.lock().dense_trials, later: self.later_trials, lacking };
         let mut drafts = Vec::new();
         // A round ends where the hunt may end.
-        let mut lacking = if self.awaits_coverage() { self.queue.lacking() } else { usize::MAX };
         while drafts.len() < size
-            && lacking > 0
+            && tally.lacking != Some(0)
             && let Some(draft) = next_trial(&mut self.queue, tally)
         {
             tally.add(&draft, are_singles_done);
-            if draft.origin != Origin::Dense {
-                lacking = lacking.saturating_sub(draft.faults().count());
-            }
             drafts.push(draft);
         }
         self.later_trials = tally.later;
@@ -188,7 +202,7 @@ impl Search for Hunter<'_> {
                 result = settle(runner, &mut self.queue, &mut self.failures, &draft, trial);
                 // The opening trial has few faults for its time.
                 if let Some(wall) = passed.filter(|_| draft.origin != Origin::Opening) {
-                    self.passed = (self.passed.0 + wall.as_secs_f64(), self.passed.1 + count() - before);
+                    self.pace.add(wall, count() - before);
                 }
             }
             if draft.origin != Origin::Combination {

@@ -132,12 +132,14 @@ impl Queue<'_> {
         own + fault.setbacks * PER_SETBACK + u32::from(self.is_postponed(fault)) * POSTPONED
     }
 
-    pub(crate) fn in_episodes(&mut self) -> Option<Draft> {
+    /// The trial gets no further episode once it has the single faults that are `lacking`.
+    pub(crate) fn in_episodes(&mut self, lacking: Option<usize>) -> Option<Draft> {
         let (mut waiting, mut trial) =
             (Vec::from_iter(self.waiting.extract_if(.., |one| !one.is_fixed())), Vec::<Episode>::new());
         let sum = |trial: &[Episode], of: fn(&Episode) -> u64| trial.iter().map(of).sum::<u64>();
         while sum(&trial, Episode::cost_ms) < self.limits().cost_ms
             && sum(&trial, Episode::restarts) < self.limits().restarts
+            && lacking.is_none_or(|lacking| trial.iter().map(Episode::singles).sum::<usize>() < lacking)
         {
             let mut ranked = Vec::from_iter(waiting.drain(..).map(|one| ((self.rank(&one), one.id), one)));
             ranked.stable_sort_by_key(|(rank, _)| *rank);

@@ -46,6 +46,10 @@ impl Draft {
         self.episodes[0].is_fixed()
     }
 
+    pub(crate) fn singles(&self) -> usize {
+        self.episodes.iter().map(Episode::singles).sum()
+    }
+
     pub(crate) fn faults(&self) -> impl Iterator<Item = &Fault> {
         self.episodes.iter().flat_map(|episode| &episode.faults)
     }
