@@ -24,7 +24,7 @@ from rotation import todays
 HERE = Path(__file__).resolve().parent
 BUGS = [bug for file in ("bugs.toml", "more-bugs.toml") for bug in tomllib.loads((HERE / file).read_text())["bug"]]
 # docs/reference/performance.md lists these as missed. Every other bug must be found.
-MISSED = {"expired-lease", "long-poll", "silent-listener", "token-expires-in-retry"}
+MISSED = {"expired-lease", "long-poll", "silent-listener"}
 CPU_SECONDS = 60
 
 
