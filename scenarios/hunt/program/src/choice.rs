@@ -10,8 +10,8 @@ const START_MS: u64 = 20_000;
 /// The new faults that the first dense trial of a service counts as, and that of a command. Only such a trial makes a service's
 /// tasks meet, and so shows its races.
 const OF_FIRST_DENSE: (f64, f64) = (160.0, 3.0);
-/// What each further one counts as beside the one before, whose places it repeats.
-const OF_NEXT_DENSE: f64 = 0.025;
+/// What each further one counts as beside the one before, which it mostly repeats.
+const OF_NEXT_DENSE: f64 = 0.15;
 /// The new faults that a refused send counts as. It cannot share a trial, and it is the only test of what a program does with an error.
 const OF_REFUSAL: f64 = 4.0;
 /// Once the single faults are done, a service has so many dense trials for each combination. For a command it is the reverse.
