@@ -71,6 +71,8 @@ def records():
     assert "test_health got no faults, because no fault applies" in hunt("health", 120, "--requests-only")[0]
     said, causes = hunt("pass_on or own_reader", 0, "--requests-only")
     assert "The error reaches its caller" in said and "no fault is aimed at the test's own clients" in said, said
+    # The hunt itself must make the database's folder.
+    os.environ["TRIBUNAL_CACHE"] = str(WORK / "records/cache")
     hunt("outbox", 0, "--requests-only")
     said, causes = hunt("store", 100, "--fail-fast")
     assert causes[0] == "silent loss at INSERT INTO orders" and "compose.yml" in said, said

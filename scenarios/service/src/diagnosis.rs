@@ -80,6 +80,8 @@ pub struct CommandRecords {
     pub statements: Vec<String>,
     /// The numbers of fetched offsets, and of further fetches of them.
     pub fetched: (usize, usize),
+    /// The number of stored records beyond the different ones that were sent. It shows a copy among records with equal contents.
+    pub beyond_sends: usize,
     /// The number of further copies of records.
     pub repeated: usize,
     /// The number of records that are stored behind a later one.

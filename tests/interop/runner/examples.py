@@ -30,30 +30,32 @@ class Example(typing.NamedTuple):
     flags: str
     # A service has none.
     command: str = ""
+    # Otherwise only the command's exit status shows the mistake.
+    harms_records: bool = True
 
     @property
     def failure(self) -> int:
         """The exit code of a hunt that finds the mistake."""
-        return COMMAND_FAILED if self.command else VIOLATED
+        return VIOLATED if self.harms_records else COMMAND_FAILED
 
 
 EXAMPLES = {
     "payments": Example("python", "", "python3 payments.py"),
     "signups": Example("python", "", "pytest -q -p no:cacheprovider test_signups.py"),
-    "indexer": Example("python", "--create documents:1:3", "python3 indexer.py"),
+    "indexer": Example("python", "--create documents:1:3", "python3 indexer.py", harms_records=False),
     "billing": Example("python", "--scenario billing.toml"),
     "alerts": Example("python", "--scenario alerts.toml"),
     "audit-log": Example("java", "--create audit:1:3", "java AuditLog"),
-    "transfers": Example("java", "--create transfers:1:3", "java Transfers"),
+    "transfers": Example("java", "--create transfers:1:3", "java Transfers", harms_records=False),
     "refunds": Example("java", "--scenario refunds.toml"),
     "shipping": Example("java", "--scenario shipping.toml"),
     "bookings": Example("java", "--scenario bookings.toml"),
     "loyalty": Example("java", "--scenario loyalty.toml"),
     "clicks": Example("go", "--create clicks:1:3", "clicks"),
-    "profiles": Example("go", "--create profiles:1:3 --registry 127.0.0.1:0", "profiles"),
+    "profiles": Example("go", "--create profiles:1:3 --registry 127.0.0.1:0", "profiles", harms_records=False),
     "ledger": Example("go", "--scenario ledger.toml"),
     "tracking": Example("javascript", "--create parcels:1:3", "node tracking.js"),
-    "mailer": Example("javascript", "--create purchases:1:3", "node mailer.js"),
+    "mailer": Example("javascript", "--create purchases:1:3", "node mailer.js", harms_records=False),
     "tickets": Example("javascript", "--scenario tickets.toml"),
     "stock": Example("databases", "--scenario stock.toml"),
     "archive": Example("databases", "--scenario archive.toml"),
@@ -114,7 +116,9 @@ class Workspace:
         finding = record["findings"][0]
         self.require(1 <= len(finding["faults"]) <= 2, "mistake", f"the finding has {len(finding['faults'])} faults")
         serve = ["serve", "--listen", "127.0.0.1:0", "--scenario", finding["scenario"]]
-        fails = any(self.run("replay", False, *serve) == expected for _ in range(REPLAYS))
+        # `serve` compares no records with those of a healthy run, apart from lost ones.
+        is_loss = not self.example.command or finding["property"] in ("lost-write", "silent-loss")
+        fails = any(self.run("replay", False, *serve) == (VIOLATED if is_loss else COMMAND_FAILED) for _ in range(REPLAYS))
         self.require(fails, "replay", "the saved scenario does not fail")
         code = self.run("replay-twin", True, *serve)
         # The correction may remove the request that the fault waits for.

@@ -42,6 +42,7 @@ struct Excess {
     /// Records and rows together.
     stored: usize,
     repeated: usize,
+    beyond_sends: usize,
     overtaken: usize,
     fetched_again: usize,
 }
@@ -49,13 +50,20 @@ struct Excess {
 impl Excess {
     fn of(run: &CommandRecords) -> Excess {
         let stored = run.topics.values().chain(run.writes.values()).sum::<u32>() as usize;
-        Excess { stored, repeated: run.repeated, overtaken: run.overtaken, fetched_again: run.fetched.1 }
+        Excess {
+            stored,
+            repeated: run.repeated,
+            beyond_sends: run.beyond_sends,
+            overtaken: run.overtaken,
+            fetched_again: run.fetched.1,
+        }
     }
 
     fn max(self, other: Excess) -> Excess {
         Excess {
             stored: self.stored.max(other.stored),
             repeated: self.repeated.max(other.repeated),
+            beyond_sends: self.beyond_sends.max(other.beyond_sends),
             overtaken: self.overtaken.max(other.overtaken),
             fetched_again: self.fetched_again.max(other.fetched_again),
         }
@@ -93,6 +101,10 @@ impl HealthyRecords {
             return None;
         }
         let fatal_request = request_that_ended(run);
+        // An outage of the registry is short, and only the application can have met it unless the test has clients of its own.
+        if hits.iter().all(is_registry_outage) && records.missing.is_none() && !self.has_spared_clients {
+            return Some(Meaning::NoHarm(PASSED_ON));
+        }
         if records.has_failed_call || records.missing.is_some() && has_failed_before_sending(fatal_request, &hits) {
             return Some(Meaning::ErrorReachedCaller);
         }
@@ -110,7 +122,10 @@ impl HealthyRecords {
 
     fn violated_by(&self, records: &CommandRecords) -> Option<Property> {
         let own = Excess::of(records);
-        if own.repeated > self.most.repeated || own.stored > self.most.stored {
+        if own.repeated > self.most.repeated
+            || own.beyond_sends > self.most.beyond_sends
+            || own.stored > self.most.stored
+        {
             return Some(Property::AtMostOnce);
         }
         (own.overtaken > self.most.overtaken).then_some(Property::OrderPerKey)
@@ -183,7 +198,9 @@ fn request_that_ended(run: &Observed) -> Option<&Request> {
 
 /// Whether a send can have failed before any Produce: at the producer's other requests, or at the schema registry.
 fn has_failed_before_sending(fatal_request: Option<&Request>, hits: &[Hit<'_>]) -> bool {
-    let is_of_registry =
-        |hit: &Hit<'_>| hit.fault.request.as_ref().is_some_and(|at| at.effect == Effect::RegistryOutage);
-    fatal_request.is_some_and(|request| OF_PRODUCERS.contains(&&*request.api)) || hits.iter().any(is_of_registry)
+    fatal_request.is_some_and(|request| OF_PRODUCERS.contains(&&*request.api)) || hits.iter().any(is_registry_outage)
+}
+
+fn is_registry_outage(hit: &Hit<'_>) -> bool {
+    hit.fault.request.as_ref().is_some_and(|at| at.effect == Effect::RegistryOutage)
 }

@@ -10,7 +10,7 @@ use tribunal_hosts::clock::duration;
 use tribunal_hosts::excerpt::{excerpt_of_text, quoted};
 use tribunal_hosts::{InstalledServer, Launch, RegistryOrders, Role, Supervisor, at, cache, clock, run_alone};
 use tribunal_language::{App, Live, Plan, Server};
-use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings, inherited_variables};
+use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings, TEMPORARY, inherited_variables};
 use tribunal_sim::{Config, Seed, stable_hash};
 
 use super::apps::STARTS_WITHIN;
@@ -60,7 +60,7 @@ pub(crate) fn write_data_folder(server: &InstalledServer, data: &Path) -> Result
 /// The cache's entry with an empty database of this server, if it needs one.
 fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
     let (Some(words), program) = (server.format_command("data"), server.program()) else { return Ok(None) };
-    let version = stable_hash(&(fs::read(program).map_err(at(program))?, &words));
+    let version = stable_hash(&(fs::read(program).map_err(at(program))?, &words, TEMPORARY));
     let entry = cache::folder()?.join("servers").join(format!("{version:016x}"));
     let make = |scratch: &Path, made: &Path| {
         let processes = Processes::new(Settings::new(Seed(0), scratch.to_owned())).map_err(|why| why.to_string())?;
@@ -69,6 +69,7 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
         format
             .args(&words[1..])
             .current_dir("/")
+            .env("TMPDIR", TEMPORARY)
             .env("PATH", format!("{}:/usr/bin:/bin", program.with_file_name("").display()));
         let mut launch = Launch::new(Role::Check(words[0].clone()), format);
         launch.refuses_root = true;

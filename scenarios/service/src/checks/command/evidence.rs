@@ -84,6 +84,7 @@ impl Evidence {
     fn count(&self, records: &mut CommandRecords) {
         records.topics = stable_names(&self.sends.counts);
         (records.repeated, records.overtaken) = (self.sends.repeated, self.sends.overtaken);
+        records.beyond_sends = self.sends.beyond_sends;
         if let Some(writes) = &self.writes {
             records.writes = stable_names(&writes.counts);
             records.errors = writes.failures.iter().map(|call| hash_of_error(&call.error)).collect();

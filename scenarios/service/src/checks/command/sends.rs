@@ -16,6 +16,7 @@ pub(super) struct Sends {
     pub(super) counts: BTreeMap<String, u32>,
     pub(super) repeated: usize,
     pub(super) overtaken: usize,
+    pub(super) beyond_sends: usize,
     /// The topics that have a record twice.
     pub(super) with_repeats: SortedSet<String>,
     /// The topics with a record whose last attempt has failed, whether it is stored or not.
@@ -78,23 +79,31 @@ impl Sends {
 
     fn count(&mut self, topic: &str, sent: &[(Record, Attempt)], stored: &Topic) {
         let mut first_sent = SortedMap::new();
+        let mut first_with_contents = SortedMap::new();
         for (place, (record, _)) in sent.iter().enumerate() {
             first_sent.entry(identity(record)).or_insert(place);
+            first_with_contents.entry(contents(record)).or_insert(place);
         }
-        let mut seen = SortedSet::new();
+        let mut copies = SortedMap::<_, usize>::new();
+        for record in stored.values().flatten() {
+            *copies.entry(contents(record)).or_default() += 1;
+        }
+        // A client may give a retried record a new timestamp, so contents that are stored once identify their record.
+        let place_of = |record| match copies[&contents(record)] {
+            1 => first_with_contents.get(&contents(record)),
+            _ => first_sent.get(&identity(record)),
+        };
         for partition in stored.values() {
             let mut latest = 0;
-            for record in partition {
-                if !seen.insert(contents(record)) {
-                    self.repeated += 1;
-                }
-                let place = first_sent.get(&identity(record)).copied().unwrap_or(latest);
+            for &place in partition.iter().filter_map(place_of) {
                 self.overtaken += usize::from(place < latest);
                 latest = latest.max(place);
             }
         }
         let records: usize = stored.values().map(Vec::len).sum();
         self.counts.insert(topic.to_owned(), records as u32);
+        self.repeated += records - copies.len();
+        self.beyond_sends += records.saturating_sub(first_sent.len());
         if records > first_sent.len() {
             self.with_repeats.insert(topic.to_owned());
         }
