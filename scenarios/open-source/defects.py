@@ -15,7 +15,7 @@ EXPECTED = {
     "faust": ["violated: at-most-once", "outside a transaction"],
     "kafkajs": ["violated: at-least-once", "NOT_LEADER_OR_FOLLOWER"],
     "telegraf": ["violated: at-least-once", "connection reset by peer"],
-    "watermill": ["violated: at-least-once", "acks=1"],
+    "watermill": ["violated: lost-write, at-least-once", "acks=1"],
 }
 
 

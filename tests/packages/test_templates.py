@@ -17,7 +17,7 @@ workload = [
     { kind = "producer", topic = "orders", acks = "%s", rate = "50/s", for = "8s" },
     { kind = "consumer", topic = "orders" },
 ]
-fault = [{ at = "1s", partition = { isolate = "leader:orders/0" }, heal_after = "5s" }]
+fault = [{ at = "1s", partition = { isolate = "leader:orders/0" }, heal_after = "15s" }]
 expect = { never = ["lost-write"] }
 """
 SAFE, LOSSY = SCENARIO % "all", SCENARIO % "1"
