@@ -164,8 +164,8 @@ def scenario(trial: Trial, client: str) -> str:
         "pipeline": [producer, member | {"commit": "transaction", "to": "bills"}],
     }[trial.role]
     workloads = [*others, own | trial.keys | {"client": client}]
-    # Sarama's commits take up to a second, so its member polls about twice in each, once it has joined.
-    seconds = 14 if trial.disturbances else max(8, 2 + trial.mistake[2] // 2 if trial.mistake else 0)
+    # Sarama's commits take up to a second, so its member may poll only once in each.
+    seconds = 14 if trial.disturbances else max(8, trial.mistake[2] if trial.mistake else 0)
     text = f"""name = "rule"
 duration = "{seconds}s"
 cluster = {{ defaults = "short", fault_atlas = true, brokers = {3 if trial.disturbances else 1} }}
