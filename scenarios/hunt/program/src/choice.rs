@@ -7,8 +7,8 @@ use crate::queue::{Draft, Origin, Queue};
 
 /// A trial costs as much as so many further milliseconds of an episode.
 const START_MS: u64 = 20_000;
-/// The new faults that the first dense trial of a service counts as, and that of a command. Only such a trial makes a service's
-/// tasks meet, and so shows its races.
+/// The new faults that the first dense trial of a service counts as, and that of a command. Most races of a service
+/// show only in such a trial.
 const OF_FIRST_DENSE: (f64, f64) = (160.0, 3.0);
 /// What each further one counts as beside the one before, which it mostly repeats.
 const OF_NEXT_DENSE: f64 = 0.15;
