@@ -54,7 +54,9 @@ SERVICES = {
     "streams-exactly-once": Service(["java", "StreamsRelay"]),
 }
 
+# The goals are those of short timers. With Kafka's, real time mostly measures how long a group waits for its members.
 SCENARIO = """name = "{name}"
+cluster = {{ defaults = "short", fault_atlas = true }}
 topic = [{{ name = "{source}", partitions = 3, replication = 3 }}, {{ name = "{sink}", replication = 3 }}]
 app = [{{ name = "service", command = {command}, env = {{ FIXED = "1", GUARANTEE = "{guarantee}" }} }}]
 delivery = [{{ from = "{source}", to = "{sink}", guarantee = "{guarantee}", match = "json:id", match_output = "{identity}" }}]
