@@ -11,12 +11,13 @@
 //! | from reports to observations | `sends.rs`, `reads.rs`, `shares.rs` |
 //! | progress while a broker is stopped, and automatic commits | `progress.rs`, `auto_commits.rs` |
 //! | clients that must be replaced, and calls that block | `incidents.rs` |
-//! | failed sends, polls and commits, and lost partitions | `failures.rs`, `membership.rs` |
+//! | failed sends, polls and commits, and lost partitions | `failures.rs`, `membership.rs`, `backlog.rs` |
 //! | members that close without leaving their group | `leaving.rs` |
 //! | what the library's requests and their responses show | `wire.rs`, `errors.rs` |
 //! | the errors that a library has caused itself | `own_errors.rs` |
 
 mod auto_commits;
+mod backlog;
 mod errors;
 mod failures;
 mod incidents;

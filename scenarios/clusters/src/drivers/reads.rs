@@ -12,6 +12,7 @@ use tribunal_protocol::Str;
 use tribunal_records::Header;
 use tribunal_world::external::{ClientCall, Content};
 
+use super::backlog::Backlog;
 use super::protocol::{Change, Latin1, Place, Rebalance, Record};
 use super::{Driver, group_of};
 
@@ -30,6 +31,8 @@ pub(super) struct Reads {
     fetched: BTreeMap<TopicIdPartition, i64>,
     /// The fetch offset of each partition, and the first empty poll at that offset since its last record and the last rebalance.
     empty_since: BTreeMap<TopicIdPartition, (i64, Instant)>,
+    /// What the library may have held when a poll began. `None` once a later record has been polled.
+    backlog: Option<Backlog>,
 }
 
 impl Reads {
@@ -91,7 +94,9 @@ impl Reads {
     pub(super) fn begin_poll(&mut self, driver: &Driver) {
         self.batch.clear();
         driver.wire.borrow_mut().membership.begin_poll();
-        self.fetched.clone_from(&driver.wire.borrow().fetched);
+        let wire = driver.wire.borrow();
+        self.fetched.clone_from(&wire.fetched);
+        self.backlog.get_or_insert_with(|| Backlog { at: clock::now(), high_watermarks: wire.exposed.clone() });
     }
 
     pub(super) fn polled(&mut self, records: Vec<Record>, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
@@ -106,6 +111,10 @@ impl Reads {
             driver.shared.progress.borrow_mut().polled(partition);
             driver.check_auto_commit(partition, |check| check.polled(&record.topic, record.partition, offset));
             self.empty_since.remove(&partition);
+            if let Some(passed) = self.backlog.take_if(|backlog| backlog.precedes(partition, offset)) {
+                let wire = &mut *driver.wire.borrow_mut();
+                wire.drained = wire.drained.max(Some(passed.at));
+            }
             match self.next.insert(partition, offset + 1) {
                 None => {
                     driver.take_over(partition, &record.topic, offset);

@@ -43,12 +43,12 @@ pub(super) struct Wire {
     own_errors: OwnErrors,
     pub(super) membership: super::membership::Membership,
     pub(super) leaving: super::leaving::Leaving,
-    /// The start of the last poll without records or an error, when the library had nothing left to report.
+    /// The library has reported all that it got before this time, as an empty poll or a later record shows.
     pub(super) drained: Option<Instant>,
     /// The start of the last commit that has succeeded.
     pub(super) committed: Option<Instant>,
     /// The greatest high watermark that a fetch has shown for each partition.
-    exposed: BTreeMap<TopicIdPartition, i64>,
+    pub(super) exposed: BTreeMap<TopicIdPartition, i64>,
     pub(super) uses_coordinator: bool,
     pub(super) auto_commits: AutoCommits,
     /// Whether a coordinator has refused its last commit, or has evicted it since.
