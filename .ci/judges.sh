@@ -1,8 +1,7 @@
 # shellcheck shell=bash
-# Foreign judges: real clients with real brokers, our responses compared with Apache Kafka's, Kafka's own file reader, bad
-# input, and kills.
+# Foreign judges: real clients with real brokers, our responses compared with Apache Kafka's, and the manual's examples.
 
 # The judges of .ci/run.
 foreign_judges() {
-    tests/interop/run.sh clients readme answers files groups registry helpers security
+    tests/interop/run.sh clients readme answers helpers security
 }

@@ -4,6 +4,7 @@
 builds[judges]="release tests"
 # The judges that start many JVMs, compare two builds, or wait for minutes.
 part_judges() {
+    check judge files groups registry
     check judge registries --seed "$DAY"
     check judge screens
     check judge transactions compaction injected durability
