@@ -1,11 +1,12 @@
 //! What a broker says about itself and its topics.
 
 use tribunal_protocol::ResponseBody;
-use tribunal_protocol::messages::ApiVersionsRequest;
 use tribunal_protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::messages::describe_topic_partitions_request::{Cursor, DescribeTopicPartitionsRequest};
+use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use tribunal_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use tribunal_protocol::messages::{ApiVersionsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
 
 use super::support::Cluster;
 
@@ -62,6 +63,26 @@ fn every_setting_has_a_value_of_its_type() {
             };
             assert!(fits, "{setting:?}");
         }
+    }
+}
+
+/// KIP-1142.
+#[test]
+fn each_kind_of_resource_lists_its_names() {
+    let [topic, broker, broker_logger, client_metrics, group] = [2, 4, 8, 16, 32];
+    let mut cluster = Cluster::new(1, |_| {});
+    cluster.create_topic(1, "orders", 1);
+    let name = "consumer.heartbeat.interval.ms".into();
+    let configs = vec![AlterableConfig { name, config_operation: 0, value: Some("7000".into()) }];
+    let resources = vec![AlterConfigsResource { resource_type: group, resource_name: "billing".into(), configs }];
+    cluster.ask(1, 1, IncrementalAlterConfigsRequest { resources, validate_only: false }.into());
+
+    let expected = [(topic, "orders"), (broker, "1"), (broker_logger, "1"), (client_metrics, ""), (group, "billing")];
+    for (kind, names) in expected {
+        let request = ListConfigResourcesRequest { resource_types: vec![kind] };
+        let ResponseBody::ListConfigResources(listed) = cluster.ask(1, 1, request.into()) else { panic!() };
+        let listed = Vec::from_iter(listed.config_resources.iter().map(|resource| &*resource.resource_name));
+        assert_eq!(listed.join(" "), names, "resources of type {kind}");
     }
 }
 
