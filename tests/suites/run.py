@@ -73,7 +73,10 @@ def records():
     assert "The error reaches its caller" in said and "no fault is aimed at the test's own clients" in said, said
     # The hunt itself must make the database's folder.
     os.environ["TRIBUNAL_CACHE"] = str(WORK / "records/cache")
-    hunt("outbox", 0, "--requests-only")
+    said, _ = hunt("outbox", 0)
+    attempts = json.loads(Path("out/hunt.json").read_text())["attempts"]
+    at_database = [one["outcome"] for one in attempts if one["faults"][0][0].startswith("app postgres-container")]
+    assert at_database and "not-injected" not in at_database, said
     said, causes = hunt("store", 100, "--fail-fast")
     assert causes[0] == "silent loss at INSERT INTO orders" and "compose.yml" in said, said
     assert "dashboards or monitoring: dashboard" in call("tribunal new shop --from compose.yml")

@@ -1,7 +1,8 @@
 //! Which processes a fault of an app means, and what it needs of the service.
 
 use tribunal_language::{
-    Action, App, Diagnostic, Fault, Identity, InputKind, PlaceCall, Places, Plan, ServiceAction, Trigger, Workload,
+    Action, App, Diagnostic, Fault, Identity, InputKind, Live, PlaceCall, Places, Plan, ServiceAction, Trigger,
+    Workload,
 };
 
 use crate::copies::identity_of_copies;
@@ -12,8 +13,13 @@ pub(crate) fn means(target: &str, instance: &str) -> bool {
 }
 
 /// Whether `app:TARGET` means a declared process.
-pub fn is_declared(apps: &[App], target: &str) -> bool {
+pub(crate) fn is_declared(apps: &[App], target: &str) -> bool {
     apps.iter().any(|app| (0..app.instances).any(|number| means(target, &format!("{}/{number}", app.name))))
+}
+
+/// Whether `app:TARGET` means a simulated host, that of an app or of a container. Any other name is a `client.id`.
+pub fn is_host(live: &Live, target: &str) -> bool {
+    is_declared(&live.apps, target) || is_declared(&live.container_hosts(), target)
 }
 
 /// What the service lacks for the fault at this path.

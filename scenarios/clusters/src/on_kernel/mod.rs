@@ -224,6 +224,6 @@ impl ServedCluster for Simulation {
     }
 
     fn has_client(&self, id: &str) -> bool {
-        tribunal_service::app_faults::is_declared(&self.scenario.live().apps, id) || self.requests.has_client(id)
+        tribunal_service::app_faults::is_host(self.scenario.live(), id) || self.requests.has_client(id)
     }
 }

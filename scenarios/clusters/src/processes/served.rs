@@ -112,7 +112,7 @@ impl ServedCluster for Cluster {
 
     fn has_client(&self, id: &str) -> bool {
         // The connections of a simulated app are known by its process.
-        self.hosts.is_some() && tribunal_service::app_faults::is_declared(&self.plan.live.apps, id)
+        self.hosts.is_some() && tribunal_service::app_faults::is_host(&self.plan.live, id)
             || self.log().is_full()
             || self.log().read(|requests| requests.iter().any(|request| request.client == id))
     }
