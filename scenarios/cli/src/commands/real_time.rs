@@ -3,6 +3,8 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use tribunal_hosts::LEAVE_OUT;
+
 use super::args::OutputArgs;
 use super::output::note;
 use super::{Exit, say_error};
@@ -13,6 +15,8 @@ pub(super) fn announce(why: &str) {
 
 /// Replaces this process with the same hunt in real time. A process keeps the world that it has chosen at its start.
 pub(super) fn hunt_again(failure: &str, output: OutputArgs) -> Exit {
+    // The advice is for a command that was given the flag.
+    let failure = failure.replace(&format!("; {LEAVE_OUT}"), "");
     announce(&format!("of this in simulated time: {failure}"));
     let mut words = Vec::from_iter(std::env::args_os().skip(1));
     let end_of_flags = words.iter().position(|word| word == "--").unwrap_or(words.len());

@@ -233,8 +233,11 @@ impl Suite<'_> {
         self.record = std::mem::take(&mut self.record).with_test(WHOLE_SUITE, whole);
         self.set_aside = 0;
         self.record.failing_tests.clear();
+        if let Some(problem) = problem {
+            return Err(problem);
+        }
         self.warn(format!("the tests that are set aside pass in {WHOLE_SUITE}, and have got their faults there"));
-        problem.map_or(Ok(()), Err)
+        Ok(())
     }
 
     fn hunt_in(&mut self, options: &Options, name: &str) -> (ProgramHunt, Option<Problem>) {
