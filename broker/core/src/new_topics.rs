@@ -30,6 +30,7 @@ struct Parked {
 }
 
 impl NewTopics {
+    /// Holds a request back until its topics exist, or for at most `wait`.
     pub(crate) fn park(
         &mut self,
         conn: ConnId,
@@ -41,7 +42,8 @@ impl NewTopics {
         // The forwarder has the index 0 of this class.
         let index = self.parked.last().map_or(1, |last| last.timer.index + 1);
         let timer = TimerId { class: timers::FORWARD_CALL, index };
-        io.fx.set_timer(timer, wait, wait);
+        let (earliest, latest) = (wait, wait);
+        io.fx.set_timer(timer, earliest, latest);
         self.parked.push(Parked { conn, version, request, timer, is_overdue: false });
     }
 

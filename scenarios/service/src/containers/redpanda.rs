@@ -10,13 +10,15 @@ use super::http::{Connection, error};
 pub(super) const ABSENT_SERVICES: [u16; 2] = [8082, 9644];
 
 /// Redpanda's default for how long a Metadata request waits for the topic that it creates, in milliseconds.
-const WAIT: &str = "2000";
+const REDPANDA_CREATE_TOPIC_TIMEOUT_MS: &str = "2000";
 
-/// The settings as `NAME=VALUE`, without those that have Kafka's default.
+/// The broker settings, as `NAME=VALUE`, in which this container differs from Kafka's defaults.
 pub(super) fn broker_settings(container: &Container) -> Vec<String> {
     let configuration = configuration(container);
     let given = |name| value_in(&configuration, name);
-    let mut all = vec![format!("{CREATE_TOPIC_TIMEOUT}={}", given(CREATE_TOPIC_TIMEOUT).unwrap_or(WAIT))];
+    // Kafka has no such setting, so it keeps Redpanda's name and is always given.
+    let create_topic_timeout = given(CREATE_TOPIC_TIMEOUT).unwrap_or(REDPANDA_CREATE_TOPIC_TIMEOUT_MS);
+    let mut all = vec![format!("{CREATE_TOPIC_TIMEOUT}={create_topic_timeout}")];
     if let Some(partitions) = given("default_topic_partitions").filter(|count| *count != "1") {
         all.push(format!("num.partitions={partitions}"));
     }

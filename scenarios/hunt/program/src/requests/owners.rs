@@ -20,6 +20,7 @@ pub(crate) struct Owners {
 }
 
 impl Owners {
+    /// Finds out whose each client is, and whether the test's own clients are kept free of faults.
     pub(crate) fn of(healthy: &Observed) -> Owners {
         let uses = healthy.diagnosis.records.iter().flat_map(|records| records.uses.iter().cloned()).collect();
         let mut owners = Owners { uses, ..Owners::default() };
@@ -34,6 +35,7 @@ impl Owners {
         }
         let (of_test, of_application): (Vec<_>, Vec<_>) =
             owners.uses.iter().partition(|one| owners.is_used_only_by_test(&one.client, &one.subject));
+        // Without an application, the test's clients are the only ones that can get faults.
         owners.spares_test = !of_test.is_empty() && !of_application.is_empty();
         owners
     }
