@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the tests that `cargo test` leaves out because each takes several CPU seconds: .ci/long-tests.sh
-# They are found by the reason in their `ignore` attribute, because the test harness cannot select by it. REASON=slow selects those of .ci/nightly.
+# They are found by the reason in their `ignore` attribute, because the test harness cannot select by it. REASON=slow or REASON=search
+# selects those of .ci/nightly.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -113,6 +113,12 @@ tests_named() {
     cargo test --workspace --locked --tests --no-fail-fast -- --include-ignored "$@"
 }
 
+builds[long_searches]=tests
+# The tests that hunt or shrink for half a minute or more. .ci/run has shorter ones for the same commands.
+part_long_searches() {
+    REASON=search check .ci/long-tests.sh
+}
+
 builds[slow_tests]=tests
 part_slow_tests() {
     REASON=slow check .ci/long-tests.sh

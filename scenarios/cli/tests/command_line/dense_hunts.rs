@@ -92,7 +92,7 @@ fn a_held_call_waits_until_another_task_has_written() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn the_first_dense_trial_finds_a_race_and_is_shrunk_to_one_fault() {
     let folder = scratch("dense-race");
     write_service(&folder, "");

@@ -118,6 +118,7 @@ fn a_stage_that_starts_slowly_is_awaited() {
 }
 
 #[test]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn a_proven_loss_is_saved_with_the_input_that_it_needs() {
     let folder = scratch("gate-proven");
     write_service(&folder, &[("committing", "true")], "at-least-once", "");

@@ -10,7 +10,7 @@ use crate::support::{own_broker, scratch};
 const HUNT: [&str; 6] = ["hunt", "--deterministic", "--no-report", "--single-faults", "--budget=5m", "-j1"];
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn all_faults_that_end_at_one_call_are_one_finding_and_one_accepted_cause() {
     const CAUSE: &str = "duplicate: relay's Produce to orders runs again";
     let folder = scratch("mistake-once");

@@ -125,7 +125,7 @@ fn a_lost_response_is_found_explained_and_saved() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn many_faults_are_shrunk_to_the_one_that_loses() {
     if let (Ok(broker), Ok(_)) = (std::env::var("TRIBUNAL_BOOTSTRAP"), std::env::var("PROGRAM")) {
         return tokio::runtime::Builder::new_current_thread()

@@ -52,7 +52,7 @@ fn a_failover_and_a_late_request_hold_and_are_reported() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn a_simulated_failure_is_replayed_and_shrunk_on_real_brokers() {
     let folder = scratch("real-replay");
     let faults = "[[fault]]\nwhen={acknowledged='t/0',at_least=5}\ncrash={broker='broker 1',power='lost'}\nrestart_after='100ms'\n\

@@ -87,7 +87,7 @@ fn the_excuse_recovery_has_a_limit() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
     let folder = scratch("episode-hunt");
     write_service(&folder, "", "never = ['pause', 'power-loss']");

@@ -45,7 +45,7 @@ fn one_controller_or_one_replica_of_the_offsets_fails() {
 }
 
 #[test]
-#[ignore = "long; `.ci/run` runs it"]
+#[ignore = "search; `.ci/nightly long_searches` runs it"]
 fn a_topic_is_as_safe_as_its_weakest_partition() {
     let text = "topic = [{ name = 'crowded', min_insync = 2 }, { name = 'short', min_insync = 2 }, { name = 'spread', min_insync = 2 }]
         [cluster]
