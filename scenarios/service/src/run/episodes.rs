@@ -271,8 +271,6 @@ impl Context {
             }
             ServiceAction::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
             ServiceAction::Place(fault) => {
-                // The record of an earlier run has no pause at this place.
-                tribunal_hosts::Programs::current().iter().for_each(|programs| drop(programs.direct()));
                 let hits = self.apps.borrow().places.borrow_mut().arm(index, fault.clone(), lasts);
                 clock::spawn(places::perform(handle, index, fault, lasts, hits));
             }
