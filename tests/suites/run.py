@@ -13,6 +13,10 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "interop/runner"))
+
+from checkpoints import require_same_trial  # noqa: E402
+
 TRIBUNAL, WORK = (Path(word).resolve() for word in sys.argv[1:3])
 STAND_IN = "--deterministic --containers stand-in"
 # For each language: what installs and builds its suite, what runs it, and the test with the planted bug.
@@ -45,6 +49,14 @@ def suite(prepare, command, test):
     assert "at setup" not in call(found["replay"], 100)
 
 
+def link_to_container():
+    """A run whose written fault has met nothing would exit with 120."""
+    fault = "{ at = '0s', slow_link = { between = ['clients', 'app:postgres-container'], latency = '5ms' }, for = '30s' }"
+    Path("s.toml").write_text(f"name = 's'\nfault = [{fault}]\n")
+    said = call(f"tribunal serve {STAND_IN} --scenario s.toml --no-report -- pytest -k the_database")
+    assert "matched no client" not in said, said
+
+
 def images():
     # Without a scenario, each Kafka container in real time is a process. With three brokers, the run's own are a whole quorum.
     Path("s.toml").write_text("name = 's'\ncluster.brokers = 3\n")
@@ -73,12 +85,12 @@ def records():
     assert "The error reaches its caller" in said and "no fault is aimed at the test's own clients" in said, said
     # The hunt itself must make the database's folder.
     os.environ["TRIBUNAL_CACHE"] = str(WORK / "records/cache")
-    said, _ = hunt("outbox", 0)
-    attempts = json.loads(Path("out/hunt.json").read_text())["attempts"]
-    at_database = [one["outcome"] for one in attempts if one["faults"][0][0].startswith("app postgres-container")]
-    assert at_database and "not-injected" not in at_database, said
+    hunt("outbox", 0, "--requests-only")
     said, causes = hunt("store", 100, "--fail-fast")
     assert causes[0] == "silent loss at INSERT INTO orders" and "compose.yml" in said, said
+    # Its fault is at a call to the database, which must not cost a trial its checkpoint.
+    saved = json.loads(Path("out/hunt.json").read_text())["findings"][0]["scenario"]
+    require_same_trial(TRIBUNAL, Path.cwd(), saved, os.environ)
     assert "dashboards or monitoring: dashboard" in call("tribunal new shop --from compose.yml")
 
 
@@ -113,4 +125,6 @@ for part in sys.argv[3:]:
     # The suites share an init script.
     os.chdir(shutil.copytree(HERE, WORK / part) / part)
     suite(*SUITES[part]) if part in SUITES else {one.__name__: one for one in (compose, embedded, images, records)}[part]()
+    if part == "python":
+        link_to_container()
     print(f"PASS {part}", flush=True)
