@@ -53,7 +53,7 @@ def link_to_container():
     """A run whose written fault has met nothing would exit with 120."""
     fault = "{ at = '0s', slow_link = { between = ['clients', 'app:postgres-container'], latency = '5ms' }, for = '30s' }"
     Path("s.toml").write_text(f"name = 's'\nfault = [{fault}]\n")
-    said = call(f"tribunal serve {STAND_IN} --scenario s.toml --no-report -- pytest -k the_database")
+    said = call(f"tribunal serve {STAND_IN} --scenario s.toml --no-report -- pytest")
     assert "matched no client" not in said, said
 
 
@@ -90,7 +90,7 @@ def records():
     assert causes[0] == "silent loss at INSERT INTO orders" and "compose.yml" in said, said
     # Its fault is at a call to the database, which must not cost a trial its checkpoint.
     saved = json.loads(Path("out/hunt.json").read_text())["findings"][0]["scenario"]
-    require_same_trial(TRIBUNAL, Path.cwd(), saved, os.environ)
+    require_same_trial(TRIBUNAL, Path.cwd(), saved, os.environ | {"POSTGRES_PASSWORD": "clerks-own"})
     assert "dashboards or monitoring: dashboard" in call("tribunal new shop --from compose.yml")
 
 

@@ -62,5 +62,8 @@ def store(url):
             db.execute("INSERT INTO orders VALUES (%s)", [order.value().decode()])
     except psycopg.OperationalError:
         pass
-    consumer.commit(asynchronous=False)
+    try:
+        consumer.commit(asynchronous=False)
+    except KafkaException as error:
+        logging.warning("the order will be delivered again: %s", error)
     consumer.close()
