@@ -14,8 +14,11 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 
 # These say where a broker is and what it is called.
 OF_THE_DEPLOYMENT = r".*listener.*|(broker|node)\.id|process\.roles|log\.dirs?|controller\.quorum\.voters"
-# A workload may have shorter sessions than Kafka allows.
-LISTED = {"group.min.session.timeout.ms"}
+# What the manual lists under "Defaults that differ", for each world.
+LISTED = {
+    "sim": {"group.min.session.timeout.ms", "group.coordinator.rebalance.protocols"},
+    "kafka:4.1.1": {"group.min.session.timeout.ms", "log.cleaner.dedupe.buffer.size", "num.network.threads"},
+}
 SCENARIO = """name = "settings"
 topic = [{ name = "orders" }]
 """
@@ -41,15 +44,16 @@ def defaults(work):
 def main(tribunal, work):
     work.mkdir(parents=True, exist_ok=True)
     kafkas, wrong = defaults(work), []
-    for world in ([], ["--world", "kafka:4.1.1"]):
+    for world, listed in LISTED.items():
+        flags = [] if world == "sim" else ["--world", world]
         for workload in ("", WORKLOAD):
             (work / "s.toml").write_text(SCENARIO + workload)
-            command = [tribunal, "serve", "--deterministic", "--scenario", "s.toml", *world, "--", sys.executable, Path(__file__).resolve()]
+            command = [tribunal, "serve", "--deterministic", "--scenario", "s.toml", *flags, "--", sys.executable, Path(__file__).resolve()]
             subprocess.run(command, cwd=work, stdout=subprocess.DEVNULL, check=True)
             reported = json.loads((work / "reported.json").read_text())
             assert len(reported.keys() & kafkas.keys()) > 50
             for name, value in reported.items():
-                if value not in (None, kafkas.get(name)) and name not in LISTED and not re.fullmatch(OF_THE_DEPLOYMENT, name):
+                if value not in (None, kafkas.get(name)) and name not in listed and not re.fullmatch(OF_THE_DEPLOYMENT, name):
                     wrong.append(f"{world} {'with' if workload else 'without'} a workload: {name}={value}, not {kafkas.get(name)}")
     return "\n".join(wrong) or None
 

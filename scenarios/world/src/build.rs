@@ -9,7 +9,7 @@ mod settings;
 use tribunal_common::{Bug, Bugs, CleanupPolicy, FlushPolicy};
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::BrokerConfig;
-use tribunal_language::{Action, After, Cluster, Commit, Plan, Protocol, SpanRange, Topic, Workload};
+use tribunal_language::{Action, After, Cluster, Commit, Defaults, Plan, Protocol, SpanRange, Topic, Workload};
 use tribunal_patterns::NodeConfig;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use tribunal_protocol::{Str, Uuid};
@@ -141,7 +141,9 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
         cfg.transactions.topic_min_isr = cfg.groups.topic_replication_factor.min(2).into();
     }
     cfg.transactions.topic_partitions = cluster.offsets_partitions as i32;
-    cfg.transactions.topic_segment_bytes = cfg.log.segment_bytes.max(1 << 20);
+    if cluster.defaults == Defaults::Short {
+        cfg.transactions.topic_segment_bytes = cfg.log.segment_bytes.max(1 << 20);
+    }
     cfg.transactions.verify = cluster.verify_transactions;
     // The abort of a transaction is retried as often as in Kafka, relative to its timeout.
     cfg.transactions.abort_interval = Span::from_secs(1);
