@@ -112,7 +112,7 @@ fn broker_and_simulator_do_not_know_each_other() {
 
 #[test]
 fn only_searches_and_commands_use_a_hunt() {
-    let above = ["bench", "cli", "drill", "hunt/program"].map(|name| format!("scenarios/{name}"));
+    let above = ["bench", "cli", "deployments/drill", "programs/hunt"].map(|name| format!("scenarios/{name}"));
     let tree = tree();
     for folder in
         tree.iter().filter_map(|path| path.strip_suffix("/Cargo.toml")).filter(|path| !path.starts_with("tests"))
@@ -173,7 +173,7 @@ fn module_imports(tree: &[String], source: &str) -> BTreeSet<(String, String)> {
 #[test]
 fn top_level_modules_do_not_import_each_other() {
     let tree = tree();
-    for name in ["clusters", "hunt/program", "import", "service"] {
+    for name in ["programs/clusters", "programs/hunt", "deployments/import", "programs/service"] {
         let mut imports = module_imports(&tree, &format!("scenarios/{name}/src/"));
         assert!(imports.len() >= 10, "{name} has only {imports:?}");
         // An import is part of no cycle if nothing leads to it, or nothing follows it.

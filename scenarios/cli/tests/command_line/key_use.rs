@@ -51,7 +51,7 @@ fn every_key_has_one_entry() {
         }
     }
     let missing = Vec::from_iter(language.difference(&listed));
-    assert!(missing.is_empty(), "add {missing:?} to scenarios/drill/src/key_use/table.rs");
+    assert!(missing.is_empty(), "add {missing:?} to scenarios/deployments/drill/src/key_use/table.rs");
 }
 
 /// Files that together set every key.
