@@ -89,7 +89,7 @@ pub use groups::{GroupEvent, GroupRecord};
 pub use lines::JsonLines;
 pub use observations::ObservationRecord;
 pub use output::{LogLevel, OutputLine};
-pub use page::{hunt_file, thousands, write_hunt_page};
+pub use page::{hunt_file, write_hunt_page};
 pub use properties::{Outcome, PropertyRecord};
 pub use record_path::{PathRow, PathStep, RecordPath};
 pub use report::{Reading, ReportOptions, write_report};
@@ -100,6 +100,7 @@ pub use subjects::SubjectRecord;
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
 pub use waits::WaitsRecord;
+pub use words::thousands;
 
 /// Begins the note of a verdict that names the real brokers on which its plan ran.
 pub const REAL_BROKERS: &str = "real brokers: ";

@@ -60,19 +60,6 @@ pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> Html {
     }
 }
 
-/// A number with commas between thousands.
-pub fn thousands(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
 /// Milliseconds with three significant digits.
 pub(crate) fn milliseconds(value: f64) -> String {
     match value {

@@ -22,7 +22,6 @@ use serde::Serialize;
 
 pub(crate) use cursor::Cursor;
 pub use drill::DrillPage;
-pub use html::thousands;
 pub(crate) use html::{folded, paragraphs, table};
 pub use hunt::write_interrupted_hunt_page;
 pub use hunt::{hunt_file, write_hunt_page};

@@ -4,7 +4,7 @@ use maud::{Html, html};
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_sim::trace::TraceError;
 
-use super::html::{command, folded, milliseconds, table, thousands};
+use super::html::{command, folded, milliseconds, table};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
 use super::{Cursor, PageData, Section, answer, charts, cycle, document, existing_charts};
@@ -13,7 +13,7 @@ use crate::data::Data;
 use crate::operations::{Outcome, is_internal};
 use crate::series::{Distribution, QUANTILE_NAMES, Series, UNAVAILABLE_AFTER_S};
 use crate::steps::Steps;
-use crate::words::{count, kind_of_note, shown_note};
+use crate::words::{count, kind_of_note, shown_note, thousands};
 use crate::{Answer, OutputLine, PropertyRecord, Reading, ViolationRecord};
 
 /// Further notes, and longer tables of faults, are folded.

@@ -9,10 +9,10 @@ use super::{HuntPage, ShownFinding};
 use crate::ReportError;
 use crate::charts::{Axis, Draw, Layer, Panel, Scene, write_pictures};
 use crate::hunt::{FailureRecord, HuntRecord};
-use crate::page::html::{folded, milliseconds, table, thousands};
+use crate::page::html::{folded, milliseconds, table};
 use crate::page::{Section, answer, charts, run};
 use crate::report::ReportOptions;
-use crate::words::count;
+use crate::words::{count, thousands};
 
 /// The hunt record at a path, which is the file itself or its folder. `None` if there is none.
 pub fn hunt_file(path: &Path) -> Option<PathBuf> {
