@@ -116,14 +116,13 @@ fn swap_actions(faults: &mut [ScenarioFault], a: usize, b: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tribunal_language::{Action, AlterTopic};
+    use tribunal_language::AlterTopic;
 
     #[test]
     fn no_neighbour_refuses_the_records_of_a_pipeline() {
         let limit = |topic: &str| {
             let what = AlterTopic { topic: topic.to_owned(), max_message_bytes: Some(1_500), ..AlterTopic::default() };
-            let (trigger, action) = (Trigger::At(TIMES.0), Action::AlterTopic(what));
-            ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: true })
+            ScenarioFault::Once(Fault { is_drawn: true, ..Fault::new(what).at(TIMES.0) })
         };
         let mut drawn = (0..).map(|seed| space::whole::draw(seed, "parent"));
         let mut parent = drawn.find(|scenario| scenario.topics.iter().any(|topic| topic.name == "results")).unwrap();

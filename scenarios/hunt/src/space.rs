@@ -5,7 +5,6 @@
 //! elections, losses are allowed. Every scenario also leaves out some kinds of faults completely (swarm testing, Groce
 //! 2012), so that the others occur more often.
 
-mod actions;
 mod client_incidents;
 mod clients;
 mod commit_steps;
@@ -46,16 +45,16 @@ mod zombies;
 use proptest::prelude::*;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Cluster, Fault, FaultKind, RandomFaults, SCHEMAS, Scenario, ScenarioFault, Seeds, Target, Topic,
-    Trigger, Workload,
+    Action, Cluster, Fault, FaultKind, HuntSpace, RandomFaults, SCHEMAS, Scenario, ScenarioFault, Seeds, Target, Topic,
+    Trigger, Workload, millis,
 };
 
 use clients::workloads;
 use expect::expect;
+
 pub(super) use faults::{Gene, gene};
 pub use roles::roles;
 pub use shape::Shape;
-pub(crate) use shape::TopicShape;
 pub use whole::{draw, scenario, written};
 
 /// The names of topics in the space. Most scenarios have only the first.
@@ -63,9 +62,6 @@ const TOPICS: [&str; 2] = ["orders", "payments"];
 
 /// A segment size, in bytes, with which a run fills many segments.
 const SMALL_SEGMENT: u64 = 4_096;
-
-/// A limit for batches, in bytes, that small records keep and large ones exceed.
-const SMALL_LIMIT: u64 = 1_500;
 
 /// The times of the first fault, when clients already have something to lose, and of the last, when the run still goes
 /// on.
@@ -80,7 +76,7 @@ fn of(
 ) -> impl Strategy<Value = Scenario> {
     let clients = shape.topics.iter().map(|topic| workloads(&topic.name)).collect::<Vec<_>>();
     // Small enough that producers with large records meet it.
-    let limit = prop::option::weighted(0.1, Just(SMALL_LIMIT));
+    let limit = prop::option::weighted(0.1, Just(HuntSpace::SMALL_BATCH_LIMIT));
     let parts = (settings::cluster(&shape), clients, retention(), limit, genes, storm);
     parts.prop_map(move |(mut cluster, workloads, (retention_bytes, retention_ms), limit, genes, storm)| {
         if retention_bytes.is_some() || retention_ms.is_some() {
@@ -121,10 +117,6 @@ fn without_faults(cluster: Cluster, topics: Vec<Topic>, workloads: Vec<Workload>
         sweep: None,
         live: Default::default(),
     })
-}
-
-fn millis(range: std::ops::Range<u64>) -> impl Strategy<Value = Span> + Clone {
-    range.prop_map(Span::from_millis)
 }
 
 /// `retention.bytes` and `retention.ms` of the first topic.
@@ -186,7 +178,7 @@ pub(super) fn make_right(scenario: &mut Scenario) {
     scenario.faults.retain(|fault| {
         let ScenarioFault::Once(fault) = fault else { return true };
         match &fault.action {
-            Action::Crash { restart: After::Never, .. } | Action::Shutdown { restart: After::Never, .. } => {
+            _ if fault.outlasts_healing() => {
                 let may = !left;
                 left = true;
                 may
@@ -198,13 +190,10 @@ pub(super) fn make_right(scenario: &mut Scenario) {
                 may
             }
             Action::Join(_) => brokers > first,
-            Action::Partition { heal, .. } => {
+            Action::Partition(_) => {
                 let Trigger::At(at) = fault.trigger else { return true };
                 let begin = at + fault.after;
-                let end = match heal {
-                    After::Span(span) => begin + *span,
-                    After::Never => Span(u64::MAX),
-                };
+                let end = fault.lasts.map_or(Span(u64::MAX), |lasts| begin + lasts);
                 let free = cuts.iter().all(|&(from, until)| end <= from || until <= begin);
                 if free {
                     cuts.push((begin, end));
@@ -218,8 +207,8 @@ pub(super) fn make_right(scenario: &mut Scenario) {
         keep_partitions(scenario);
     }
     let ends = scenario.faults.iter().map(|fault| match fault {
-        ScenarioFault::Once(Fault { trigger: Trigger::At(at), after, action, .. }) => {
-            *at + *after + lasting::length(action)
+        ScenarioFault::Once(fault @ Fault { trigger: Trigger::At(at), .. }) => {
+            *at + fault.after + lasting::length(fault)
         }
         ScenarioFault::Once(_) => Span::ZERO,
         ScenarioFault::Random(storm) => storm.until.unwrap_or_default(),
@@ -260,7 +249,7 @@ fn keep_partitions(scenario: &mut Scenario) {
 /// The period in which random faults may cut the network; none for other faults.
 fn storm_of_cuts(fault: &ScenarioFault) -> Option<(Span, Span)> {
     let ScenarioFault::Random(storm) = fault else { return None };
-    let cuts = storm.kinds.iter().any(|kind| matches!(kind, FaultKind::Flap | FaultKind::Partition));
+    let cuts = storm.kinds.iter().any(|kind| [FaultKind::FLAP, FaultKind::PARTITION].contains(kind));
     cuts.then_some((storm.from, Span(u64::MAX)))
 }
 

@@ -1,6 +1,9 @@
 //! The APIs that a request fault can name.
 
-use tribunal_protocol::ApiKey;
+use tribunal_protocol::{ApiKey, ErrorCode};
+
+use crate::nearest::suggestion;
+use crate::syntax::units::string_value;
 
 /// An API of Kafka's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -75,4 +78,25 @@ impl PartialEq<ApiKey> for Api {
     fn eq(&self, other: &ApiKey) -> bool {
         self.ours() == Some(*other)
     }
+}
+
+string_value! {
+    ApiKey, "an API, such as \"Produce\"",
+        |text| {
+            let names = ApiKey::ALL.map(ApiKey::name);
+            ApiKey::ALL.into_iter().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
+        },
+        |api: &ApiKey| api.name();
+    Api, "an API, such as \"Produce\"",
+        |text| {
+            let names = Vec::from_iter(Api::all().map(Api::name));
+            Api::all().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
+        },
+        |api: &Api| api.name();
+    ErrorCode, "an error, such as \"NOT_LEADER_OR_FOLLOWER\"",
+        |text| {
+            let named = ErrorCode::ALL.into_iter().find(|error| error.name() == text && error.is_error());
+            named.ok_or_else(|| suggestion(text, &ErrorCode::ALL.map(ErrorCode::name)))
+        },
+        |error: &ErrorCode| error.name();
 }

@@ -4,14 +4,14 @@ use tribunal_contract::Span;
 
 use super::cluster::{Cluster, MAX_BROKERS, Topic};
 use super::expect::Expect;
-use super::fault::{Fault, ScenarioFault};
-use super::keys::{Clients, Context};
-use super::nearest::suggestion;
-use super::random::RandomFaults;
-use super::scenario::Scenario;
-use super::target::{Partition, rack_name};
-use super::units::{After, SpanRange};
+use super::target::rack_name;
 use super::workload::Workload;
+use crate::declared::Declared;
+use crate::faults::Fault;
+use crate::faults::random::RandomFaults;
+use crate::syntax::keys::{Clients, Context};
+use crate::syntax::limits::{MAX_PARTITIONS, bounds, largest_message, milliseconds, positive};
+use crate::syntax::units::After;
 
 mod clients;
 mod faults;
@@ -22,8 +22,6 @@ pub(crate) mod live;
 mod objectives;
 mod outboxes;
 mod registry;
-mod requests;
-mod service;
 mod settings;
 pub(crate) mod totals;
 
@@ -46,19 +44,9 @@ pub(crate) enum Checked<'s> {
 }
 
 impl<'s> Setup<'s> {
-    pub(crate) fn of(scenario: &'s Scenario) -> Setup<'s> {
-        let checked = |fault: &'s ScenarioFault| match fault {
-            ScenarioFault::Once(fault) => Checked::Once(fault),
-            ScenarioFault::Random(random) => Checked::Random(random),
-        };
-        Setup {
-            duration: scenario.duration,
-            cluster: &scenario.cluster,
-            topics: &scenario.topics,
-            workloads: &scenario.workloads,
-            faults: scenario.faults.iter().map(checked).collect(),
-            expect: &scenario.expect,
-        }
+    /// What faults and workloads may name.
+    fn declared(&self) -> Declared<'s> {
+        Declared { cluster: self.cluster, topics: self.topics, workloads: self.workloads }
     }
 
     fn topic(&self, name: &str) -> Option<&'s Topic> {
@@ -66,9 +54,7 @@ impl<'s> Setup<'s> {
     }
 }
 
-/// The maximum number of partitions of a topic.
-const MAX_PARTITIONS: u32 = 10_000;
-/// The same of an internal topic, which one request creates. As in Kafka, that may write 10,000 records, settings included.
+/// The maximum number of partitions of an internal topic, which one request creates. As in Kafka, that may write 10,000 records, settings included.
 const MAX_INTERNAL_PARTITIONS: u32 = 9_900;
 /// The maximum number of clients of a workload.
 const MAX_CLIENTS: u32 = 1_000;
@@ -89,7 +75,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     for (index, topic) in setup.topics.iter().enumerate() {
         check_topic(cx, setup, index, topic);
     }
-    crate::assignment::check(cx, setup.cluster, setup.topics);
+    crate::cluster::assignment::check(cx, setup.cluster, setup.topics);
     if setup.workloads.is_empty() && cx.clients == Clients::Workloads && cx.diagnostics.0.is_empty() {
         let message = "there is no [[workload]]: nothing would happen, and nothing could break";
         cx.error(0..0, message, "add one; only `serve`, `drill`, `check` and `hunt -- COMMAND` need none");
@@ -108,7 +94,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
             continue;
         }
         for topic in workload.topics() {
-            known_topic(cx, setup, &format!("{path}.topic"), topic);
+            setup.declared().check_topic(cx, &format!("{path}.topic"), topic);
         }
         bounds(cx, &format!("{path}.clients"), workload.clients(), 1..=MAX_CLIENTS);
         match workload {
@@ -154,9 +140,9 @@ fn cluster(cx: &mut Context, cluster: &Cluster) {
     } else if controllers > first {
         let label = format!("there {}; `dedicated_controllers` adds voters that are no brokers", brokers_text(first));
         cx.error_at("cluster.controllers", format!("{controllers} controllers are more than there are brokers"), label);
-    } else if !(1..=crate::topology::MAX_VOTERS).contains(&cluster.voters()) {
+    } else if !(1..=crate::cluster::topology::MAX_VOTERS).contains(&cluster.voters()) {
         let key = if cluster.dedicated() > 0 { "cluster.dedicated_controllers" } else { "cluster.controllers" };
-        let label = format!("it needs 1 to {}", crate::topology::MAX_VOTERS);
+        let label = format!("it needs 1 to {}", crate::cluster::topology::MAX_VOTERS);
         cx.error_at(key, format!("the controller quorum has {} voters", cluster.voters()), label);
     }
     bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_INTERNAL_PARTITIONS);
@@ -277,7 +263,7 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
     }
     for (index, on) in expect.allow_on.iter().enumerate() {
         let path = format!("expect.allow_on[{index}]");
-        known_topic(cx, setup, &format!("{path}.topic"), &on.topic);
+        setup.declared().check_topic(cx, &format!("{path}.topic"), &on.topic);
         if expect.allow_on[..index].iter().any(|other| other.topic == on.topic) {
             cx.error_at(&format!("{path}.topic"), format!("topic `{}` twice", on.topic), "");
         }
@@ -313,82 +299,6 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
     }
     positive(cx, "expect.eventually.produce_within", expect.eventually.produce_within);
     positive(cx, "expect.eventually.consume_within", expect.eventually.consume_within);
-}
-
-/// Reports a topic that does not exist. Returns whether it exists.
-fn known_topic(cx: &mut Context, setup: &Setup<'_>, path: &str, name: &str) -> bool {
-    let known: Vec<&str> =
-        setup.topics.iter().map(|topic| topic.name.as_str()).filter(|name| !name.is_empty()).collect();
-    let found = known.contains(&name);
-    // A missing name has its own message.
-    if !found && !name.is_empty() {
-        cx.error_at(path, format!("unknown topic `{name}`"), suggestion(name, &known));
-    }
-    found
-}
-
-fn known_partition(cx: &mut Context, setup: &Setup<'_>, path: &str, partition: &Partition) {
-    if !known_topic(cx, setup, path, &partition.topic) {
-        return;
-    }
-    let count = setup.topic(&partition.topic).map_or(0, |topic| topic.partitions);
-    if partition.index >= count {
-        let label = if count == 1 {
-            "it has partition 0 only".into()
-        } else {
-            format!("it has partitions 0 to {}", count.max(1) - 1)
-        };
-        cx.error_at(path, format!("`{}` has no partition {}", partition.topic, partition.index), label);
-    }
-}
-
-/// Reports a `max.message.bytes` that is above Kafka's maximum, or too small for the records that probe the healed
-/// cluster.
-fn largest_message(cx: &mut Context, path: &str, bytes: Option<u64>) {
-    match bytes {
-        Some(bytes) if bytes > i32::MAX as u64 => {
-            cx.error_at(path, "more than max.message.bytes can be", format!("at most {}", i32::MAX));
-        }
-        Some(bytes) if bytes < MIN_LARGEST_MESSAGE => {
-            let label = "at least 1KiB, for the records that probe the healed cluster";
-            cx.error_at(path, format!("a limit of {bytes} bytes for batches"), label);
-        }
-        _ => {}
-    }
-}
-
-/// The smallest `max.message.bytes` of a scenario.
-const MIN_LARGEST_MESSAGE: u64 = 1 << 10;
-
-/// Reports a time below one millisecond. Kafka's times are in milliseconds, and a run would do nothing else.
-fn milliseconds(cx: &mut Context, path: &str, span: Span) {
-    if span > Span::ZERO && span < Span::from_millis(1) {
-        cx.error_at(path, "a time below Kafka's resolution", "must be at least 1ms");
-    }
-    positive(cx, path, span);
-}
-
-/// Reports a time of zero.
-fn positive(cx: &mut Context, path: &str, span: Span) {
-    if span == Span::ZERO {
-        cx.error_at(path, "a time of zero", "must be more than 0");
-    }
-}
-
-/// Reports a range of times that starts at zero.
-fn positive_range(cx: &mut Context, path: &str, range: SpanRange) {
-    positive(cx, path, range.min);
-}
-
-/// Reports a number that is out of bounds. Returns whether it is within.
-fn bounds(cx: &mut Context, path: &str, number: u32, bounds: std::ops::RangeInclusive<u32>) -> bool {
-    let within = bounds.contains(&number);
-    if !within {
-        let key = path.rsplit('.').next().unwrap_or(path);
-        let label = format!("must be from {} to {}", bounds.start(), bounds.end());
-        cx.error_at(path, format!("`{key}` cannot be {number}"), label);
-    }
-    within
 }
 
 fn segment(cx: &mut Context, path: &str, bytes: u64) {

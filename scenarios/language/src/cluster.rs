@@ -1,15 +1,25 @@
 //! `[cluster]` and `[[topic]]`.
 
+pub(crate) mod assignment;
+pub(crate) mod behaviour;
+pub(crate) mod calibration;
+pub(crate) mod deployment;
+pub(crate) mod features;
+pub(crate) mod releases;
+pub(crate) mod timing;
+pub(crate) mod topology;
+
 use tribunal_common::{CleanupPolicy, FlushPolicy, RarePath, TruncationMode};
 use tribunal_contract::Span;
 
-use super::behaviour::{Behaviour, Defaults};
-use super::calibration::Calibration;
-use super::deployment::Deployment;
-use super::keys::{Keys, Visitor};
-use super::settings::{Configurable, Settings};
-use super::timing::Timing;
-use super::units::{After, SpanRange};
+use crate::cluster::behaviour::{Behaviour, Defaults};
+use crate::cluster::calibration::Calibration;
+use crate::cluster::deployment::Deployment;
+use crate::cluster::timing::Timing;
+use crate::syntax::key_by_name::settable;
+use crate::syntax::keys::{Keys, Visitor};
+use crate::syntax::setting_table::{Configurable, Settings, configurable};
+use crate::syntax::units::{After, SpanRange};
 
 /// The maximum number of brokers. The simulator was measured with fewer.
 pub const MAX_BROKERS: u32 = 200;
@@ -559,3 +569,6 @@ impl Keys for Topic {
         );
     }
 }
+
+configurable!(Cluster, Topic);
+settable!(Cluster, Topic);

@@ -1,5 +1,7 @@
 //! `[expect]`: what a run must show, may show, and must not show.
 
+pub(crate) mod objectives;
+
 use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_common::ObsKind;
@@ -7,10 +9,9 @@ use tribunal_contract::Span;
 use tribunal_model::{Excuse, Property};
 use tribunal_protocol::{ApiKey, ErrorCode};
 
-use super::action::{defaults, tables};
-use super::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
-use super::objectives::Objectives;
-use super::units::{quote, read_str, string_value, word_value};
+use crate::expect::objectives::Objectives;
+use crate::syntax::keys::{Context, Keys, Value, Visitor, defaults, read_inline, tables, write_inline};
+use crate::syntax::units::{string_value, word_value};
 
 /// The expectations of a scenario. Invariants are always judged, unless they are expected or allowed to break.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

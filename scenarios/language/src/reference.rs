@@ -1,21 +1,13 @@
 //! The reference of the language: every key, from its definition.
 
-use super::action::{Clock, Crash, Elect, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
-use super::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
 use super::expect::{AtMost, Eventually};
-use super::fault::{ACTIONS, ScenarioFault};
-use super::kafka_action::{AlterBroker, FailLogDir, Quota};
-use super::keys::{Entry, Keys, Value, Visitor};
-use super::member_action::{Decommission, Join, Reassign, Unregister};
-use super::network_action::{Cut, Reset, SlowLink};
-use super::random::RandomFaults;
-use super::recovery::{ErrorHandler, RetryTopics};
-use super::request_action::RequestFault;
 use super::scenario::ScenarioKeys;
-use super::service_action::{ExtraInstance, Input, PlaceFault};
-use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
-use super::trigger::WhenKeys;
 use super::workload::Outbox;
+use crate::faults::random::RandomFaults;
+use crate::faults::trigger::WhenKeys;
+use crate::faults::{Action, EachType, FaultType};
+use crate::syntax::keys::{Entry, Keys, Value, Visitor};
+use crate::workload::recovery::{ErrorHandler, RetryTopics};
 
 /// The reference of the language: every table with its keys, their defaults and their meaning.
 pub fn reference() -> String {
@@ -27,66 +19,33 @@ pub fn reference() -> String {
     section::<ErrorHandler>(&mut out, "error_handler = { … } of a listener");
     section::<RetryTopics>(&mut out, "retry_topics = { … } of a listener");
     section::<WhenKeys>(&mut out, "when = { … } of a [[fault]]");
-    section::<Crash>(&mut out, "crash = { … }");
-    section::<Shutdown>(&mut out, "shutdown = { … }");
-    section::<Pause>(&mut out, "pause = { … }");
-    section::<RollingRestart>(&mut out, "rolling_restart = { … }");
-    section::<RestartLoop>(&mut out, "restart_loop = { … }");
-    section::<SlowCpu>(&mut out, "slow_cpu = { … }");
-    section::<Cut>(&mut out, "partition = { … }");
-    section::<Reset>(&mut out, "reset = { … }");
-    section::<SlowLink>(&mut out, "slow_link = { … }");
-    section::<RequestFault>(&mut out, "request = { … }");
-    section::<super::process_action::ProcessFault>(&mut out, "process = { … }");
-    section::<PlaceFault>(&mut out, "place = { … }");
-    section::<ExtraInstance>(&mut out, "extra_instance = { … }");
-    section::<Input>(&mut out, "input = { … }");
-    section::<DiskFault>(&mut out, "disk = { … }");
-    section::<SlowDisk>(&mut out, "slow_disk = { … }");
-    section::<StallDisk>(&mut out, "stall_disk = { … }");
-    section::<FullDisk>(&mut out, "full_disk = { … }");
-    section::<Corrupt>(&mut out, "corrupt = { … }");
-    section::<Clock>(&mut out, "clock = { … }");
-    section::<Elect>(&mut out, "elect = { … }");
-    section::<Reassign>(&mut out, "reassign = { … }");
-    section::<Join>(&mut out, "join = { … }");
-    section::<Decommission>(&mut out, "decommission = { … }");
-    section::<Unregister>(&mut out, "unregister = { … }");
-    section::<DeleteRecords>(&mut out, "delete_records = { … }");
-    section::<AlterTopic>(&mut out, "alter_topic = { … }");
-    section::<RecreateTopic>(&mut out, "recreate_topic = { … }");
-    section::<AlterBroker>(&mut out, "alter_broker = { … }");
-    section::<FailLogDir>(&mut out, "fail_log_dir = { … }");
-    section::<Quota>(&mut out, "quota = { … }");
-    section::<super::kafka_action::Controller>(&mut out, "add_controller = { … }");
-    section::<super::kafka_action::Controller>(&mut out, "remove_controller = { … }");
-    section::<super::kafka_action::Controller>(&mut out, "replace_controller = { … }");
+    Action::for_each_type(&mut FaultSections(&mut out));
     section::<RandomFaults>(&mut out, "random = { … }");
     section::<Eventually>(&mut out, "eventually = { … } of [expect]");
     section::<AtMost>(&mut out, "at_most = [{ … }] of [expect]");
-    section::<super::objectives::Percentiles>(&mut out, "latency = { … } and delivery_latency = { … } of [expect]");
-    section::<super::calibration::Calibration>(&mut out, "calibration = { … } of [cluster]");
-    section::<super::deployment::Deployment>(&mut out, "deployment = { … } of [cluster]");
+    section::<crate::expect::objectives::Percentiles>(
+        &mut out,
+        "latency = { … } and delivery_latency = { … } of [expect]",
+    );
+    section::<crate::cluster::calibration::Calibration>(&mut out, "calibration = { … } of [cluster]");
+    section::<crate::cluster::deployment::Deployment>(&mut out, "deployment = { … } of [cluster]");
     out += TARGETS;
     out
 }
 
+/// Adds a section for each type of fault that has keys.
+struct FaultSections<'o>(&'o mut String);
+
+impl EachType for FaultSections<'_> {
+    fn visit<T: FaultType>(&mut self) {
+        section::<T>(self.0, &format!("{} = {{ … }}", T::PROFILE.key));
+    }
+}
+
 /// The keys of all actions, with their descriptions.
 pub fn faults() -> Vec<(&'static str, &'static str)> {
-    struct Actions(Vec<(&'static str, &'static str)>);
-    impl Visitor for Actions {
-        fn key<T: Value>(&mut self, name: &'static str, about: &'static str, _: &mut T) {
-            if ACTIONS.contains(&name) || name == "random" {
-                self.0.push((name, about));
-            }
-        }
-        fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
-        fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
-        fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
-    }
-    let mut actions = Actions(Vec::new());
-    ScenarioFault::list(&mut actions);
-    actions.0
+    let of_types = Action::PROFILES.iter().map(|profile| (profile.key, profile.summary));
+    of_types.chain([("random", RandomFaults::SUMMARY)]).collect()
 }
 
 const TARGETS: &str = "
@@ -117,7 +76,9 @@ targets
 fn section<T: Keys>(out: &mut String, title: &str) {
     let mut lister = Lister::default();
     T::default().keys(&mut lister);
-    *out += &format!("\n{title}\n{}", lister.out);
+    if !lister.out.is_empty() {
+        *out += &format!("\n{title}\n{}", lister.out);
+    }
 }
 
 #[derive(Default)]

@@ -8,19 +8,19 @@ use toml::de::DeTable;
 use tribunal_contract::Span;
 use tribunal_model::Property;
 
-use super::check::{self, Setup};
+use super::check::{self, Checked, Setup};
 use super::cluster::{Cluster, Topic};
-use super::diagnostic::{Diagnostic, Diagnostics};
 use super::expect::Expect;
-use super::fault::ScenarioFault;
-use super::keys::{Clients, Context, Keys, Table, Visitor, Writer, read_keys};
-use super::live_tables::Live;
-use super::records::{checksum, parse_columns};
-use super::source::Source;
 use super::sweep::{Sweep, SweepKeys};
 use super::target::Target;
-use super::units::{LONGEST, Rate, Seeds};
 use super::workload::{Producer, Workload};
+use crate::faults::ScenarioFault;
+use crate::live::Live;
+use crate::syntax::diagnostic::{Diagnostic, Diagnostics};
+use crate::syntax::keys::{Clients, Context, Keys, Table, Visitor, Writer, read_keys};
+use crate::syntax::source::Source;
+use crate::syntax::units::{LONGEST, Rate, Seeds};
+use crate::workload::records::{checksum, parse_columns};
 use crate::{files, settings};
 
 /// A scenario file that has been read and checked.
@@ -148,7 +148,7 @@ impl Scenario {
         let mut scenario = keys.map(|keys| keys.resolve(cx));
         if let Some(scenario) = &scenario {
             check::name(cx, "name", &scenario.name);
-            check::setup(cx, &Setup::of(scenario));
+            check::setup(cx, &scenario.setup());
         }
         if let (Some(scenario), Some(sweep), true) = (&mut scenario, sweep, swept) {
             let first = |wrong: Diagnostics| wrong.0.first().map_or_else(String::new, |wrong| wrong.message.clone());
@@ -161,6 +161,22 @@ impl Scenario {
         match scenario {
             Some(scenario) if cx.diagnostics.0.is_empty() => Ok(scenario),
             _ => Err(std::mem::take(&mut cx.diagnostics).in_order()),
+        }
+    }
+
+    /// What the checks of a file read.
+    pub(crate) fn setup(&self) -> Setup<'_> {
+        let faults = self.faults.iter().map(|fault| match fault {
+            ScenarioFault::Once(fault) => Checked::Once(fault),
+            ScenarioFault::Random(random) => Checked::Random(random),
+        });
+        Setup {
+            duration: self.duration,
+            cluster: &self.cluster,
+            topics: &self.topics,
+            workloads: &self.workloads,
+            faults: faults.collect(),
+            expect: &self.expect,
         }
     }
 

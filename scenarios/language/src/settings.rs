@@ -9,150 +9,26 @@ mod client_files;
 mod defaults;
 mod file;
 pub(crate) mod libraries;
-mod names;
+pub(crate) mod names;
 mod topics;
-mod unsimulated;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::str::FromStr;
 
-use toml::Spanned;
-use toml::de::DeValue;
-use tribunal_common::settings::Setting;
-use tribunal_contract::Span;
-
-pub use self::brokers::Overrides;
 use self::names::Meaning;
-pub use self::names::{Scope, is_name, of_topics};
-use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
-use crate::{Cluster, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload, key_by_name};
+use crate::syntax::key_by_name;
+use crate::syntax::keys::Context;
+use crate::syntax::setting_table::Configurable;
+use crate::{Cluster, Expect, Live, Protocol, Topic, Workload};
 
-/// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
-pub(crate) const MAX_LENGTH: usize = 1 << 10;
+pub use self::names::{Scope, is_name, of_topics};
+pub use crate::syntax::setting_table::{Overrides, Settings};
 
 /// The time after which a broker or client gives up a first attempt to connect.
 pub const CONNECT_TIMEOUT: &str = "socket.connection.setup.timeout.ms";
 /// The upper limit of that time.
 pub const LONGEST_CONNECT_TIMEOUT: &str = "socket.connection.setup.timeout.max.ms";
-pub(crate) const CLIENT_RACK: &str = "client.rack";
 const MIN_INSYNC: &str = "min.insync.replicas";
-
-/// Values by Kafka's names.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Settings(pub BTreeMap<String, String>);
-
-impl Settings {
-    /// The value of a setting.
-    pub fn get<T: FromStr>(&self, name: &str) -> Option<T> {
-        self.0.get(name)?.parse().ok()
-    }
-
-    /// The value of a setting in milliseconds.
-    pub fn span(&self, name: &str) -> Option<Span> {
-        self.get(name).map(Span::from_millis)
-    }
-
-    /// Sets a value.
-    pub fn set(&mut self, name: &str, value: impl ToString) {
-        self.0.insert(name.to_owned(), value.to_string());
-    }
-
-    /// The inline table, unless it is empty.
-    pub fn to_toml(&self) -> Option<String> {
-        self.0.write()
-    }
-
-    /// TOML reads a name with dots but without quotes as nested tables.
-    fn collect(&mut self, cx: &mut Context, path: &str, name: &str, value: &Spanned<DeValue<'_>>) {
-        if name.len() > MAX_LENGTH {
-            return cx.error(value.span(), "the name of this setting is too long", "it may have 1 KiB");
-        }
-        cx.spans.insert(format!("{path}{name}"), value.span());
-        let text = match value.get_ref() {
-            DeValue::Table(table) => {
-                return table
-                    .iter()
-                    .for_each(|(key, value)| self.collect(cx, path, &format!("{name}.{}", key.get_ref()), value));
-            }
-            DeValue::String(text) => text.to_string(),
-            DeValue::Integer(number) => number.to_string(),
-            DeValue::Float(number) => number.to_string(),
-            DeValue::Boolean(is) => is.to_string(),
-            _ => return wrong_type(cx, value, "a text, a number, true or false").unwrap_or(()),
-        };
-        self.set(&name[1..], text);
-    }
-}
-
-impl Value for Settings {
-    const FORM: &'static str = "a table such as { \"linger.ms\" = 20 }";
-
-    fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<Settings> {
-        if !value.get_ref().is_table() {
-            return wrong_type(cx, value, Self::FORM);
-        }
-        let mut settings = Settings::default();
-        settings.collect(cx, path, "", value);
-        Some(settings)
-    }
-
-    fn write(&self) -> Option<String> {
-        self.to_toml()
-    }
-}
-
-impl crate::Plan {
-    /// The names of the given settings without an effect. `has` says whether the brokers have one that the simulator lacks.
-    pub fn settings_without_effect(&self, has: impl Fn(&Setting) -> bool) -> Vec<String> {
-        let mut names = BTreeSet::from_iter(&self.cluster.ignored_settings);
-        let topics = self.topics.iter().map(|topic| (Scope::Topic, &topic.settings));
-        for (scope, settings) in topics.chain([(Scope::Broker, &self.cluster.settings)]) {
-            let is_left_out = |name: &str| scope == Scope::Broker && !self.cluster.applies(name);
-            let unsimulated =
-                settings.0.iter().filter(|(name, value)| is_left_out(name) || scope.uses(name, value) == Ok(false));
-            names.extend(unsimulated.map(|(name, _)| name).filter(|name| !scope.known(name).is_some_and(&has)));
-        }
-        let rack = CLIENT_RACK.to_owned();
-        let selects_replicas = Scope::Broker.known("replica.selector.class").is_some_and(&has);
-        names.extend((!selects_replicas && self.workloads.iter().any(|one| one.rack().is_some())).then_some(&rack));
-        let mut names = BTreeSet::from_iter(names.into_iter().cloned());
-        for workload in self.workloads.iter().filter(|workload| workload.driver().is_none()) {
-            let is_applied = |name: &str| unsimulated::is_connect_timeout(name) && self.cluster.applies(name);
-            names.extend(workload.settings_of_library().0.into_keys().filter(|name| !is_applied(name)));
-        }
-        names.into_iter().collect()
-    }
-}
-
-/// A table that takes settings by Kafka's names.
-pub(crate) trait Configurable: Keys + Clone + PartialEq {
-    /// Its fields `settings` and `settings_file`.
-    fn settings(&mut self) -> (&mut Settings, &mut Option<String>);
-
-    /// Shows these two keys to the visitor.
-    fn settings_keys<V: Visitor>(&mut self, v: &mut V) {
-        let (settings, file) = self.settings();
-        v.key("settings", "A table of settings by Kafka's names. The other keys win over it.", settings);
-        v.key(
-            "settings_file",
-            "A .properties file of such settings, relative to this file. `settings` wins over it.",
-            file,
-        );
-    }
-}
-
-macro_rules! configurable {
-    ($($type:ident),*) => {$(
-        impl Configurable for $type {
-            fn settings(&mut self) -> (&mut Settings, &mut Option<String>) {
-                (&mut self.settings, &mut self.settings_file)
-            }
-        }
-    )*};
-}
-
-configurable!(Cluster, Consumer, Group, Producer, Topic);
 
 /// A setting with its place.
 #[derive(Clone)]
@@ -188,7 +64,7 @@ pub(crate) fn resolve(
     expect: &mut Expect,
     live: &Live,
 ) {
-    crate::assignment::complete(cx, cluster, topics);
+    crate::cluster::assignment::complete(cx, cluster, topics);
     cluster.complete_purpose(cx);
     cluster.complete_release(cx);
     let is_kafka = cluster.has_kafka_timeouts();

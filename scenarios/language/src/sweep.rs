@@ -10,10 +10,10 @@ use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::StableSort;
 
-use super::keys::{Context, Keys, Value, Visitor};
 use super::nearest::nearest;
-use super::source::Source;
-use super::units::quote;
+use crate::syntax::keys::{Context, Keys, Value, Visitor};
+use crate::syntax::source::Source;
+use crate::syntax::units::quote;
 
 /// A scenario at several values of a knob.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,9 +5,9 @@ use std::fmt;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use super::keys::{Context, Value};
 use super::nearest::suggestion;
-use super::units::{quote, read_str, string_value};
+use crate::syntax::keys::{Context, Value};
+use crate::syntax::units::string_value;
 
 /// A partition of a topic.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -92,6 +92,27 @@ impl Target {
     /// Whether the target may be a broker.
     pub fn is_broker(&self) -> bool {
         !self.is_client()
+    }
+
+    /// Whether it means brokers or controllers, and neither clients nor an application.
+    pub fn is_cluster_node(&self) -> bool {
+        !self.is_client() && self.app().is_none()
+    }
+
+    /// Whether it means a single node, which is the same wherever one fault names it.
+    pub(crate) fn is_one_certain_node(&self) -> bool {
+        matches!(
+            self,
+            Target::App(_)
+                | Target::Broker(_)
+                | Target::Client(..)
+                | Target::Controller
+                | Target::Coordinator(_)
+                | Target::Leader(_)
+                | Target::Member(..)
+                | Target::Standby
+                | Target::Voter(_)
+        )
     }
 
     /// Whether it is one client or several.
@@ -269,4 +290,23 @@ pub(crate) fn parse_target(text: &str) -> Result<Target, String> {
 string_value! {
     Partition, "a partition, such as \"orders/0\"", parse_partition, |p: &Partition| p.to_string();
     Target, "a target, such as \"broker 2\" or \"leader:orders/0\"", parse_target, |t: &Target| t.to_string();
+}
+
+impl Value for [Target; 2] {
+    const FORM: &'static str = "two targets, such as [\"broker 1\", \"broker 2\"]";
+    fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<[Target; 2]> {
+        let before = cx.diagnostics.0.len();
+        let targets: Vec<Target> = Vec::read(cx, path, value)?;
+        let found = targets.len();
+        if let Ok(two) = <[Target; 2]>::try_from(targets) {
+            return Some(two);
+        }
+        if cx.diagnostics.0.len() == before {
+            cx.error(value.span(), format!("expected {}", Self::FORM), format!("there are {found}"));
+        }
+        None
+    }
+    fn write(&self) -> Option<String> {
+        self.to_vec().write()
+    }
 }

@@ -2,25 +2,30 @@
 
 mod client;
 mod consumer;
+pub(crate) mod group;
+pub(crate) mod listener;
 mod outbox;
 mod producer;
+pub(crate) mod records;
+pub(crate) mod recovery;
+pub(crate) mod registry;
+pub(crate) mod retries;
+pub(crate) mod share_group;
 
-use toml::Spanned;
-use toml::de::DeValue;
+use crate::cluster::behaviour::Defaults;
+use crate::syntax::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys};
+use crate::syntax::setting_table::{CLIENT_RACK, Settings};
+use crate::syntax::units::word_value;
+use crate::workload::group::Group;
+use crate::workload::listener::{Listener, OF_TABLES};
+use crate::workload::registry::Registries;
+use crate::workload::share_group::ShareGroup;
 
 pub(crate) use self::client::CLIENT_KEY;
 pub use self::client::{Client, Library};
 pub use self::consumer::{Consumer, From, Isolation, Partitions};
 pub use self::outbox::{Outbox, Store};
 pub use self::producer::{Acks, Partitioner, Producer, RecordKeys, Serializer};
-use super::behaviour::Defaults;
-use super::group::Group;
-use super::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys};
-use super::listener::{Listener, OF_TABLES};
-use super::registry::Registries;
-use super::settings::{CLIENT_RACK, Settings};
-use super::share_group::ShareGroup;
-use super::units::{quote, read_str, word_value};
 
 /// A group of clients and what they do.
 #[derive(Clone, Debug, PartialEq, Eq)]

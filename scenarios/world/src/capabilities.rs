@@ -1,67 +1,13 @@
 //! What each world can do, and the refusal of a plan that needs more.
 
+use Feature::*;
 use tribunal_common::ObsKind;
 use tribunal_common::settings::{Setting, Support};
+pub use tribunal_language::Feature;
 use tribunal_language::command::CommandLine;
-use tribunal_language::{
-    Action, Api, Condition, DiskLoss, Fault, Features, KafkaAction, KafkaApi, Plan, Power, Protocol, Stop, Trigger,
-    Workload,
-};
+use tribunal_language::{Condition, Fault, Features, Plan, Protocol, Trigger, Workload};
 use tribunal_reports::ReportError;
 use tribunal_reports::words::describe_world;
-
-macro_rules! features {
-    ($($variant:ident = $text:literal,)*) => {
-        /// Something that not every world has.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Feature { $(#[doc = $text] $variant),* }
-
-        impl Feature {
-            /// Every feature, with its description in Markdown.
-            pub const ALL: &[(Feature, &str)] = &[$((Feature::$variant, $text)),*];
-        }
-    };
-}
-
-features! {
-    Repeatable = "The same seed gives the same run",
-    Programs = "Under `serve`: a command, `[[app]]`, `[[delivery]]`, the schema registry server and the console",
-    Internals = "Invariants and events of the brokers' internals",
-    BrokerState = "API specifications, `protocol_rules`, `at_most` of requests and causal chains",
-    FuzzClients = "`fuzz_clients`",
-    RegistryWorkload = "Registry workloads, which `serve` leaves out with a note",
-    ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
-    ClientLibraries = "`client`: workloads through real client libraries",
-    ProcessFaults = "`process`, `new_address`, `[[schema]]`, an app's `server`, and the faults of an app's power, clock, disk and processor",
-    DataLoss = "A broker's `crash` that loses power or wipes the disk",
-    StartFaults = "Faults with `during_start`",
-    PartialCrash = "A broker's `crash` with `mid_step`",
-    MetadataLoss = "A broker's `crash` with `metadata`",
-    OldDisk = "A broker's `crash` with `disk = \"old\"`",
-    Zombie = "`crash` with `zombie`",
-    MachineFaults = "A broker's `clock`, `disk`, `full_disk`, `slow_cpu`, `slow_disk` and `stall_disk`",
-    Corruption = "A broker's `corrupt`",
-    DedicatedControllers = "`dedicated_controllers`",
-    Join = "`join` and `join_later`",
-    Decommission = "`decommission`",
-    Truncation = "`rolling_restart` with `truncation`",
-    SlowLink = "`slow_link`",
-    HalfOpen = "`reset` with `half_open`",
-    BrokerRequests = "`request` with `from`, and for requests between brokers",
-    LinkSettings = "`bandwidth` and `rack_latency`",
-    Calibration = "`calibration`",
-    MachineBandwidth = "`machine_bandwidth`",
-    ServerSettings = "Implemented broker settings that workloads do not depend on, such as `delete.topic.enable`",
-    AllSettings = "Broker and topic settings that Tribunal's brokers do not implement, and a consumer's `rack`",
-    KafkaRequests = "`alter_broker`, `quota`, and `reassign` with `throttle`",
-    KafkaFiles = "`log_dirs`, `fail_log_dir`, and `alter_broker` with `at_restart`",
-    FeatureLevels = "`features` and `upgrade_features`",
-    DynamicQuorum = "`dynamic_quorum` and the changes of its voters, from Kafka 3.9 on",
-    ShareGroups = "Share groups and faults of their requests, from Kafka 4.1 on",
-    Branches = "`[[branch]]` in a plan, and the reruns of `shrink` with other seeds",
-}
-
-use Feature::*;
 
 /// What only brokers on the kernel have.
 const OF_KERNEL: [Feature; 14] = [
@@ -344,76 +290,9 @@ impl Capabilities {
         if matches!(fault.trigger, Trigger::Start(_)) && !self.has(StartFaults) {
             return Some(Unsupported { what: "`during_start`".to_owned(), key: "during_start".to_owned(), line });
         }
-        let (feature, key, _) =
-            needs(&fault.action).into_iter().find(|(feature, _, is_used)| *is_used && !self.has(*feature))?;
-        let what = match feature {
-            DataLoss => "a loss of data on disk".to_owned(),
-            OldDisk => "an old disk".to_owned(),
-            DynamicQuorum | ShareGroups if let Action::Request(request) = &fault.action => {
-                request.api.name().to_owned()
-            }
-            _ => format!("`{}`", key.unwrap_or(name)),
-        };
-        Some(Unsupported { what, key: key.map_or(name.to_owned(), |key| format!("{name}.{key}")), line })
-    }
-}
-
-/// The features that an action may need, each with the key that asks for it and whether it does.
-fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
-    // Workloads run on the kernel in every world, so every fault of their machines works.
-    let of_broker = action.targets().iter().any(|target| !target.is_client() && target.app().is_none());
-    match action {
-        Action::Crash { what, .. } => vec![
-            (Zombie, Some("zombie"), what.zombie),
-            (ProcessFaults, Some("new_address"), what.new_address == Some(true)),
-            (PartialCrash, Some("mid_step"), of_broker && what.mid_step),
-            (MetadataLoss, Some("metadata"), of_broker && what.metadata),
-            (OldDisk, Some("disk"), of_broker && what.disk == DiskLoss::Old),
-            (DataLoss, None, of_broker && (what.power == Power::Lost || what.disk != DiskLoss::Kept)),
-        ],
-        Action::Clock(_)
-        | Action::Disk(_)
-        | Action::FullDisk { .. }
-        | Action::SlowCpu { .. }
-        | Action::SlowDisk { .. }
-        | Action::StallDisk { .. } => {
-            vec![(MachineFaults, None, of_broker)]
-        }
-        Action::Corrupt(_) => vec![(Corruption, None, of_broker)],
-        Action::Decommission(_) => vec![(Decommission, None, true)],
-        Action::Join(_) => vec![(Join, None, true)],
-        Action::Kafka { what: KafkaAction::AlterBroker(alter), .. } => {
-            vec![(KafkaRequests, None, true), (KafkaFiles, Some("at_restart"), alter.at_restart)]
-        }
-        Action::Kafka { what: KafkaAction::FailLogDir(_), .. } => vec![(KafkaFiles, None, true)],
-        Action::Kafka { what: KafkaAction::Quota(_), .. } => vec![(KafkaRequests, None, true)],
-        Action::Kafka { what: KafkaAction::UpgradeFeatures(_), .. } => vec![(FeatureLevels, None, true)],
-        Action::Kafka { what: KafkaAction::Voters(..), .. } => vec![(DynamicQuorum, None, true)],
-        Action::Reassign(reassign) => vec![(KafkaRequests, Some("throttle"), reassign.throttle.is_some())],
-        Action::Service { what: tribunal_language::ServiceAction::Input(_), .. } => Vec::new(),
-        Action::Process { .. } | Action::Service { .. } => vec![(ProcessFaults, None, true)],
-        Action::Request(request) => {
-            let is_of_quorum =
-                matches!(request.api, Api::OfKafka(KafkaApi::ControllerRegistration | KafkaApi::UpdateRaftVoter));
-            vec![
-                (if is_of_quorum { DynamicQuorum } else { ShareGroups }, Some("api"), request.api.ours().is_none()),
-                (BrokerRequests, Some("from"), request.from.is_some()),
-            ]
-        }
-        Action::Reset(reset) => vec![(HalfOpen, Some("half_open"), reset.half_open)],
-        Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), of_broker && restart.stop == Stop::PowerLoss)],
-        Action::RollingRestart(rolling) => vec![
-            (Truncation, Some("truncation"), rolling.truncation.is_some()),
-            (DataLoss, Some("stop"), (of_broker || rolling.of.is_none()) && rolling.stop == Stop::PowerLoss),
-        ],
-        Action::SlowLink { .. } => vec![(SlowLink, None, true)],
-        Action::AlterTopic(_)
-        | Action::DeleteRecords(_)
-        | Action::Elect(_)
-        | Action::Partition { .. }
-        | Action::Pause { .. }
-        | Action::RecreateTopic(_)
-        | Action::Shutdown { .. }
-        | Action::Unregister(_) => Vec::new(),
+        let need = fault.action.needs().into_iter().find(|need| !self.has(need.feature))?;
+        let what = need.name.map_or_else(|| format!("`{}`", need.key.unwrap_or(name)), str::to_owned);
+        let key = need.key.map_or(name.to_owned(), |key| format!("{name}.{key}"));
+        Some(Unsupported { what, key, line })
     }
 }

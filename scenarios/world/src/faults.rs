@@ -15,7 +15,9 @@ pub(crate) mod held_writes;
 pub(crate) mod idle;
 pub(crate) mod membership;
 pub(crate) mod moves;
+mod network_faults;
 pub(crate) mod operations;
+mod process_faults;
 pub(crate) mod served;
 pub(crate) mod targets;
 pub(crate) mod topic_actions;
@@ -30,7 +32,7 @@ use std::rc::Rc;
 
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_language::{After, Partition, Plan, Stop};
+use tribunal_language::{Partition, Plan, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
@@ -364,7 +366,7 @@ impl Faults {
                 };
                 if !may {
                     return match stop {
-                        Stop::PowerLoss => self.stop_unharmed(plan, kernel, node, true, After::Span(down)),
+                        Stop::PowerLoss => self.stop_unharmed(plan, kernel, node, true, Some(down)),
                         Stop::Clean | Stop::Kill => self.pause_instead(kernel, node, down),
                     };
                 }

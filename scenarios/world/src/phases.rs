@@ -90,7 +90,7 @@ impl<'p> Run<'p> {
     /// Runs all phases and judges the run.
     pub(super) async fn finish(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         if self.kernel.observer().process_control().is_none()
-            && self.plan.faults.iter().any(|fault| matches!(fault.action, Action::Process { .. }))
+            && self.plan.faults.iter().any(|fault| matches!(fault.action, Action::Process(_)))
         {
             self.limit = Some("a `process` fault has no effect without --deterministic".to_owned());
         }

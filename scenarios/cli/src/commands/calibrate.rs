@@ -10,8 +10,8 @@ use clap::Args;
 use tribunal_common::FlushPolicy;
 use tribunal_contract::{Span, StableSort};
 use tribunal_language::{
-    Acks, Action, After, Calibration, Expect, Fault, Partition, Plan, Producer, Rate, Scenario, Shutdown, Source,
-    SpanRange, Target, Topic, Trigger, Workload, files,
+    Acks, Calibration, Expect, Fault, Partition, Plan, Producer, Rate, Scenario, Shutdown, Source, SpanRange, Target,
+    Topic, Workload, files,
 };
 use tribunal_reports::RunFolder;
 use tribunal_reports::operations::{Operations, Outcome};
@@ -128,14 +128,7 @@ fn with_probes(mut plan: Plan) -> Plan {
     let session = plan.cluster.session_timeout + plan.cluster.heartbeat_interval;
     let down = PROBE_LASTS - Span::from_millis(500) + session;
     plan.duration = plan.duration + session;
-    let action = Action::Shutdown { what: Shutdown { broker }, restart: After::Span(down) };
-    plan.faults.push(Fault {
-        trigger: Trigger::At(plan.duration - down),
-        after: Span::ZERO,
-        action,
-        line: 0,
-        is_drawn: false,
-    });
+    plan.faults.push(Fault::new(Shutdown { broker }).at(plan.duration - down).lasting(down));
     plan
 }
 

@@ -31,9 +31,9 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
-    /// The fault target for a role, such as `leader`.
-    pub(crate) fn target(&self, role: &str) -> String {
-        format!("{role}:{}/{}", self.topic, self.index)
+    /// The partition as a fault's target names it.
+    pub(crate) fn in_scenario(&self) -> tribunal_language::Partition {
+        tribunal_language::Partition { topic: self.topic.clone(), index: self.index }
     }
 
     pub(crate) fn is(&self, outage: &Outage) -> bool {

@@ -1,7 +1,7 @@
 //! A scenario file that is being edited.
 
 use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
-use tribunal_language::{Diagnostics, Scenario, Source};
+use tribunal_language::{Diagnostics, Fault, Scenario, Source};
 use tribunal_world::remedy::Place;
 
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
@@ -12,7 +12,7 @@ pub(crate) struct Draft {
     pub(crate) cluster: InlineTable,
     pub(crate) topics: Vec<InlineTable>,
     pub(crate) workloads: Vec<InlineTable>,
-    pub(crate) faults: Vec<InlineTable>,
+    pub(crate) faults: Vec<Fault>,
     pub(crate) expect: InlineTable,
 }
 
@@ -64,7 +64,7 @@ impl Draft {
         document["cluster"] = one(&self.cluster);
         document["topic"] = many(&self.topics);
         document["workload"] = many(&self.workloads);
-        document["fault"] = many(&self.faults);
+        document["fault"] = Item::ArrayOfTables(self.faults.iter().map(Fault::to_table).collect());
         if !self.expect.is_empty() {
             document["expect"] = one(&self.expect);
         }

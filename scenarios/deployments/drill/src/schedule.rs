@@ -1,8 +1,10 @@
 //! The faults of each failure, and their times.
 
-use toml_edit::{Array, InlineTable};
 use tribunal_contract::Span;
-use tribunal_language::{Features, Scenario, Seeds};
+use tribunal_language::{
+    Crash, Cut, DiskLoss, Fault, Features, FullDisk, Group, Pause, RollingRestart, Scenario, Seeds, Shutdown, SlowLink,
+    SpanRange, StallDisk, Target as Nodes,
+};
 use tribunal_reports::Outage;
 
 use crate::aims::Partition;
@@ -33,7 +35,7 @@ pub(crate) const OBJECTIVES: [&str; 6] =
     ["availability", "consumer_lag", "delivery_latency", "latency", "longest_outage", "rebalance_time"];
 
 pub(crate) struct Schedule {
-    faults: Vec<InlineTable>,
+    faults: Vec<Fault>,
     /// Seconds for which the target is away, or all targets of a double failure.
     down: u64,
     /// The second at which that ends.
@@ -42,23 +44,15 @@ pub(crate) struct Schedule {
     rest: u64,
 }
 
+/// A crash after which the broker returns with an empty disk.
+fn wipe(broker: Nodes) -> Crash {
+    Crash { disk: DiskLoss::Wiped, ..Crash::of(broker) }
+}
+
 impl Schedule {
-    fn once(at: u64, action: &str, keys: InlineTable, down: u64) -> Schedule {
-        let length = match action {
-            "crash" | "shutdown" => "restart_after",
-            "partition" => "heal_after",
-            _ => "for",
-        };
-        let faults = vec![table! { "at" => seconds(at), action => keys, length => seconds(down) }];
-        Schedule { faults, down, end: at + down, rest: 0 }
-    }
-
-    fn of_broker(at: u64, action: &str, target: &str, down: u64) -> Schedule {
-        Schedule::once(at, action, table! { "broker" => target }, down)
-    }
-
-    fn wipe(at: u64, target: &str, down: u64) -> Schedule {
-        Schedule::once(at, "crash", table! { "broker" => target, "disk" => "wiped" }, down)
+    /// One fault that begins at a second and lasts `down` seconds.
+    fn once(at: u64, action: impl Into<tribunal_language::Action>, down: u64) -> Schedule {
+        Schedule { faults: vec![Fault::in_seconds(at, action, down)], down, end: at + down, rest: 0 }
     }
 
     /// The faults of both, with the times of `last`.
@@ -102,6 +96,11 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
+    /// The seconds after which a follower that has stopped fetching is out of the ISR. A leader looks twice within the limit.
+    fn until_isr_shrinks(&self) -> u64 {
+        self.replica_lag * 3 / 2 + 5
+    }
+
     /// The times that suit both the user's cluster and the sound one.
     pub(crate) fn of(both: [&Scenario; 2], has_real_brokers: bool) -> Pace {
         let longest = |span: fn(&Scenario) -> Span| whole(span(both[0]).max(span(both[1]))).min(LONGEST_TIMEOUT);
@@ -203,229 +202,265 @@ impl Sought {
 }
 
 impl Times<'_> {
+    /// The faults of a failure, or why it does not apply.
     fn of(&self, failure: &Failure) -> Result<Schedule, &'static str> {
-        let Times { scenario, pace: Pace { start, failover, silence, .. } } = *self;
-        let broker = &match &failure.target {
+        let brokers = match &failure.target {
             Target::NoZone => return Err("the brokers have no racks (broker.rack)"),
-            Target::Broker(id) => format!("broker {id}"),
-            Target::Leader(partition) => partition.target("leader"),
-            Target::Coordinator(id) => format!("coordinator:{id}"),
-            Target::CoordinatorAndMembers(group) => {
-                let members = Schedule::of_broker(start + failover, "shutdown", &format!("members:{group}"), 1);
-                return Ok(members.then(Schedule::of_broker(
-                    start,
-                    "crash",
-                    &format!("coordinator:{group}"),
-                    failover * 2,
-                )));
-            }
-            Target::Zone(zone) => format!("rack:{zone}"),
+            Target::Broker(id) => Nodes::Broker(*id),
+            Target::Leader(partition) => Nodes::Leader(partition.in_scenario()),
+            Target::Coordinator(id) => Nodes::Coordinator(id.clone()),
+            Target::Zone(zone) => Nodes::Rack(zone.clone()),
+            Target::CoordinatorAndMembers(group) => return Ok(self.restart_group_without_coordinator(group)),
             Target::Found(sequence) => return self.sequence(sequence, failure).ok_or("no such zone is left"),
             Target::Loss(cause, partition) => return Ok(self.loss(*cause, partition)),
         };
-        let is_replicated = |own: &Partition| match scenario.cluster.replicas_of(&own.topic) {
-            Some(lists) => lists[own.index as usize].len() > 1,
-            None => scenario.topics.iter().any(|topic| topic.name == own.topic && topic.replication > 1),
-        };
-        let follower = || match &failure.target {
-            Target::Leader(partition) if is_replicated(partition) => Ok(partition.target("follower")),
-            _ => Err("no topic has a second replica"),
-        };
+        self.of_kind(failure, brokers)
+    }
+
+    /// The faults of a failure's kind, aimed at `broker`, or why the cluster cannot have them.
+    fn of_kind(&self, failure: &Failure, broker: Nodes) -> Result<Schedule, &'static str> {
+        let Pace { start, failover, silence, .. } = self.pace;
         Ok(match failure.kind {
-            Kind::BrokerIsolated | Kind::SlowLink if scenario.cluster.brokers == 1 => {
+            Kind::BrokerIsolated | Kind::SlowLink if self.scenario.cluster.brokers == 1 => {
                 return Err("the cluster has one broker");
             }
             Kind::BrokerCrash | Kind::GroupCoordinatorCrash | Kind::TransactionCoordinatorCrash | Kind::LossSearch => {
-                Schedule::of_broker(start, "crash", broker, failover)
+                Schedule::once(start, Crash::of(broker), failover)
             }
-            Kind::BrokerIsolated => Schedule::once(start, "partition", table! { "isolate" => broker }, silence),
-            Kind::BrokerPause => Schedule::of_broker(start, "pause", broker, silence),
+            Kind::BrokerIsolated => Schedule::once(start, Cut::isolating(broker), silence),
+            Kind::BrokerPause => Schedule::once(start, Pause { broker }, silence),
             Kind::BrokerPowerLoss | Kind::ZoneLoss | Kind::ZoneSearch => self.power_loss(&failure.target, broker),
-            Kind::ControllerLoss => Schedule::of_broker(start, "crash", "controller", failover),
+            Kind::ControllerLoss => Schedule::once(start, Crash::of(Nodes::Controller), failover),
             Kind::BrokerRollingRestart => self.restart_brokers(),
             Kind::ConsumerRollingRestart => self.restart_members().ok_or("no consumer is in a group")?,
             Kind::ConsumerCrash => self.crash_members().ok_or("no consumer is in a group")?,
-            Kind::DiskFull => Schedule::once(start, "full_disk", table! { "broker" => broker, "free" => 0 }, failover),
-            Kind::DiskStall => Schedule::of_broker(start, "stall_disk", broker, silence),
+            Kind::DiskFull => Schedule::once(start, FullDisk { broker, free: 0 }, failover),
+            Kind::DiskStall => Schedule::once(start, StallDisk { broker, writes: None }, silence),
             Kind::SlowLink => {
-                let keys = table! { "between" => Array::from_iter([broker, "all"]), "latency" => "200ms" };
-                Schedule::once(start, "slow_link", keys, failover)
+                let latency = SpanRange::exactly(Span::from_millis(200));
+                Schedule::once(start, SlowLink { between: [broker, Nodes::All], latency, bandwidth: None }, failover)
             }
-            Kind::ControllerMaintenance => {
-                let last = format!("controller {}", scenario.cluster.voters());
-                Schedule::of_broker(start, "shutdown", &last, MAINTENANCE + failover).then(Schedule::of_broker(
-                    start + MAINTENANCE,
-                    "crash",
-                    broker,
-                    failover,
-                ))
-            }
-            Kind::BrokerMaintenance => self.maintenance(&follower()?, broker),
-            Kind::LaggingFollower => {
-                // A leader looks for lagging followers twice within the limit.
-                let lag = self.pace.replica_lag * 3 / 2 + 5;
-                let sides = Array::from_iter([broker, &follower()?].map(|side| Array::from_iter([side])));
-                // Only a topic's longest outage is known, so a stop must outlast the wait for the follower.
-                Schedule::once(start, "partition", table! { "groups" => sides }, lag + 1).then(Schedule::of_broker(
-                    start + lag,
-                    "crash",
-                    broker,
-                    failover.max(lag * failure.stretch),
-                ))
-            }
+            Kind::ControllerMaintenance => self.controller_maintenance(broker),
+            Kind::BrokerMaintenance => self.maintenance(self.follower(&failure.target)?, broker),
+            Kind::LaggingFollower => self.lagging_follower(broker, self.follower(&failure.target)?, failure.stretch),
         })
     }
 
-    /// The follower returns first, so that the cluster must choose between it and waiting for a replica that is in sync.
-    fn maintenance(&self, follower: &str, crashing: &str) -> Schedule {
-        let (at, down) = (self.pace.start + MAINTENANCE, self.pace.failover);
-        let rest = self.pace.session + 6 + self.pace.loading;
-        let both = Schedule::of_broker(self.pace.start, "shutdown", follower, MAINTENANCE + down)
-            .then(Schedule::of_broker(at, "crash", crashing, down + rest));
-        Schedule { down, end: at + down, rest, ..both }
+    /// A follower of the partition whose leader is the target.
+    fn follower(&self, target: &Target) -> Result<Nodes, &'static str> {
+        let is_replicated = |partition: &Partition| match self.scenario.cluster.replicas_of(&partition.topic) {
+            Some(lists) => lists[partition.index as usize].len() > 1,
+            None => self.scenario.topics.iter().any(|topic| topic.name == partition.topic && topic.replication > 1),
+        };
+        match target {
+            Target::Leader(partition) if is_replicated(partition) => Ok(Nodes::Follower(partition.in_scenario())),
+            _ => Err("no topic has a second replica"),
+        }
     }
 
-    /// The pods of a machine without power start again elsewhere, without their ephemeral storage.
-    fn power_loss(&self, target: &Target, brokers: &str) -> Schedule {
-        let (cluster, ephemeral) = (&self.scenario.cluster, self.scenario.cluster.ephemeral_brokers());
-        let mut keys = table! { "broker" => brokers, "power" => "lost" };
-        if matches!(target, Target::Leader(_)) && cluster.broker_ids().all(|id| ephemeral.contains(&id)) {
-            keys.insert("disk", "wiped".into());
-        }
-        let mut schedule = Schedule::once(self.pace.start, "crash", keys, self.pace.silence);
-        for &id in ephemeral {
-            if *target == Target::Broker(id)
-                || matches!(target, Target::Zone(zone) if cluster.rack_of(id) == Some(zone))
-            {
-                schedule.faults.extend(Schedule::wipe(schedule.end - 1, &format!("broker {id}"), 1).faults);
-            }
+    /// A group's coordinator crashes, and the members restart once another broker has taken over.
+    fn restart_group_without_coordinator(&self, group: &str) -> Schedule {
+        let Pace { start, failover, .. } = self.pace;
+        let members = Schedule::once(start + failover, Shutdown { broker: Nodes::Members(group.to_owned()) }, 1);
+        members.then(Schedule::once(start, Crash::of(Nodes::Coordinator(group.to_owned())), failover * 2))
+    }
+
+    /// The last voter is shut down, and a broker crashes meanwhile.
+    fn controller_maintenance(&self, crashing: Nodes) -> Schedule {
+        let Pace { start, failover, .. } = self.pace;
+        let last_voter = Nodes::Voter(self.scenario.cluster.voters());
+        let maintenance = Schedule::once(start, Shutdown { broker: last_voter }, MAINTENANCE + failover);
+        maintenance.then(Schedule::once(start + MAINTENANCE, Crash::of(crashing), failover))
+    }
+
+    /// A follower is cut off from its leader until it has left the ISR, and then the leader crashes.
+    fn lagging_follower(&self, leader: Nodes, follower: Nodes, stretch: u64) -> Schedule {
+        let Pace { start, failover, .. } = self.pace;
+        let lag = self.pace.until_isr_shrinks();
+        let cut = Schedule::once(start, Cut::between(vec![leader.clone()], vec![follower]), lag + 1);
+        // Only a topic's longest outage is known, so a stop must outlast the wait for the follower.
+        let down = failover.max(lag * stretch);
+        cut.then(Schedule::once(start + lag, Crash::of(leader), down))
+    }
+
+    /// A follower is shut down, and another broker crashes meanwhile. The follower returns first, so that the cluster must choose
+    /// between it and waiting for a replica that is in sync.
+    fn maintenance(&self, follower: Nodes, crashing: Nodes) -> Schedule {
+        let (crash_at, both_down) = (self.pace.start + MAINTENANCE, self.pace.failover);
+        let rest = self.pace.session + 6 + self.pace.loading;
+        let faults = vec![
+            Fault::in_seconds(self.pace.start, Shutdown { broker: follower }, MAINTENANCE + both_down),
+            Fault::in_seconds(crash_at, Crash::of(crashing), both_down + rest),
+        ];
+        Schedule { faults, down: both_down, end: crash_at + both_down, rest }
+    }
+
+    /// Machines lose power. Their pods start again elsewhere, without their ephemeral storage.
+    fn power_loss(&self, target: &Target, brokers: Nodes) -> Schedule {
+        let cluster = &self.scenario.cluster;
+        let ephemeral = cluster.ephemeral_brokers();
+        // The leader is not known in advance, so its disk is lost only if every broker's would be.
+        let loses_disk = matches!(target, Target::Leader(_)) && cluster.broker_ids().all(|id| ephemeral.contains(&id));
+        let mut schedule = Schedule::once(self.pace.start, Crash::power_loss(brokers, loses_disk), self.pace.silence);
+        let is_hit = |id: u32| match target {
+            Target::Broker(hit) => *hit == id,
+            Target::Zone(zone) => cluster.rack_of(id) == Some(zone),
+            _ => false,
+        };
+        for id in ephemeral.iter().copied().filter(|id| is_hit(*id)) {
+            schedule.faults.push(Fault::in_seconds(schedule.end - 1, wipe(Nodes::Broker(id)), 1));
         }
         schedule
     }
 
-    /// Clients and leaders have given up on one zone before the next one fails, and one has returned before the next one does.
+    /// The faults of a sequence that the search has found. `None` if none of them hits a node.
+    ///
+    /// Clients and leaders have given up on one target before the next one fails, and one has returned before the next one does.
     fn sequence(&self, sequence: &Sequence, failure: &Failure) -> Option<Schedule> {
-        let (cluster, Pace { start, failover, silence, session, loading, replica_lag, .. }) =
-            (&self.scenario.cluster, self.pace);
-        let (step, turn, count) =
-            (silence.max(replica_lag * 3 / 2 + 5), session + 6 + loading, sequence.faults.len() as u64);
+        let Pace { start, failover, silence, session, loading, .. } = self.pace;
+        let count = sequence.faults.len() as u64;
+        let between_faults = silence.max(self.pace.until_isr_shrinks());
+        let between_returns = session + 6 + loading;
         // After a single fault, the cluster has time to fail over.
-        let hold = if count == 1 { silence } else { failover };
-        let (last, mut faults, mut latest) = (start + step * (count - 1), Vec::new(), 0);
-        let names = |ids: &[u32]| Array::from_iter(ids.iter().map(|id| cluster.target_of(*id).to_string()));
+        let all_down = if count == 1 { silence } else { failover };
+        let last_fault = start + between_faults * (count - 1);
+        let first_return = last_fault + all_down;
+        let mut last_return = 0;
+        let mut faults = Vec::new();
         for (nth, (action, hit)) in (0..).zip(&sequence.faults) {
             // A zone with two faults returns once, and its links after its machines.
-            let place = sequence.faults.iter().rposition(|(_, other)| other == hit)? as u64;
-            let turns = if sequence.returns_in_order { place } else { count - 1 - place };
-            let (at, end) = (start + step * nth, last + hold + turn * turns + if place == nth { 0 } else { turn / 2 });
-            latest = latest.max(end);
-            let zone = match hit {
-                Hit::Broker { id, target } => {
-                    faults.extend(self.broker_fault(*action, (*id, target), at, end - at).faults);
-                    continue;
-                }
-                Hit::Zone(zone) => zone,
-            };
-            let nodes = if *action == Action::ReplicationCut { cluster.brokers } else { cluster.nodes() };
-            let (inside, outside): (Vec<_>, Vec<_>) = (1..=nodes).partition(|id| {
-                cluster.rack_of(*id) == Some(zone) && (*id <= cluster.brokers || !sequence.spares_controllers)
-            });
-            if action.stops_target() {
-                for id in &inside {
-                    let target = cluster.target_of(*id).to_string();
-                    faults.extend(self.broker_fault(Action::PowerLoss, (*id, &target), at, end - at).faults);
-                }
-            } else if !inside.is_empty() && !outside.is_empty() {
-                let sides = table! { "groups" => Array::from_iter([names(&inside), names(&outside)]) };
-                faults.extend(Schedule::once(at, "partition", sides, end - at).faults);
-            }
+            let last_of_target = sequence.faults.iter().rposition(|(_, other)| other == hit)? as u64;
+            let earlier_returns = if sequence.returns_in_order { last_of_target } else { count - 1 - last_of_target };
+            let delay = if last_of_target == nth { 0 } else { between_returns / 2 };
+            let (at, end) = (start + between_faults * nth, first_return + between_returns * earlier_returns + delay);
+            last_return = last_return.max(end);
+            let actions = self.actions(*action, hit, sequence.spares_controllers);
+            faults.extend(actions.into_iter().map(|action| Fault::in_seconds(at, action, end - at)));
         }
-        faults.first()?;
+        if faults.is_empty() {
+            return None;
+        }
         if sequence.restarts_groups {
             // A member asks for its committed offset only when it gets a partition.
-            latest += turn;
+            last_return += between_returns;
             for probe in &failure.probes {
-                let members = format!("members:{}", probe.name);
-                faults.extend(Schedule::of_broker(last - 1, "shutdown", &members, latest - last + 1).faults);
+                let members = Shutdown { broker: Nodes::Members(probe.name.clone()) };
+                faults.push(Fault::in_seconds(last_fault - 1, members, last_return - last_fault + 1));
             }
         }
-        Some(Schedule { faults, down: hold, end: last + hold, rest: latest + turn - last - hold })
+        Some(Schedule { faults, down: all_down, end: first_return, rest: last_return + between_returns - first_return })
     }
 
-    fn broker_fault(&self, action: Action, (id, target): (u32, &str), at: u64, down: u64) -> Schedule {
-        match action {
-            Action::Crash => Schedule::of_broker(at, "crash", target, down),
+    /// What one step of the search does in a scenario. A zone that stops has an action for each of its nodes.
+    fn actions(&self, step: Action, hit: &Hit, spares_controllers: bool) -> Vec<tribunal_language::Action> {
+        let cluster = &self.scenario.cluster;
+        let zone = match hit {
+            Hit::Broker { id, target } => return vec![self.broker_action(step, *id, target.clone())],
+            Hit::Zone(zone) => zone,
+        };
+        let nodes = if step == Action::ReplicationCut { cluster.brokers } else { cluster.nodes() };
+        let is_spared = |id: u32| id > cluster.brokers && spares_controllers;
+        let (inside, outside): (Vec<u32>, Vec<u32>) =
+            (1..=nodes).partition(|id| cluster.rack_of(*id) == Some(zone) && !is_spared(*id));
+        if step.stops_target() {
+            return inside
+                .iter()
+                .map(|id| self.broker_action(Action::PowerLoss, *id, cluster.target_of(*id)))
+                .collect();
+        }
+        if inside.is_empty() || outside.is_empty() {
+            return Vec::new();
+        }
+        let targets = |ids: Vec<u32>| ids.into_iter().map(|id| cluster.target_of(id)).collect();
+        vec![Cut::between(targets(inside), targets(outside)).into()]
+    }
+
+    /// What one step of the search does to the node with this id, for which `target` stands in the scenario.
+    fn broker_action(&self, step: Action, id: u32, target: Nodes) -> tribunal_language::Action {
+        match step {
+            Action::Crash => Crash::of(target).into(),
             Action::PowerLoss => {
-                let mut keys = table! { "broker" => target, "power" => "lost" };
-                keys.extend(self.scenario.cluster.ephemeral_brokers().contains(&id).then_some(("disk", "wiped")));
-                Schedule::once(at, "crash", keys, down)
+                Crash::power_loss(target, self.scenario.cluster.ephemeral_brokers().contains(&id)).into()
             }
-            Action::Isolation => Schedule::once(at, "partition", table! { "isolate" => target }, down),
+            Action::Isolation => Cut::isolating(target).into(),
             Action::FailedCommit | Action::ReplicationCut => unreachable!("no row has this fault of a broker"),
         }
     }
 
+    /// All brokers restart in turn. One with ephemeral storage returns with an empty disk.
     fn restart_brokers(&self) -> Schedule {
-        let (cluster, ephemeral) = (&self.scenario.cluster, self.scenario.cluster.ephemeral_brokers());
-        let (down, mut every, mut faults) =
-            (self.pace.restart, self.pace.restart + RESTART.1 - RESTART.0 + self.pace.loading, Vec::new());
+        let Pace { start, restart: down, loading, session, .. } = self.pace;
+        let cluster = &self.scenario.cluster;
+        let ephemeral = cluster.ephemeral_brokers();
+        let mut every = down + (RESTART.1 - RESTART.0) + loading;
+        let mut faults = Vec::new();
         if ephemeral.is_empty() {
-            let keys = table! { "every" => seconds(every), "down" => seconds(down) };
-            faults.push(table! { "at" => seconds(self.pace.start), "rolling_restart" => keys });
+            faults.push(Fault::new(rolling_restart(every, down)).at(Span::from_secs(start)));
         } else {
             // An operator waits until the empty broker has registered and copied its partitions.
-            every += self.pace.session;
+            every += session;
             for id in cluster.broker_ids() {
-                let (at, broker) = (self.pace.start + every * u64::from(id - 1), format!("broker {id}"));
-                faults.extend(Schedule::of_broker(at, "shutdown", &broker, down).faults);
+                let at = start + every * u64::from(id - 1);
+                faults.push(Fault::in_seconds(at, Shutdown { broker: Nodes::Broker(id) }, down));
                 if ephemeral.contains(&id) {
-                    faults.extend(Schedule::wipe(at + down - 1, &broker, 1).faults);
+                    faults.push(Fault::in_seconds(at + down - 1, wipe(Nodes::Broker(id)), 1));
                 }
             }
         }
-        Schedule { faults, down, end: self.pace.start + every * u64::from(cluster.brokers - 1) + down, rest: 0 }
+        let last_stop = start + every * u64::from(cluster.brokers - 1);
+        Schedule { faults, down, end: last_stop + down, rest: 0 }
     }
 
     /// One member of each group is killed and starts again at once. Its old session must end within the run.
     fn crash_members(&self) -> Option<Schedule> {
-        let members = groups(self.scenario).map(|(_, group)| format!("member 0 of {}", group.group));
-        let crashes = members.map(|member| Schedule::of_broker(self.pace.start, "crash", &member, 1));
+        let members = groups(self.scenario).map(|(_, group)| Nodes::Member(group.group.clone(), 0));
+        let crashes = members.map(|member| Schedule::once(self.pace.start, Crash::of(member), 1));
         Some(Schedule { rest: self.pace.member_session, ..crashes.reduce(Schedule::then)? })
     }
 
+    /// The first members of each group restart in turn. `None` without a group.
     fn restart_members(&self) -> Option<Schedule> {
-        let ((down, every), mut faults, mut end) = (RESTART, Vec::new(), None);
+        let (down, every) = RESTART;
+        let restarted = |group: &Group| group.members.min(RESTARTED_MEMBERS);
+        let most_restarted = groups(self.scenario).map(|(_, group)| restarted(group)).max()?;
+        let mut faults = Vec::new();
         for (_, group) in groups(self.scenario) {
-            let (of, count) = (format!("members:{}", group.group), group.members.min(RESTARTED_MEMBERS));
-            let keys =
-                table! { "of" => of, "count" => i64::from(count), "every" => seconds(every), "down" => seconds(down) };
-            faults.push(table! { "at" => seconds(self.pace.start), "rolling_restart" => keys });
-            end = end.max(Some(self.pace.start + every * u64::from(count - 1) + down));
+            let of = Some(Nodes::Members(group.group.clone()));
+            let restart = RollingRestart { of, count: Some(restarted(group)), ..rolling_restart(every, down) };
+            faults.push(Fault::new(restart).at(Span::from_secs(self.pace.start)));
         }
-        Some(Schedule { faults, down, end: end?, rest: 0 })
+        let last_stop = self.pace.start + every * u64::from(most_restarted - 1);
+        Some(Schedule { faults, down, end: last_stop + down, rest: 0 })
     }
 
-    /// The faults with which a cause is most likely to lose records.
+    /// The faults with which a cause is most likely to lose records of a partition.
     fn loss(&self, cause: Cause, partition: &Partition) -> Schedule {
         let Pace { start, failover, .. } = self.pace;
-        let [leader, follower, followers, isr] =
-            ["leader", "follower", "followers", "isr"].map(|role| partition.target(role));
+        let partition = partition.in_scenario();
+        let leader = Nodes::Leader(partition.clone());
         match cause {
-            Cause::WeakAcks => Schedule::once(start, "partition", table! { "isolate" => &leader }, 4)
-                .then(Schedule::of_broker(start + 3, "crash", &leader, failover)),
-            Cause::UncleanElections => self.maintenance(&follower, &isr),
-            Cause::MinInsyncOne => Schedule::of_broker(start, "shutdown", &followers, MAINTENANCE + failover)
-                .then(Schedule::wipe(start + MAINTENANCE, &leader, failover)),
-            Cause::EphemeralStorage => {
-                let wipes = self
-                    .scenario
-                    .cluster
-                    .ephemeral_brokers()
-                    .iter()
-                    .map(|id| Schedule::wipe(start, &format!("broker {id}"), failover));
-                wipes.reduce(Schedule::then).unwrap_or_else(|| Schedule::of_broker(start, "crash", &isr, failover))
+            Cause::WeakAcks => {
+                let isolation = Schedule::once(start, Cut::isolating(leader.clone()), 4);
+                isolation.then(Schedule::once(start + 3, Crash::of(leader), failover))
             }
-            _ => Schedule::wipe(start, &leader, failover),
+            Cause::UncleanElections => self.maintenance(Nodes::Follower(partition.clone()), Nodes::Isr(partition)),
+            Cause::MinInsyncOne => {
+                let maintenance =
+                    Schedule::once(start, Shutdown { broker: Nodes::Followers(partition) }, MAINTENANCE + failover);
+                maintenance.then(Schedule::once(start + MAINTENANCE, wipe(leader), failover))
+            }
+            Cause::EphemeralStorage => {
+                let ephemeral = self.scenario.cluster.ephemeral_brokers().iter();
+                let wipes = ephemeral.map(|id| Schedule::once(start, wipe(Nodes::Broker(*id)), failover));
+                wipes
+                    .reduce(Schedule::then)
+                    .unwrap_or_else(|| Schedule::once(start, Crash::of(Nodes::Isr(partition)), failover))
+            }
+            _ => Schedule::once(start, wipe(leader), failover),
         }
     }
+}
+
+fn rolling_restart(every_s: u64, down_s: u64) -> RollingRestart {
+    RollingRestart { every: Span::from_secs(every_s), down: Span::from_secs(down_s), ..RollingRestart::default() }
 }

@@ -3,7 +3,7 @@
 //!
 //! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
 
-use tribunal_language::{Cluster, Commit};
+use tribunal_language::{Cluster, Commit, Target as Nodes};
 use tribunal_world::run::RunError;
 
 use crate::failures::{Failure, Kind, Target};
@@ -36,7 +36,7 @@ pub(crate) enum Hit {
     /// The broker with this id in the search, and the target that stands for it in a scenario.
     Broker {
         id: u32,
-        target: String,
+        target: Nodes,
     },
     Zone(String),
 }
@@ -55,7 +55,7 @@ impl Sequence {
     pub(crate) fn example(cluster: &Cluster) -> Sequence {
         let faults = match cluster.racks.first().cloned().map(Hit::Zone) {
             Some(zone) => vec![(Action::Isolation, zone.clone()), (Action::PowerLoss, zone)],
-            None => vec![(Action::PowerLoss, Hit::Broker { id: 1, target: "broker 1".to_owned() })],
+            None => vec![(Action::PowerLoss, Hit::Broker { id: 1, target: Nodes::Broker(1) })],
         };
         Sequence { faults, returns_in_order: false, spares_controllers: false, restarts_groups: false }
     }
@@ -235,11 +235,11 @@ fn of_broker(cluster: &Cluster, trial: &Trial, (action, id): (Action, u32), prob
         Action::FailedCommit | Action::ReplicationCut => return None,
     };
     // Without replica lists, the probe's partition may have any leader.
-    let coordinator = format!("coordinator:{}", probe.name);
+    let coordinator = Nodes::Coordinator(probe.name.clone());
     let (target, who) = match (id == trial.replicas[0], probe.internal) {
         (true, Internal::Offsets) => (coordinator, "a group coordinator".to_owned()),
         (true, Internal::Transactions) => (coordinator, "a transaction coordinator".to_owned()),
-        (false, _) if id <= cluster.brokers => (format!("broker {id}"), format!("broker {id}")),
+        (false, _) if id <= cluster.brokers => (Nodes::Broker(id), format!("broker {id}")),
         (false, _) => return None,
     };
     Some((Hit::Broker { id, target }, format!("{who} {what}")))

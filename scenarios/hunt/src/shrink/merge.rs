@@ -2,8 +2,8 @@
 
 use tribunal_contract::{SortedSet, Span};
 use tribunal_language::{
-    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink, Stop,
-    Target, Trigger,
+    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, Shutdown, SlowLink,
+    Stop, Target, Trigger,
 };
 use tribunal_world::run::RunError;
 
@@ -70,12 +70,12 @@ fn elections(search: &mut Search<'_>) -> Result<(), RunError> {
 /// Replaces slow links for a time by a slow network for the whole run.
 fn network(search: &mut Search<'_>) -> Result<(), RunError> {
     let slow = search.best.faults.iter().filter_map(|fault| match &fault.action {
-        Action::SlowLink { what, .. } => Some(what.latency),
+        Action::SlowLink(what) => Some(what.latency),
         _ => None,
     });
     for latency in slow.collect::<Vec<_>>() {
         let everywhere = |plan: &mut Plan| {
-            plan.faults.retain(|fault| !matches!(fault.action, Action::SlowLink { .. }));
+            plan.faults.retain(|fault| !matches!(fault.action, Action::SlowLink(_)));
             plan.cluster.latency = latency;
         };
         if !is_large(search) || with_seeds(search, everywhere)? {
@@ -91,11 +91,10 @@ fn pairs(search: &mut Search<'_>) -> Result<bool, RunError> {
         search.best.faults.iter().enumerate().filter_map(|(place, fault)| Some((place, Spell::of(fault)?))).collect();
     for (n, (first, one)) in spells.iter().enumerate() {
         for (second, other) in &spells[n + 1..] {
-            for action in one.with(other) {
+            for replacement in one.with(other) {
                 let merged = |plan: &mut Plan| {
-                    plan.faults[*first] = Fault { action: action.clone(), ..plan.faults[*first].clone() };
-                    (plan.faults[*first].trigger, plan.faults[*first].after) =
-                        (Trigger::At(one.at.min(other.at)), Span::ZERO);
+                    let Fault { line, is_drawn, .. } = plan.faults[*first];
+                    plan.faults[*first] = Fault { line, is_drawn, ..replacement.clone().at(one.at.min(other.at)) };
                     plan.faults.remove(*second);
                 };
                 if !is_large(search) {
@@ -128,24 +127,20 @@ impl Spell {
     /// None if the fault is of another kind, has no time, or never ends.
     fn of(fault: &Fault) -> Option<Spell> {
         let Trigger::At(at) = fault.trigger else { return None };
-        let (what, lasts) = match &fault.action {
-            Action::Crash { what, restart: After::Span(down) } => {
-                let stop = if what.power == Power::Lost { Stop::PowerLoss } else { Stop::Kill };
-                (What::Stopped(what.broker.clone(), stop), *down)
+        let what = match &fault.action {
+            Action::Crash(Crash { broker, .. }) | Action::Shutdown(Shutdown { broker }) => {
+                What::Stopped(broker.clone(), fault.action.stop()?)
             }
-            Action::Partition { what, heal: After::Span(heal) } => (What::Apart(alone(what)?.clone()), *heal),
-            Action::Pause { what, lasts } => (What::Apart(what.broker.clone()), *lasts),
-            Action::Shutdown { what, restart: After::Span(down) } => {
-                (What::Stopped(what.broker.clone(), Stop::Clean), *down)
-            }
-            Action::SlowLink { what, lasts } => (What::Slow(what.clone()), *lasts),
+            Action::Partition(cut) => What::Apart(alone(cut)?.clone()),
+            Action::Pause(pause) => What::Apart(pause.broker.clone()),
+            Action::SlowLink(slow) => What::Slow(slow.clone()),
             _ => return None,
         };
-        Some(Spell { at: at + fault.after, lasts, what })
+        Some(Spell { at: at + fault.after, lasts: fault.lasts?, what })
     }
 
-    /// Actions that may replace both faults, starting when the first of them begins.
-    fn with(&self, other: &Spell) -> Vec<Action> {
+    /// Faults that may replace both, starting when the first of them begins.
+    fn with(&self, other: &Spell) -> Vec<Fault> {
         let begin = self.at.min(other.at);
         let end = (self.at + self.lasts).max(other.at + other.lasts);
         let (whole, overlap) =
@@ -156,8 +151,8 @@ impl Spell {
                 let crash = Crash { broker: one.clone(), power: Power::Kept, ..Crash::default() };
                 // The duration of both together, or of either one.
                 let lengths = [whole, self.lasts, other.lasts];
-                let isolated = lengths.map(|heal| Action::Partition { what: what.clone(), heal: After::Span(heal) });
-                let stopped = lengths.map(|down| Action::Crash { what: crash.clone(), restart: After::Span(down) });
+                let isolated = lengths.map(|heal| Fault::new(what.clone()).lasting(heal));
+                let stopped = lengths.map(|down| Fault::new(crash.clone()).lasting(down));
                 isolated.into_iter().chain(stopped).collect()
             }
             (What::Slow(one), What::Slow(two)) => {
@@ -165,7 +160,7 @@ impl Spell {
                 let reach = shared
                     .chain([Target::All])
                     .map(|target| SlowLink { between: [target, Target::All], ..one.clone() });
-                reach.map(|what| Action::SlowLink { what, lasts: whole }).collect()
+                reach.map(|what| Fault::new(what).lasting(whole)).collect()
             }
             (What::Stopped(broker, stop), What::Stopped(..)) => {
                 let every = Span(self.at.0.abs_diff(other.at.0)).max(Span::from_millis(1));
@@ -173,7 +168,7 @@ impl Spell {
                 let up = Span(every.0.saturating_sub(down.0)).max(Span::from_millis(1));
                 let again = RestartLoop { broker: broker.clone(), times: 2, up, down, stop };
                 let each = RollingRestart { every, down, stop, ..RollingRestart::default() };
-                vec![Action::RestartLoop(again), Action::RollingRestart(each)]
+                vec![Fault::new(again), Fault::new(each)]
             }
             _ => Vec::new(),
         }
@@ -243,13 +238,10 @@ mod tests {
             let overlap = one.0.max(other.0) < (one.0 + one.1).min(other.0 + other.1);
             prop_assert_eq!(overlap, !actions.is_empty());
             for action in &actions {
-                prop_assert_eq!(action.targets(), [&Target::Broker(1)]);
+                prop_assert_eq!(action.action.targets(), [&Target::Broker(1)]);
             }
             if overlap {
-                let Action::Partition { heal, .. } = &actions[0] else {
-                    return Err(TestCaseError::fail("another kind"));
-                };
-                prop_assert_eq!(*heal, After::Span(both(one, other)));
+                prop_assert_eq!((actions[0].action.name(), actions[0].lasts), ("partition", Some(both(one, other))));
             }
         }
 
@@ -262,8 +254,8 @@ mod tests {
             let actions = of(a, one).with(&of(b, other));
             prop_assert!(!actions.is_empty());
             for action in actions {
-                let Action::SlowLink { what, lasts } = action else { return Err(TestCaseError::fail("another kind")) };
-                prop_assert_eq!(lasts, both(one, other));
+                let Action::SlowLink(what) = action.action else { return Err(TestCaseError::fail("another kind")) };
+                prop_assert_eq!(action.lasts, Some(both(one, other)));
                 let [reach, rest] = &what.between;
                 prop_assert_eq!(rest, &Target::All);
                 prop_assert!(ends.iter().all(|ends| *reach == Target::All || ends.contains(reach)));
@@ -274,7 +266,8 @@ mod tests {
         fn two_stops_merge_into_a_loop_with_their_times(one in spell(), other in spell()) {
             let apart = one.0.abs_diff(other.0);
             prop_assume!(apart > one.1);
-            let actions = of(stopped(1), one).with(&of(stopped(2), other));
+            let faults = of(stopped(1), one).with(&of(stopped(2), other));
+            let actions = Vec::from_iter(faults.into_iter().map(|fault| fault.action));
             let [Action::RestartLoop(again), Action::RollingRestart(each)] = &actions[..] else {
                 return Err(TestCaseError::fail(format!("{actions:?}")));
             };

@@ -7,7 +7,6 @@ use tribunal_language::{Action, Fault, Trigger};
 use tribunal_world::run::RunError;
 
 use super::Search;
-use super::plain::spans;
 
 /// A plan with no more faults than this is left to the removal of single faults.
 const MANY_FAULTS: usize = 8;
@@ -16,7 +15,7 @@ const MOST_PAIRS: usize = 10;
 const MARGIN: Span = Span::from_secs(1);
 
 fn length(fault: &Fault) -> Span {
-    spans(&mut fault.action.clone()).into_iter().map(|span| *span).max().unwrap_or_default()
+    fault.clone().spans_mut().into_iter().map(|span| *span).max().unwrap_or_default()
 }
 
 pub(super) fn try_pairs(search: &mut Search<'_>) -> Result<(), RunError> {
@@ -26,7 +25,7 @@ pub(super) fn try_pairs(search: &mut Search<'_>) -> Result<(), RunError> {
     let (momentary, mut lasting): (Vec<_>, Vec<_>) =
         longest_of_kinds.into_values().partition(|fault| length(fault) == Span::ZERO);
     // A broker that is down misses the most.
-    lasting.stable_sort_by_key(|fault| !matches!(fault.action, Action::Crash { .. } | Action::Shutdown { .. }));
+    lasting.stable_sort_by_key(|fault| !matches!(fault.action, Action::Crash(_) | Action::Shutdown(_)));
     let pairs = lasting.iter().flat_map(|outer| momentary.iter().map(move |inner| (*outer, *inner)));
     for (outer, inner) in pairs.take(MOST_PAIRS) {
         if search.best.faults.len() <= MANY_FAULTS {
@@ -36,7 +35,7 @@ pub(super) fn try_pairs(search: &mut Search<'_>) -> Result<(), RunError> {
         let mut outer = at(MARGIN, outer);
         // If it hits the active controller, nothing happens before an election.
         let least = Span(4 * search.best.cluster.fetch_timeout.0);
-        spans(&mut outer.action).into_iter().for_each(|span| *span = least.max(*span));
+        outer.spans_mut().into_iter().for_each(|span| *span = least.max(*span));
         let (middle, end) = (MARGIN + Span::from_millis(length(&outer).as_millis() / 2), MARGIN + length(&outer));
         search.change(|plan| {
             plan.faults = vec![outer, at(middle, inner)];

@@ -1,7 +1,7 @@
 //! Simplifies a plan. That does not make it smaller, but easier to understand.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, After, Cluster, Cut, Direction, Fault, Plan, Trigger, Workload};
+use tribunal_language::{Cluster, Fault, Plan, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -62,15 +62,18 @@ fn cluster(search: &mut Search<'_>) -> Result<(), RunError> {
 pub(super) fn lengths(search: &mut Search<'_>) -> Result<(), RunError> {
     for place in 0..search.best.faults.len() {
         search.change(|plan| plan.faults[place].after = Span::ZERO)?;
-        search.change(|plan| plain(&mut plan.faults[place].action))?;
-        while search.change(|plan| less(&mut plan.faults[place].action))? {}
+        while let Some(milder) = search.best.faults[place].action.milder() {
+            if !search.change(|plan| plan.faults[place].action = milder)? {
+                break;
+            }
+        }
         for step in [1_000, 100, 10] {
             if search.change(|plan| round(&mut plan.faults[place], step))? {
                 break;
             }
         }
         for _ in 0..3 {
-            if !search.change(|plan| halve(&mut plan.faults[place].action))? {
+            if !search.change(|plan| halve(&mut plan.faults[place]))? {
                 break;
             }
         }
@@ -84,51 +87,10 @@ fn round(fault: &mut Fault, step: u64) {
     }
 }
 
-/// Makes an action as simple as its kind allows.
-fn plain(action: &mut Action) {
-    if let Action::Partition { what: Cut { direction, clients, isolate: Some(_), .. }, .. } = action {
-        (*direction, *clients) = (Direction::Both, false);
-    }
-}
-
-/// Halves the numbers of an action.
-fn less(action: &mut Action) {
-    match action {
-        Action::Clock(clock) => clock.drift_ppm /= 2,
-        Action::FullDisk { what, .. } => what.free /= 2,
-        Action::RestartLoop(restart) => restart.times = (restart.times / 2).max(1),
-        Action::SlowCpu { what, .. } => what.event = Span((what.event.0 / 2).max(1)),
-        Action::SlowDisk { what, .. } => what.factor = (what.factor / 2).max(1),
-        _ => {}
-    }
-}
-
-fn half(span: Span) -> Span {
-    Span::from_millis((span.as_millis() / 2).max(1))
-}
-
-/// Halves a duration.
-fn halve(action: &mut Action) {
-    spans(action).into_iter().for_each(|span| *span = half(*span));
-}
-
-/// The durations of an action: one, or two that alternate.
-pub(super) fn spans(action: &mut Action) -> Vec<&mut Span> {
-    match action {
-        Action::Crash { restart: After::Span(span), .. }
-        | Action::FullDisk { lasts: span, .. }
-        | Action::Partition { heal: After::Span(span), .. }
-        | Action::Pause { lasts: span, .. }
-        | Action::Process { lasts: span, .. }
-        | Action::Shutdown { restart: After::Span(span), .. }
-        | Action::SlowCpu { lasts: span, .. }
-        | Action::SlowDisk { lasts: span, .. }
-        | Action::SlowLink { lasts: span, .. }
-        | Action::StallDisk { lasts: span, .. } => vec![span],
-        Action::Request(request) => request.lasts.iter_mut().collect(),
-        Action::RestartLoop(restart) => vec![&mut restart.up, &mut restart.down],
-        Action::RollingRestart(rolling) => vec![&mut rolling.every, &mut rolling.down],
-        _ => Vec::new(),
+/// Halves the length of a fault, down to a millisecond.
+fn halve(fault: &mut Fault) {
+    for span in fault.spans_mut() {
+        *span = Span::from_millis((span.as_millis() / 2).max(1));
     }
 }
 

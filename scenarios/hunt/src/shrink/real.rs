@@ -225,7 +225,7 @@ mod tests {
     fn faults_that_meet_only_in_the_whole_plan_are_overlapped_and_another_stall_is_not_taken() {
         let world = Costly(|plan| match &plan.faults[..] {
             all if all.len() == 40 => Some("t/0: not in sync"),
-            [Fault { action: Action::Pause { lasts, .. }, .. }, _] if *lasts > Span::from_secs(1) => {
+            [Fault { action: Action::Pause(_), lasts: Some(lasts), .. }, _] if *lasts > Span::from_secs(1) => {
                 Some("t/0: not in sync")
             }
             _ => Some("b1 does not finish its shutdown"),

@@ -45,25 +45,21 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         }
     }
     for fault in &mut scenario.faults {
-        if let ScenarioFault::Once(Fault { action: Action::Request(request), .. }) = fault
+        if let ScenarioFault::Once(Fault { action: Action::Request(request), lasts, .. }) = fault
             && draws.percent(LASTING)
         {
-            (request.times, request.lasts) = (20, Some(millis(draws.pick(&[300, 1_500]))));
+            request.times = 20;
+            *lasts = Some(millis(draws.pick(&[300, 1_500])));
         }
     }
     let mut actions = Vec::new();
     if draws.percent(SKEWED) && clients.iter().any(Target::is_producer) {
         let offset = Offset(draws.pick(&[-60, -2, 2, 60]) * 1_000_000_000);
-        actions.push(Action::Clock(Clock {
-            broker: Target::Client(ClientKind::Producer, 0),
-            offset,
-            drift_ppm: 0,
-            lasts: None,
-        }));
+        actions.push(Fault::new(Clock { broker: Target::Client(ClientKind::Producer, 0), offset, drift_ppm: 0 }));
     }
     clients.retain(|_| draws.percent(RESTARTED));
     actions.extend(clients.into_iter().map(|of| {
-        Action::RollingRestart(RollingRestart {
+        Fault::new(RollingRestart {
             of: Some(of),
             count: draws.pick(&[None, None, Some(2)]),
             every: millis(draws.pick(&[200, 900])),
@@ -72,8 +68,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             truncation: None,
         })
     }));
-    scenario.faults.extend(actions.into_iter().map(|action| {
+    scenario.faults.extend(actions.into_iter().map(|untimed| {
         let trigger = Trigger::At(millis(800 + draws.below(2_000)));
-        ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: false })
+        ScenarioFault::Once(Fault { trigger, ..untimed })
     }));
 }

@@ -4,8 +4,8 @@
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, ClientKind, Condition, Crash, Cut, Direction, Fault, Pause, Power, Scenario, ScenarioFault,
-    Shutdown, Target, Trigger, Workload,
+    ClientKind, Condition, Crash, Cut, Direction, Fault, Pause, Power, Scenario, ScenarioFault, Shutdown, Target,
+    Trigger, Workload,
 };
 
 use super::draws::Draws;
@@ -37,14 +37,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     for _ in 0..=draws.below(2) {
         let trigger = step(draws.pick(&STEPS), draws);
         let lasts = draws.pick(&[Span::from_millis(50), replaced, replaced]);
-        let action = depose(Target::Subject, lasts, draws);
-        scenario.faults.push(ScenarioFault::Once(Fault {
-            trigger,
-            after: Span::ZERO,
-            action,
-            line: 0,
-            is_drawn: false,
-        }));
+        let untimed = depose(Target::Subject, lasts, draws);
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger, ..untimed }));
     }
     // The clients of the first workload are the first ones.
     if let Some(Workload::Producer(producer)) = scenario.workloads.first()
@@ -60,15 +54,9 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         } else {
             return;
         };
-        let silent = Action::Pause { what: Pause { broker: Target::Client(ClientKind::Producer, 0) }, lasts };
-        for (after, action) in [(Span::ZERO, silent), (after, moved)] {
-            scenario.faults.push(ScenarioFault::Once(Fault {
-                trigger: trigger.clone(),
-                after,
-                action,
-                line: 0,
-                is_drawn: false,
-            }));
+        let silent = Fault::new(Pause { broker: Target::Client(ClientKind::Producer, 0) }).lasting(lasts);
+        for (after, untimed) in [(Span::ZERO, silent), (after, moved)] {
+            scenario.faults.push(ScenarioFault::Once(Fault { trigger: trigger.clone(), after, ..untimed }));
         }
         scenario.duration = scenario.duration.max(lasts);
     }
@@ -80,23 +68,22 @@ fn step(event: ObsKind, draws: &mut Draws) -> Trigger {
 }
 
 /// Takes a broker away. One that is only cut off or paused goes on with its step afterwards, as a zombie.
-fn depose(broker: Target, lasts: Span, draws: &mut Draws) -> Action {
+fn depose(broker: Target, lasts: Span, draws: &mut Draws) -> Fault {
     match draws.below(4) {
         0 => stop(broker, lasts, draws),
-        1 => Action::Pause { what: Pause { broker }, lasts },
+        1 => Fault::new(Pause { broker }).lasting(lasts),
         _ => {
             let direction = draws.pick(&[Direction::Both, Direction::Out]);
             let what = Cut { isolate: Some(broker), direction, ..Cut::default() };
-            Action::Partition { what, heal: After::Span(lasts) }
+            Fault::new(what).lasting(lasts)
         }
     }
 }
 
 /// Ends a process in one of three ways, and starts it again.
-pub(super) fn stop(broker: Target, lasts: Span, draws: &mut Draws) -> Action {
-    let restart = After::Span(lasts);
+pub(super) fn stop(broker: Target, lasts: Span, draws: &mut Draws) -> Fault {
     match draws.pick(&[None, Some(Power::Kept), Some(Power::Lost)]) {
-        Some(power) => Action::Crash { what: Crash { broker, power, ..Crash::default() }, restart },
-        None => Action::Shutdown { what: Shutdown { broker }, restart },
+        Some(power) => Fault::new(Crash { broker, power, ..Crash::default() }).lasting(lasts),
+        None => Fault::new(Shutdown { broker }).lasting(lasts),
     }
 }

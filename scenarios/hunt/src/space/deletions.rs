@@ -30,8 +30,8 @@ pub(super) fn interrupt(seed: u64, scenario: &mut Scenario) {
             _ => Target::Subject,
         };
         // A short stop ends before another replica is elected.
-        let action = stop(target, Span::from_millis(draws.pick(&[50, 700, 3_000])), draws);
-        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after, action, line: 0, is_drawn: false }));
+        let untimed = stop(target, Span::from_millis(draws.pick(&[50, 700, 3_000])), draws);
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after, ..untimed }));
     }
 }
 

@@ -5,18 +5,17 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, AlterBroker, ClientKind, Clock, Fault, KafkaAction, Offset, Partition, ProcessFault, Rate,
-    RequestFault, Scenario, ScenarioFault, SpanRange, Target, Topic, Workload,
+    Action, AlterBroker, ClientKind, Clock, Family, Fault, HuntKind, Offset, Partition, ProcessFault, Rate,
+    RequestFault, Scenario, ScenarioFault, SpanRange, Symptom, Target, Topic, Workload,
 };
 use tribunal_protocol::ApiKey;
 use tribunal_world::capabilities::Feature;
 use tribunal_world::run::HuntScope;
 
-use super::actions::{Kind, action};
 use super::draws::Draws;
 use super::incidents::{self, Choices};
 use super::themes::add;
-use super::{Shape, faults, requests};
+use super::{Shape, requests};
 
 /// The milliseconds of a run after which no episode begins, and those between two episodes.
 const LAST_EPISODE: u64 = 45_000;
@@ -64,7 +63,7 @@ const DYNAMIC: Choices = &[
 
 #[derive(Clone, Copy)]
 enum Part {
-    Of(Kind),
+    Of(HuntKind),
     DelayedThread,
     LostPackets,
     /// A few requests fail.
@@ -76,7 +75,6 @@ enum Part {
     StalledFollowers,
 }
 
-use Kind::*;
 use Part::*;
 
 const HINDRANCES: [Part; 16] = [
@@ -85,41 +83,41 @@ const HINDRANCES: [Part; 16] = [
     LateWrites(ApiKey::AlterPartition),
     LateWrites(ApiKey::Produce),
     LostPackets,
-    Of(Cut),
-    Of(Isolate),
-    Of(Isolate),
-    Of(Pause),
-    Of(Shutdown),
-    Of(SlowDisk),
-    Of(SlowLink),
-    Of(StallDisk),
+    Of(HuntKind::CUT),
+    Of(HuntKind::ISOLATE),
+    Of(HuntKind::ISOLATE),
+    Of(HuntKind::PAUSE),
+    Of(HuntKind::SHUTDOWN),
+    Of(HuntKind::SLOW_DISK),
+    Of(HuntKind::SLOW_LINK),
+    Of(HuntKind::STALL_DISK),
     Requests,
     StalledFollowers,
     StalledFollowers,
 ];
 const CHANGES: [Part; 11] = [
-    Of(AlterTopic),
-    Of(DeleteRecords),
-    Of(Elect),
-    Of(Reassign),
-    Of(Reassign),
-    Of(Recreate),
-    Of(Recreate),
-    Of(Reset),
+    Of(HuntKind::ALTER_TOPIC),
+    Of(HuntKind::DELETE_RECORDS),
+    Of(HuntKind::ELECT),
+    Of(HuntKind::REASSIGN),
+    Of(HuntKind::REASSIGN),
+    Of(HuntKind::RECREATE),
+    Of(HuntKind::RECREATE),
+    Of(HuntKind::RESET),
     Requests,
     Settings,
     Settings,
 ];
 const STOPS: [Part; 9] = [
-    Of(Crash),
-    Of(Disk),
-    Of(FullDisk),
-    Of(LostDisk),
-    Of(PowerLoss),
-    Of(PowerLoss),
-    Of(PowerLoss),
-    Of(Shutdown),
-    Of(Shutdown),
+    Of(HuntKind::CRASH),
+    Of(HuntKind::DISK),
+    Of(HuntKind::FULL_DISK),
+    Of(HuntKind::LOST_DISK),
+    Of(HuntKind::POWER_LOSS),
+    Of(HuntKind::POWER_LOSS),
+    Of(HuntKind::POWER_LOSS),
+    Of(HuntKind::SHUTDOWN),
+    Of(HuntKind::SHUTDOWN),
 ];
 
 /// Extends a newly drawn scenario. [`super::limits::apply`] then removes what the world refuses, and lets the run outlast its faults.
@@ -133,14 +131,14 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
     }
     let (shape, mut at) = (Shape::of(scenario), scenario.duration.as_millis());
     if scope.is_upgrade {
-        add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(action(&shape, Restarts, false)));
+        add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(HuntKind::RESTARTS.faults(&shape.space(false))));
     }
     let mut times = Vec::new();
     while at < LAST_EPISODE {
         // Faults interact only if they meet in one partition, and mostly on one broker.
-        let partition = draws.sample(faults::partition(&shape));
+        let partition = draws.sample(shape.space(false).partition());
         let (leader, follower) = (Target::Leader(partition.clone()), Target::Follower(partition.clone()));
-        let any = draws.sample(faults::broker(&shape, false));
+        let any = draws.sample(shape.space(false).broker());
         let broker = draws.pick(&[&leader, &leader, &follower, &Target::Controller, &any]);
         let lasts = draws.pick(&[600, 1_500, 3_000, 5_000, 8_000]);
         let changed = at + lasts / 2 + draws.below(lasts / 2);
@@ -150,14 +148,14 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
         for (parts, time, percent) in parts {
             let span = Span::from_millis((at + lasts).saturating_sub(time) + 600);
             let drawn = draws.pick(parts).draw(scenario, &shape, &partition, span, draws);
-            let Some(mut action) = drawn.filter(|_| draws.percent(percent)) else { continue };
-            if !matches!(action, Action::Request(_))
-                && let [target] = &mut action.targets_mut()[..]
+            let Some(mut untimed) = drawn.filter(|_| draws.percent(percent)) else { continue };
+            if !matches!(untimed.action, Action::Request(_))
+                && let [target] = &mut untimed.action.targets_mut()[..]
                 && draws.percent(80)
             {
                 target.clone_from(broker);
             }
-            add(scenario, time, action);
+            add(scenario, time, untimed);
         }
         at += lasts + RECOVERY;
     }
@@ -167,10 +165,7 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
 
 fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
     // Later episodes need every broker.
-    scenario.faults.retain(|fault| {
-        let ScenarioFault::Once(Fault { action, .. }) = fault else { return true };
-        !matches!(action, Action::Crash { restart: After::Never, .. } | Action::Shutdown { restart: After::Never, .. })
-    });
+    scenario.faults.retain(|fault| !matches!(fault, ScenarioFault::Once(fault) if fault.outlasts_healing()));
     for workload in &mut scenario.workloads {
         let slow = Rate { count: MOST_PER_SECOND, per: Span::from_secs(1) };
         if let Workload::Producer(own) = workload {
@@ -217,7 +212,7 @@ fn vary_timestamps(scenario: &mut Scenario, draws: &mut Draws) {
         1 => {
             own.timestamp_lag = Some(SpanRange { min: Span::ZERO, max: Span::from_secs(3) });
             let (broker, offset) = (Target::Client(ClientKind::Producer, 0), Offset(Span::from_secs(60).0 as i64));
-            add(scenario, 0, Action::Clock(Clock { broker, offset, drift_ppm: 0, lasts: None }));
+            add(scenario, 0, Fault::new(Clock { broker, offset, drift_ppm: 0 }));
         }
         _ => {}
     }
@@ -231,20 +226,26 @@ impl Part {
         partition: &Partition,
         lasts: Span,
         draws: &mut Draws,
-    ) -> Option<Action> {
+    ) -> Option<Fault> {
         let process = ProcessFault { of: Target::Any, ..ProcessFault::default() };
         Some(match self {
-            Of(Cut | Reassign | Reset | SlowLink) | StalledFollowers if shape.brokers == 1 => return None,
-            Of(kind) => with_length(draws.sample(action(shape, kind, false)), lasts),
+            Of(kind)
+                if shape.brokers == 1
+                    && [HuntKind::CUT, HuntKind::REASSIGN, HuntKind::RESET, HuntKind::SLOW_LINK].contains(&kind) =>
+            {
+                return None;
+            }
+            StalledFollowers if shape.brokers == 1 => return None,
+            Of(kind) => with_length(draws.sample(kind.faults(&shape.space(false))), lasts),
             DelayedThread => {
                 let delayed_thread = Some(draws.pick(&THREADS).to_owned());
-                Action::Process { what: ProcessFault { delayed_thread, ..process }, lasts }
+                Fault::new(ProcessFault { delayed_thread, ..process }).lasting(lasts)
             }
-            LostPackets => Action::Process { what: ProcessFault { packet_loss: 20, ..process }, lasts },
+            LostPackets => Fault::new(ProcessFault { packet_loss: 20, ..process }).lasting(lasts),
             Requests => requests::any(scenario, draws),
             LateWrites(api) => {
                 let late = Some(Span::from_millis(200 + draws.below(1_500)));
-                Action::Request(RequestFault {
+                Fault::new(RequestFault {
                     api: api.into(),
                     late,
                     percent: Some(50),
@@ -255,26 +256,21 @@ impl Part {
             StalledFollowers => {
                 let (topic, from) = (Some(partition.topic.clone()), Some(Target::Followers(partition.clone())));
                 let fetches = RequestFault { api: ApiKey::Fetch.into(), topic, from, ..RequestFault::default() };
-                Action::Request(RequestFault { delay: Some(lasts), times: shape.brokers * 2, ..fetches })
+                Fault::new(RequestFault { delay: Some(lasts), times: shape.brokers * 2, ..fetches })
             }
             Settings => {
                 let ((name, values), mut alter) = (draws.pick(DYNAMIC), AlterBroker::default());
                 alter.settings.set(name, draws.pick(values));
-                Action::Kafka { what: KafkaAction::AlterBroker(alter), lasts: None }
+                Fault::new(alter)
             }
         })
     }
 }
 
-fn with_length(mut action: Action, length: Span) -> Action {
-    if let Action::Partition { heal: After::Span(lasts), .. }
-    | Action::Pause { lasts, .. }
-    | Action::Shutdown { restart: After::Span(lasts), .. }
-    | Action::SlowDisk { lasts, .. }
-    | Action::SlowLink { lasts, .. }
-    | Action::StallDisk { lasts, .. } = &mut action
-    {
-        *lasts = length;
-    }
-    action
+/// Gives a fault the length of its episode, if it is a shutdown or holds up a process, a disk or a link.
+fn with_length(fault: Fault, length: Span) -> Fault {
+    let is_hindrance =
+        matches!(fault.action.symptom(), Symptom::Hang | Symptom::Slowness) && fault.action.family() != Family::Host;
+    let takes_length = is_hindrance || matches!(fault.action, Action::Shutdown(_));
+    if takes_length && fault.lasts.is_some() { fault.lasting(length) } else { fault }
 }

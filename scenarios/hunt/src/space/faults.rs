@@ -3,10 +3,9 @@
 use proptest::prelude::*;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::{Action, Condition, Fault, FaultKind, Partition, RandomFaults, SpanRange, Target, Trigger};
+use tribunal_language::{Condition, Fault, FaultKind, HuntKind, RandomFaults, SpanRange, Trigger};
 
-use super::actions::{KINDS, Kind, action};
-use super::{Shape, TopicShape};
+use super::Shape;
 
 /// A fault without a fixed time: it comes at a distance after the previous one, or when a condition holds.
 #[derive(Clone, Debug)]
@@ -14,19 +13,19 @@ pub(crate) struct Gene {
     pub(super) gap: Span,
     when: Option<Condition>,
     after: Span,
-    action: Action,
+    untimed: Fault,
 }
 
 impl Gene {
     /// A fault at a distance after the previous fault, or at a delay after a condition.
-    pub(super) fn new(gap: Span, when: Option<Condition>, after: Span, action: Action) -> Gene {
-        Gene { gap, when, after, action }
+    pub(super) fn new(gap: Span, when: Option<Condition>, after: Span, untimed: Fault) -> Gene {
+        Gene { gap, when, after, untimed }
     }
 
     /// The fault at a time, unless it waits for a condition.
     pub(crate) fn on_the_clock(self, at: Span) -> Fault {
         let trigger = self.when.map_or(Trigger::At(at), Trigger::When);
-        Fault { trigger, after: self.after, action: self.action, line: 0, is_drawn: false }
+        Fault { trigger, after: self.after, ..self.untimed }
     }
 }
 
@@ -36,16 +35,16 @@ const MAX_FAULTS: usize = 9;
 /// The faults of a scenario, of a few kinds or of all.
 pub(super) fn genes(shape: &Shape) -> impl Strategy<Value = Vec<Gene>> + use<> {
     let shape = shape.clone();
-    let few = prop::sample::subsequence(KINDS.to_vec(), 1..=4);
-    let many = prop::sample::subsequence(KINDS.to_vec(), 5..=KINDS.len());
+    let few = prop::sample::subsequence(HuntKind::all(), 1..=4);
+    let many = prop::sample::subsequence(HuntKind::all(), 5..=HuntKind::all().len());
     let kinds = prop_oneof![4 => few, 1 => many];
     kinds.prop_flat_map(move |kinds| prop::collection::vec(gene_of(&shape, kinds), 1..=MAX_FAULTS))
 }
 
 /// Many random faults in quick succession, which replace one leader after the other.
 pub(super) fn storm(shape: &Shape) -> impl Strategy<Value = RandomFaults> + use<> {
-    let few = prop::sample::subsequence(FaultKind::ALL.to_vec(), 2..=5);
-    let kinds = prop_oneof![3 => few, 1 => Just(FaultKind::ALL.to_vec())];
+    let few = prop::sample::subsequence(FaultKind::all(), 2..=5);
+    let kinds = prop_oneof![3 => few, 1 => Just(FaultKind::all())];
     let interval = prop::sample::select(vec![150u64, 300, 600, 1_200]);
     let lasts = prop::sample::select(vec![(20u64, 300u64), (20, 1_500), (300, 4_000)]);
     let down = 1..=if shape.brokers > 2 { 2u32 } else { 1 };
@@ -68,10 +67,10 @@ pub(super) fn storm(shape: &Shape) -> impl Strategy<Value = RandomFaults> + use<
 
 /// A single fault of any kind.
 pub(crate) fn gene(shape: &Shape) -> impl Strategy<Value = Gene> + use<> {
-    gene_of(shape, KINDS.to_vec())
+    gene_of(shape, HuntKind::all())
 }
 
-pub(super) fn gene_of(shape: &Shape, kinds: Vec<Kind>) -> impl Strategy<Value = Gene> + use<> {
+pub(super) fn gene_of(shape: &Shape, kinds: Vec<HuntKind>) -> impl Strategy<Value = Gene> + use<> {
     let shape = shape.clone();
     let gap = prop_oneof![
         2 => 0u64..40,
@@ -83,16 +82,15 @@ pub(super) fn gene_of(shape: &Shape, kinds: Vec<Kind>) -> impl Strategy<Value = 
     let when = prop::option::weighted(0.35, condition(&shape));
     let kind = prop::sample::select(kinds);
     (gap, when, after, kind).prop_flat_map(move |(gap, when, after, kind)| {
-        // Only a fault with a trigger has a subject.
-        let action = action(&shape, kind, when.is_some());
+        let faults = kind.faults(&shape.space(when.is_some()));
         // Only a fault with a trigger has a delay; the others have their distance.
         let after = Span::from_millis(if when.is_some() { after } else { 0 });
-        action.prop_map(move |action| Gene::new(Span::from_millis(gap), when.clone(), after, action))
+        faults.prop_map(move |untimed| Gene::new(Span::from_millis(gap), when.clone(), after, untimed))
     })
 }
 
 fn condition(shape: &Shape) -> impl Strategy<Value = Condition> + use<> {
-    let partition = partition(shape);
+    let partition = shape.space(false).partition();
     let event = prop::sample::select(
         [
             "broker-fenced",
@@ -122,46 +120,5 @@ fn condition(shape: &Shape) -> impl Strategy<Value = Condition> + use<> {
             .prop_map(|(partition, at_least)| Condition::Acknowledged { partition, at_least }),
         1 => (partition, 1..100u32).prop_map(|(partition, count)| Condition::Fetch { partition, count }),
         2 => (event, 1..=3u32).prop_map(|(event, count)| Condition::Observed { event, of: None, count }),
-    ]
-}
-
-pub(super) fn partition(shape: &Shape) -> impl Strategy<Value = Partition> + Clone + use<> {
-    partition_of_a_topic(shape).prop_map(|(partition, _)| partition)
-}
-
-/// A partition, and the shape of its topic.
-pub(super) fn partition_of_a_topic(shape: &Shape) -> impl Strategy<Value = (Partition, TopicShape)> + Clone + use<> {
-    let of = |topic: &TopicShape| (0..topic.partitions).map(|index| (index, topic.clone())).collect::<Vec<_>>();
-    let all: Vec<(u32, TopicShape)> = shape.topics.iter().flat_map(of).collect();
-    prop::sample::select(all).prop_map(|(index, topic)| (Partition { topic: topic.name.clone(), index }, topic))
-}
-
-pub(super) fn broker(shape: &Shape, waits: bool) -> impl Strategy<Value = Target> + Clone + use<> {
-    let subject = if waits { Target::Subject } else { Target::Any };
-    let named = prop_oneof![
-        4 => partition(shape).prop_map(Target::Leader),
-        2 => partition(shape).prop_map(Target::Follower),
-        1 => Just(Target::Controller),
-        1 => Just(subject),
-        3 => (1..=shape.brokers).prop_map(Target::Broker),
-    ];
-    if shape.racks.is_empty() {
-        return named.boxed();
-    }
-    prop_oneof![8 => named, 3 => prop::sample::select(shape.racks.clone()).prop_map(Target::Rack)].boxed()
-}
-
-/// Two nodes that exchange messages.
-pub(super) fn pair(shape: &Shape) -> impl Strategy<Value = [Target; 2]> + use<> {
-    let brokers = shape.brokers;
-    let named = (1..=brokers, 1..brokers)
-        .prop_map(move |(first, step)| [Target::Broker(first), Target::Broker((first - 1 + step) % brokers + 1)]);
-    prop_oneof![
-        3 => partition(shape).prop_map(|p| [Target::Leader(p.clone()), Target::Followers(p)]),
-        2 => partition(shape).prop_map(|p| [Target::Leader(p.clone()), Target::Follower(p)]),
-        2 => partition(shape).prop_map(|p| [Target::Leader(p), Target::Controller]),
-        2 => partition(shape).prop_map(|p| [Target::Follower(p), Target::Controller]),
-        1 => partition(shape).prop_map(|p| [Target::Leader(p), Target::Clients]),
-        2 => named,
     ]
 }

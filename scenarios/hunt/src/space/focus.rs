@@ -5,9 +5,8 @@ mod sequences;
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::{Acks, Consumer, Group, Rate, RecordKeys, Scenario, Workload};
+use tribunal_language::{Acks, Consumer, Group, HuntKind, Rate, RecordKeys, Scenario, Workload};
 
-use super::actions::Kind;
 use super::draws::Draws;
 use super::{Shape, TOPICS, faults, requests, shape, whole};
 
@@ -77,54 +76,112 @@ impl Focus {
     }
 
     /// The kinds of faults of brokers, and their number. Groups, transactions and applications draw their own too.
-    fn faults(self) -> (&'static [Kind], std::ops::Range<usize>) {
-        use Kind::*;
+    fn faults(self) -> (&'static [HuntKind], std::ops::Range<usize>) {
         match self {
-            Focus::Apis | Focus::Groups | Focus::Pipeline | Focus::Transactions => {
-                (&[Crash, Elect, Isolate, Pause, PowerLoss, Restarts, Shutdown, SlowLink], 0..3)
+            Focus::Apis | Focus::Groups | Focus::Pipeline | Focus::Transactions => (
+                &[
+                    HuntKind::CRASH,
+                    HuntKind::ELECT,
+                    HuntKind::ISOLATE,
+                    HuntKind::PAUSE,
+                    HuntKind::POWER_LOSS,
+                    HuntKind::RESTARTS,
+                    HuntKind::SHUTDOWN,
+                    HuntKind::SLOW_LINK,
+                ],
+                0..3,
+            ),
+            Focus::Clients => (
+                &[
+                    HuntKind::CRASH,
+                    HuntKind::DELETE_RECORDS,
+                    HuntKind::ELECT,
+                    HuntKind::ISOLATE,
+                    HuntKind::ISOLATE,
+                    HuntKind::PAUSE,
+                    HuntKind::RECREATE,
+                    HuntKind::RESET,
+                    HuntKind::SHUTDOWN,
+                    HuntKind::SLOW_LINK,
+                ],
+                1..6,
+            ),
+            Focus::Compaction => (
+                &[
+                    HuntKind::CORRUPT,
+                    HuntKind::CRASH,
+                    HuntKind::DELETE_RECORDS,
+                    HuntKind::ELECT,
+                    HuntKind::ISOLATE,
+                    HuntKind::LOST_DISK,
+                    HuntKind::POWER_LOSS,
+                    HuntKind::RESTARTS,
+                    HuntKind::SHUTDOWN,
+                ],
+                1..5,
+            ),
+            Focus::Listener | Focus::Outbox | Focus::Registry => {
+                (&[HuntKind::CRASH, HuntKind::ISOLATE, HuntKind::SHUTDOWN], 0..2)
             }
-            Focus::Clients => {
-                (&[Crash, DeleteRecords, Elect, Isolate, Isolate, Pause, Recreate, Reset, Shutdown, SlowLink], 1..6)
-            }
-            Focus::Compaction => {
-                (&[Corrupt, Crash, DeleteRecords, Elect, Isolate, LostDisk, PowerLoss, Restarts, Shutdown], 1..5)
-            }
-            Focus::Listener | Focus::Outbox | Focus::Registry => (&[Crash, Isolate, Shutdown], 0..2),
             Focus::Operations => (
                 &[
-                    AlterTopic,
-                    Crash,
-                    Death,
-                    Decommission,
-                    Elect,
-                    Isolate,
-                    Join,
-                    Reassign,
-                    Reassign,
-                    Recreate,
-                    Shutdown,
-                    Unregister,
+                    HuntKind::ALTER_TOPIC,
+                    HuntKind::CRASH,
+                    HuntKind::DEATH,
+                    HuntKind::DECOMMISSION,
+                    HuntKind::ELECT,
+                    HuntKind::ISOLATE,
+                    HuntKind::JOIN,
+                    HuntKind::REASSIGN,
+                    HuntKind::REASSIGN,
+                    HuntKind::RECREATE,
+                    HuntKind::SHUTDOWN,
+                    HuntKind::UNREGISTER,
                 ],
                 2..8,
             ),
-            Focus::Quorum => {
-                (&[Crash, Cut, Isolate, LostDisk, Pause, PowerLoss, RestartLoop, Shutdown, SlowLink, StallDisk], 3..10)
-            }
-            Focus::Replication => (&[Crash, Elect, Isolate, LostDisk, Pause, PowerLoss, Shutdown, SlowLink], 3..10),
+            Focus::Quorum => (
+                &[
+                    HuntKind::CRASH,
+                    HuntKind::CUT,
+                    HuntKind::ISOLATE,
+                    HuntKind::LOST_DISK,
+                    HuntKind::PAUSE,
+                    HuntKind::POWER_LOSS,
+                    HuntKind::RESTART_LOOP,
+                    HuntKind::SHUTDOWN,
+                    HuntKind::SLOW_LINK,
+                    HuntKind::STALL_DISK,
+                ],
+                3..10,
+            ),
+            Focus::Replication => (
+                &[
+                    HuntKind::CRASH,
+                    HuntKind::ELECT,
+                    HuntKind::ISOLATE,
+                    HuntKind::LOST_DISK,
+                    HuntKind::PAUSE,
+                    HuntKind::POWER_LOSS,
+                    HuntKind::SHUTDOWN,
+                    HuntKind::SLOW_LINK,
+                ],
+                3..10,
+            ),
             Focus::Storage => (
                 &[
-                    AlterTopic,
-                    Corrupt,
-                    Crash,
-                    DeleteRecords,
-                    Disk,
-                    FullDisk,
-                    Isolate,
-                    LostDisk,
-                    PowerLoss,
-                    RestartLoop,
-                    Restarts,
-                    Shutdown,
+                    HuntKind::ALTER_TOPIC,
+                    HuntKind::CORRUPT,
+                    HuntKind::CRASH,
+                    HuntKind::DELETE_RECORDS,
+                    HuntKind::DISK,
+                    HuntKind::FULL_DISK,
+                    HuntKind::ISOLATE,
+                    HuntKind::LOST_DISK,
+                    HuntKind::POWER_LOSS,
+                    HuntKind::RESTART_LOOP,
+                    HuntKind::RESTARTS,
+                    HuntKind::SHUTDOWN,
                 ],
                 2..8,
             ),

@@ -4,8 +4,8 @@
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Plan, Power, Protocol,
-    Registries, Reset, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowLink, SpanRange, Target, Trigger, Workload,
+    AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Plan, Power, Protocol, Registries, Reset,
+    Scenario, ScenarioFault, Shutdown, SlowCpu, SlowLink, SpanRange, Target, Trigger, Workload,
 };
 
 use super::commit_steps::stop;
@@ -84,14 +84,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         let at = Span::from_millis(800 + draws.below(last - 800 + 1));
         let topic = &scenario.topics[0];
         let partitions = Some(topic.partitions + 1 + draws.below(2) as u32);
-        let action = Action::AlterTopic(AlterTopic { topic: topic.name.clone(), partitions, ..AlterTopic::default() });
-        scenario.faults.push(ScenarioFault::Once(Fault {
-            trigger: Trigger::At(at),
-            after: Span::ZERO,
-            action,
-            line: 0,
-            is_drawn: false,
-        }));
+        let untimed = Fault::new(AlterTopic { topic: topic.name.clone(), partitions, ..AlterTopic::default() });
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger: Trigger::At(at), ..untimed }));
     }
     super::make_right(scenario);
 }
@@ -127,13 +121,7 @@ fn return_and_failover(group: &Group, draws: &mut Draws) -> Option<[Fault; 2]> {
     let back = stop(member, Span::from_millis(50), draws);
     let moved = stop(Target::Coordinator(group.group.clone()), Span::from_millis(700), draws);
     let at = 1_000 + draws.below(1_500);
-    let fault = |(at, action)| Fault {
-        trigger: Trigger::At(Span::from_millis(at)),
-        after: Span::ZERO,
-        action,
-        line: 0,
-        is_drawn: false,
-    };
+    let fault = |(at, untimed)| Fault { trigger: Trigger::At(Span::from_millis(at)), ..untimed };
     Some([(at, back), (at + draws.pick(&[60, 300, 600]), moved)].map(fault))
 }
 
@@ -199,10 +187,10 @@ pub(crate) fn fault(scenario: &Scenario, at: Span, draws: &mut Draws) -> Option<
         }
         false => (Trigger::At(at), Span::ZERO),
     };
-    Some(Fault { trigger, after, action: action(group, waits, draws), line: 0, is_drawn: false })
+    Some(Fault { trigger, after, ..action(group, waits, draws) })
 }
 
-fn action(group: &Group, waits: bool, draws: &mut Draws) -> Action {
+fn action(group: &Group, waits: bool, draws: &mut Draws) -> Fault {
     let coordinator = Target::Coordinator(group.group.clone());
     let member = Target::Member(group.group.clone(), draws.below(u64::from(group.members)) as u32);
     let is_member = draws.percent(55);
@@ -212,23 +200,22 @@ fn action(group: &Group, waits: bool, draws: &mut Draws) -> Action {
         (false, false) => coordinator.clone(),
     };
     let lasts = Span::from_millis(draws.pick(&[50, 700, 2_500]));
-    let restart = After::Span(lasts);
     match draws.below(8) {
         0 | 1 => {
             let power = draws.pick(&[Power::Kept, Power::Lost]);
-            Action::Crash { what: Crash { broker, power, ..Crash::default() }, restart }
+            Fault::new(Crash { broker, power, ..Crash::default() }).lasting(lasts)
         }
-        2 | 3 => Action::Pause { what: Pause { broker }, lasts },
-        4 => Action::Shutdown { what: Shutdown { broker }, restart },
-        5 => Action::Partition { what: Cut { isolate: Some(broker), ..Cut::default() }, heal: restart },
+        2 | 3 => Fault::new(Pause { broker }).lasting(lasts),
+        4 => Fault::new(Shutdown { broker }).lasting(lasts),
+        5 => Fault::new(Cut { isolate: Some(broker), ..Cut::default() }).lasting(lasts),
         6 => match draws.percent(50) {
-            true => Action::Reset(Reset { between: [member, coordinator], half_open: draws.percent(30) }),
+            true => Fault::new(Reset { between: [member, coordinator], half_open: draws.percent(30) }),
             false => {
                 let latency = SpanRange { min: Span::from_millis(20), max: Span::from_millis(draws.pick(&[100, 900])) };
-                Action::SlowLink { what: SlowLink { between: [member, coordinator], latency, bandwidth: None }, lasts }
+                Fault::new(SlowLink { between: [member, coordinator], latency, bandwidth: None }).lasting(lasts)
             }
         },
-        _ => Action::SlowCpu { what: SlowCpu { broker, event: Span::from_millis(draws.pick(&[1, 5])) }, lasts },
+        _ => Fault::new(SlowCpu { broker, event: Span::from_millis(draws.pick(&[1, 5])) }).lasting(lasts),
     }
 }
 

@@ -67,11 +67,11 @@ fn clients(draws: &mut Draws) -> Vec<Workload> {
 
 /// The replicas are put in their places, two links become slow, and then the leaders take turns.
 fn genes(draws: &mut Draws) -> Vec<Gene> {
-    let after = |millis, action| Gene::new(Span::from_millis(millis), None, Span::ZERO, action);
+    let after = |millis, untimed| Gene::new(Span::from_millis(millis), None, Span::ZERO, untimed);
     let partition = Partition { topic: TOPICS[0].to_owned(), index: 0 };
     let prefer = |first: u32| {
         let replicas = [first].into_iter().chain(REPLICAS.into_iter().filter(|id| *id != first)).collect();
-        Action::Reassign(Reassign { partition: partition.clone(), replicas, cancel: false, throttle: None })
+        Fault::new(Reassign { partition: partition.clone(), replicas, cancel: false, throttle: None })
     };
     let [late, one, other] = REPLICAS;
     let (news, records, pace) =
@@ -91,7 +91,7 @@ fn genes(draws: &mut Draws) -> Vec<Gene> {
         genes.push(after(REORDERED + draws.below(pace), prefer(leaders[turn as usize % leaders.len()])));
         genes.push(after(
             REORDERED,
-            Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred, broker: None }),
+            Fault::new(Elect { partition: partition.clone(), kind: Election::Preferred, broker: None }),
         ));
     }
     genes

@@ -3,7 +3,7 @@
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::settings::Settings;
-use tribunal_language::{Action, After, ClientKind, Crash, Fault, Scenario, ScenarioFault, Target, Trigger, Workload};
+use tribunal_language::{ClientKind, Crash, Fault, Scenario, ScenarioFault, Target, Trigger, Workload};
 
 use super::draws::Draws;
 use super::requests;
@@ -140,18 +140,15 @@ pub(super) fn add(seed: u64, is_fuzzed: Option<bool>, scenario: &mut Scenario) {
     if draws.percent(CRASHING_PRODUCER)
         && scenario.workloads.iter().any(|one| matches!(one, Workload::Producer(producer) if producer.outbox.is_none()))
     {
-        actions.push(Action::Crash {
-            what: Crash { broker: Target::Client(ClientKind::Producer, 0), ..Crash::default() },
-            restart: After::Span(Span::from_millis(draws.pick(&[10, 700]))),
-        });
+        actions.push(
+            Fault::new(Crash { broker: Target::Client(ClientKind::Producer, 0), ..Crash::default() })
+                .lasting(Span::from_millis(draws.pick(&[10, 700]))),
+        );
     }
-    for action in actions {
+    for untimed in actions {
         scenario.faults.push(ScenarioFault::Once(Fault {
             trigger: Trigger::At(Span::from_millis(draws.pick(&[0, 500, 1_200, 2_400]))),
-            after: Span::ZERO,
-            action,
-            line: 0,
-            is_drawn: false,
+            ..untimed
         }));
     }
 }

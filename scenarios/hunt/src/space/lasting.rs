@@ -7,7 +7,7 @@
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, AlterTopic, Cluster, Consumer, Cut, Direction, Elect, Election, Partition, Pause, Producer, Rate,
+    Action, AlterTopic, Cluster, Consumer, Cut, Direction, Elect, Election, Fault, Partition, Pause, Producer, Rate,
     RecordKeys, RecreateTopic, Scenario, Target, Topic, Workload,
 };
 
@@ -32,15 +32,11 @@ pub(crate) fn draw(seed: u64, name: &str) -> Scenario {
     scenario
 }
 
-/// The time for which a run must go on after the start of this action. Only a lasting fault is waited for.
-pub(super) fn length(action: &Action) -> Span {
-    match action {
-        Action::Crash { restart: After::Span(LASTS), .. }
-        | Action::Partition { heal: After::Span(LASTS), .. }
-        | Action::Pause { lasts: LASTS, .. }
-        | Action::Shutdown { restart: After::Span(LASTS), .. } => LASTS,
-        _ => Span::ZERO,
-    }
+/// The time for which a run must go on after the start of this fault. Only a lasting fault is waited for.
+pub(super) fn length(fault: &Fault) -> Span {
+    let is_drawn_here =
+        matches!(fault.action, Action::Crash(_) | Action::Partition(_) | Action::Pause(_) | Action::Shutdown(_));
+    if is_drawn_here && fault.lasts == Some(LASTS) { LASTS } else { Span::ZERO }
 }
 
 fn cluster(draws: &mut Draws) -> Cluster {
@@ -107,18 +103,18 @@ fn clients(draws: &mut Draws) -> Vec<Workload> {
 fn genes(topic: &Topic, session: Span, draws: &mut Draws) -> Vec<Gene> {
     let partition = Partition { topic: topic.name.clone(), index: 0 };
     let (leader, follower) = (Target::Leader(partition.clone()), Target::Follower(partition.clone()));
-    let pause = |broker, lasts| Action::Pause { what: Pause { broker }, lasts };
+    let pause = |broker, lasts| Fault::new(Pause { broker }).lasting(lasts);
     let apart = |one, other| {
         let what = Cut { groups: Some(vec![vec![one], vec![other]]), ..Cut::default() };
-        Action::Partition { what, heal: After::Span(LASTS) }
+        Fault::new(what).lasting(LASTS)
     };
     let mut genes = Vec::new();
-    let mut after = |millis, action| genes.push(Gene::new(Span::from_millis(millis), None, Span::ZERO, action));
+    let mut after = |millis, untimed| genes.push(Gene::new(Span::from_millis(millis), None, Span::ZERO, untimed));
     if draws.percent(30) {
         let (retention_ms, retention_bytes) = draws.pick(&[(Some(1_000), None), (None, Some(0))]);
         after(
             0,
-            Action::AlterTopic(AlterTopic {
+            Fault::new(AlterTopic {
                 topic: topic.name.clone(),
                 retention_ms,
                 retention_bytes,
@@ -127,7 +123,7 @@ fn genes(topic: &Topic, session: Span, draws: &mut Draws) -> Vec<Gene> {
         );
     }
     if draws.percent(15) {
-        after(200, Action::RecreateTopic(RecreateTopic { topic: topic.name.clone() }));
+        after(200, Fault::new(RecreateTopic { topic: topic.name.clone() }));
     }
     if draws.percent(70) {
         let short = session + Span::from_millis(500);
@@ -135,7 +131,7 @@ fn genes(topic: &Topic, session: Span, draws: &mut Draws) -> Vec<Gene> {
         if draws.percent(50) {
             after(
                 short.as_millis() + 1_000,
-                Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred, broker: None }),
+                Fault::new(Elect { partition: partition.clone(), kind: Election::Preferred, broker: None }),
             );
         }
     }

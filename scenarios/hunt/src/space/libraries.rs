@@ -2,7 +2,7 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Acks, Action, Assignor, Client, ClientKind, Cluster, Commit, Compression, Consumer, From, Group, Library,
+    Acks, Action, Assignor, Client, ClientKind, Cluster, Commit, Compression, Consumer, Fault, From, Group, Library,
     ProcessFault, Producer, Protocol, RequestFault, Reset, Scenario, Target, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
@@ -144,9 +144,9 @@ pub(super) fn add_process_fault(scenario: &mut Scenario, draws: &mut Draws) {
     };
     // Only a client without connections connects, and looks names up.
     let needs_reset = what.connect_hangs || what.unresolved_names;
-    add(scenario, at, Action::Process { what, lasts: Span::from_millis(millis) });
+    add(scenario, at, Fault::new(what).lasting(Span::from_millis(millis)));
     if needs_reset {
-        add(scenario, at, Action::Reset(Reset { between: [of, Target::All], half_open: false }));
+        add(scenario, at, Fault::new(Reset { between: [of, Target::All], half_open: false }));
     }
 }
 

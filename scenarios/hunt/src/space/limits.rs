@@ -2,7 +2,7 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Assignor, Fault, Plan, Protocol, Rate, Scenario, ScenarioFault, Trigger, Workload,
+    Action, Assignor, Family, Fault, Plan, Protocol, Rate, Scenario, ScenarioFault, Trigger, Workload,
 };
 use tribunal_world::capabilities::{Capabilities, Feature};
 use tribunal_world::run::HuntScope;
@@ -60,14 +60,9 @@ fn is_admitted(scenario: &Scenario, can: Capabilities) -> bool {
 }
 
 fn end(fault: &Fault) -> Span {
-    let lasts = match fault.action {
-        Action::Crash { restart: After::Span(lasts), .. }
-        | Action::Partition { heal: After::Span(lasts), .. }
-        | Action::Pause { lasts, .. }
-        | Action::Process { lasts, .. }
-        | Action::Shutdown { restart: After::Span(lasts), .. } => lasts,
-        _ => Span::ZERO,
-    };
+    let takes_node_away =
+        matches!(fault.action, Action::Partition(_) | Action::Process(_)) || fault.action.family() == Family::Process;
+    let lasts = if takes_node_away { fault.lasts.unwrap_or_default() } else { Span::ZERO };
     let Trigger::At(at) = fault.trigger else { return Span::ZERO };
     Span::from_millis((at + fault.after + lasts + AFTERWARDS).as_millis())
 }

@@ -37,7 +37,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let partitions = if listener.recovery().is_in_order() { main.partitions } else { 1 };
     let (replication, min_insync) = (main.replication, main.min_insync);
     // A failed record that does not fit is shortened.
-    let limit = Draws::new(seed, "size of dead letters").percent(25).then_some(super::SMALL_LIMIT);
+    let limit =
+        Draws::new(seed, "size of dead letters").percent(25).then_some(tribunal_language::HuntSpace::SMALL_BATCH_LIMIT);
     let max_message_bytes = limit.filter(|_| listener.retry_topics.is_none());
     let next = next.into_iter().map(|name| Topic {
         name,

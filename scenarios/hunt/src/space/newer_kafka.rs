@@ -2,8 +2,9 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Api, Controller, Crash, DiskLoss, FaultKind, Features, Group, Isolation, KafkaAction, KafkaApi,
-    Pause, Power, RequestFault, Scenario, ScenarioFault, Sharing, SpanRange, Stop, Target, VoterChange, Workload,
+    Action, AddController, Api, Crash, DiskLoss, Fault, FaultKind, Features, Group, Isolation, KafkaApi, Pause, Power,
+    RemoveController, ReplaceController, RequestFault, Scenario, ScenarioFault, Sharing, SpanRange, Stop, Target,
+    UpgradeFeatures, Workload,
 };
 use tribunal_protocol::ErrorCode;
 use tribunal_world::capabilities::Feature;
@@ -60,7 +61,7 @@ fn add_share_group(scenario: &mut Scenario, draws: &mut Draws) {
     }
 }
 
-fn share_fault(draws: &mut Draws) -> Action {
+fn share_fault(draws: &mut Draws) -> Fault {
     use ErrorCode::*;
     use KafkaApi::*;
     let (broker, lasts) =
@@ -79,26 +80,22 @@ fn share_fault(draws: &mut Draws) -> Action {
         _ => draws.pick(&[CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator]),
     };
     match draws.below(8) {
-        0 => Action::Pause { what: Pause { broker }, lasts },
-        1 => Action::Crash { what: Crash { broker, ..Crash::default() }, restart: After::Span(lasts) },
-        2 | 3 => Action::Request(RequestFault { close: true, applied: draws.percent(60), ..request }),
-        4 => Action::Request(RequestFault { delay: Some(lasts), applied: draws.percent(50), times: 2, ..request }),
-        5 => Action::Request(RequestFault { late: Some(lasts), ..request }),
-        _ => Action::Request(RequestFault { error: Some(error), ..request }),
+        0 => Fault::new(Pause { broker }).lasting(lasts),
+        1 => Fault::new(Crash { broker, ..Crash::default() }).lasting(lasts),
+        2 | 3 => Fault::new(RequestFault { close: true, applied: draws.percent(60), ..request }),
+        4 => Fault::new(RequestFault { delay: Some(lasts), applied: draws.percent(50), times: 2, ..request }),
+        5 => Fault::new(RequestFault { late: Some(lasts), ..request }),
+        _ => Fault::new(RequestFault { error: Some(error), ..request }),
     }
 }
 
 fn change_voters(scenario: &mut Scenario, at: u64, draws: &mut Draws) {
-    let change = |change, controller, lasts| Action::Kafka {
-        what: KafkaAction::Voters(change, Controller { controller }),
-        lasts,
-    };
     let (target, later) = (draws.pick(&[&Target::Controller, &Target::Standby]).clone(), draws.pick(&[50, 700, 2_000]));
     match draws.below(3) {
-        0 => add(scenario, at, change(VoterChange::Replace, target, Some(Span::from_millis(later)))),
+        0 => add(scenario, at, Fault::new(ReplaceController { controller: target }).lasting(Span::from_millis(later))),
         1 => {
-            add(scenario, at, change(VoterChange::Remove, target, None));
-            add(scenario, at + later, change(VoterChange::Add, Target::Voters, None));
+            add(scenario, at, Fault::new(RemoveController { controller: target }));
+            add(scenario, at + later, Fault::new(AddController { controller: Target::Voters }));
         }
         _ => {}
     }
@@ -117,7 +114,7 @@ fn upgrade_features(scenario: &mut Scenario, at: u64, has_group_version: bool, h
         )
     };
     let loses_data = |action: &Action| match action {
-        Action::Crash { what, .. } => what.power == Power::Lost || what.disk != DiskLoss::Kept,
+        Action::Crash(what) => what.power == Power::Lost || what.disk != DiskLoss::Kept,
         Action::RestartLoop(what) => what.stop == Stop::PowerLoss,
         Action::RollingRestart(what) => what.stop == Stop::PowerLoss,
         _ => false,
@@ -129,7 +126,7 @@ fn upgrade_features(scenario: &mut Scenario, at: u64, has_group_version: bool, h
             ScenarioFault::Random(storm) => storm
                 .kinds
                 .iter()
-                .any(|kind| matches!(kind, FaultKind::OldDisk | FaultKind::PowerLoss | FaultKind::WipedDisk)),
+                .any(|kind| [FaultKind::OLD_DISK, FaultKind::POWER_LOSS, FaultKind::WIPED_DISK].contains(kind)),
         });
     let first = match () {
         () if keeps_eligible => WITH_ELIGIBLE_REPLICAS,
@@ -142,5 +139,5 @@ fn upgrade_features(scenario: &mut Scenario, at: u64, has_group_version: bool, h
         ("group.version", Some(1), has_group_version),
     ]));
     let latest = levels(&[(Features::METADATA, None, true), (ELIGIBLE, None, has_eligible_replicas)]);
-    add(scenario, at, Action::Kafka { what: KafkaAction::UpgradeFeatures(latest), lasts: None });
+    add(scenario, at, Fault::new(UpgradeFeatures { levels: latest }));
 }

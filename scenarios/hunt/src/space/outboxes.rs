@@ -3,8 +3,8 @@
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Condition, Crash, Cut, Fault, FullDisk, Outbox, Partition, Partitioner, Pause, Power, Producer,
-    Rate, RecordKeys, Retries, Scenario, ScenarioFault, SizeRange, StallDisk, Store, Target, Topic, Trigger, Workload,
+    Condition, Crash, Cut, Fault, FullDisk, Outbox, Partition, Partitioner, Pause, Power, Producer, Rate, RecordKeys,
+    Retries, Scenario, ScenarioFault, SizeRange, StallDisk, Store, Target, Topic, Trigger, Workload,
 };
 
 use super::draws::Draws;
@@ -66,8 +66,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
 
 fn fault(at: Span, draws: &mut Draws) -> Fault {
     let (broker, lasts) = (Target::App(NAME.to_owned()), Span::from_millis(draws.pick(&[50, 700, 2_500])));
-    let (restart, mut trigger, mut after) = (After::Span(lasts), Trigger::At(at), Span::ZERO);
-    let action = match draws.below(9) {
+    let (mut trigger, mut after) = (Trigger::At(at), Span::ZERO);
+    let untimed = match draws.below(9) {
         0..=3 => {
             if draws.percent(70) {
                 // The application writes to its database just then.
@@ -76,18 +76,18 @@ fn fault(at: Span, draws: &mut Draws) -> Fault {
                 after = Span::from_micros(draws.below(50_000));
             }
             let (power, mid_step) = (draws.pick(&[Power::Kept, Power::Lost]), draws.percent(50));
-            Action::Crash { what: Crash { broker, power, mid_step, ..Crash::default() }, restart }
+            Fault::new(Crash { broker, power, mid_step, ..Crash::default() }).lasting(lasts)
         }
-        4 => Action::Pause { what: Pause { broker }, lasts },
-        5 => Action::Partition { what: Cut { isolate: Some(broker), ..Cut::default() }, heal: restart },
-        6 => Action::FullDisk { what: FullDisk { broker, free: draws.pick(&[0, 10_000]) }, lasts },
-        7 => Action::StallDisk { what: StallDisk { broker, writes: None }, lasts },
+        4 => Fault::new(Pause { broker }).lasting(lasts),
+        5 => Fault::new(Cut { isolate: Some(broker), ..Cut::default() }).lasting(lasts),
+        6 => Fault::new(FullDisk { broker, free: draws.pick(&[0, 10_000]) }).lasting(lasts),
+        7 => Fault::new(StallDisk { broker, writes: None }).lasting(lasts),
         _ => {
             let broker = Target::Leader(Partition { topic: TOPIC.to_owned(), index: 0 });
-            Action::Crash { what: Crash { broker, ..Crash::default() }, restart }
+            Fault::new(Crash { broker, ..Crash::default() }).lasting(lasts)
         }
     };
-    Fault { trigger, after, action, line: 0, is_drawn: false }
+    Fault { trigger, after, ..untimed }
 }
 
 /// Gives outboxes the time that they need in this cluster, which a variation may have replaced.

@@ -3,11 +3,10 @@
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, ClientKind, Condition, Direction, Fault, Pause, Reset, Scenario, ScenarioFault, Target, Trigger, Workload,
+    ClientKind, Condition, Direction, Fault, HuntKind, Pause, Reset, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 use tribunal_world::{Activity, Occurrence};
 
-use super::actions::{KINDS, Kind, action};
 use super::commit_steps::stop;
 use super::draws::Draws;
 use super::unrest::{isolate, slow_link};
@@ -54,24 +53,22 @@ pub(crate) struct Reaction {
 impl Reaction {
     pub(crate) fn draw(scenario: &Scenario, moment: Moment, draws: &mut Draws) -> Reaction {
         let (trigger, active) = moment.trigger(scenario);
-        let kinds = Vec::from_iter(KINDS.into_iter().flat_map(|kind| std::iter::repeat_n(kind, weight(kind) as usize)));
+        let kinds = Vec::from_iter(
+            HuntKind::all().into_iter().flat_map(|kind| std::iter::repeat_n(kind, kind.weight as usize)),
+        );
         let of_clients = if moment.is_of_client { 4 * OF_CLIENTS } else { OF_CLIENTS };
         let place = draws.below(kinds.len() as u64 + of_clients + OF_REQUESTS);
-        let (weight, action) = match kinds.get(place as usize) {
-            Some(&kind) => (weight(kind), of_cluster(scenario, kind, (!moment.is_of_client).then_some(active), draws)),
+        let (weight, untimed) = match kinds.get(place as usize) {
+            Some(&kind) => (kind.weight, of_cluster(scenario, kind, (!moment.is_of_client).then_some(active), draws)),
             None if place < kinds.len() as u64 + of_clients
-                && let Some(action) = of_client(scenario, moment.is_of_client.then_some(active), draws) =>
+                && let Some(untimed) = of_client(scenario, moment.is_of_client.then_some(active), draws) =>
             {
-                (OF_CLIENTS, action)
+                (OF_CLIENTS, untimed)
             }
             None => (OF_REQUESTS, requests::any(scenario, draws)),
         };
         let most = draws.pick(&[1, 1, 3_000, 25_000]);
-        Reaction {
-            moment,
-            weight,
-            fault: Fault { trigger, after: Span::from_micros(draws.below(most)), action, line: 0, is_drawn: false },
-        }
+        Reaction { moment, weight, fault: Fault { trigger, after: Span::from_micros(draws.below(most)), ..untimed } }
     }
 
     /// The same, at some time while the cluster recovers from a first fault.
@@ -95,18 +92,9 @@ impl Reaction {
     }
 }
 
-fn weight(kind: Kind) -> u64 {
-    match kind {
-        Kind::Crash | Kind::Isolate | Kind::PowerLoss => 8,
-        Kind::Pause | Kind::Reassign | Kind::Shutdown | Kind::SlowLink => 5,
-        Kind::DeleteRecords | Kind::Disk | Kind::Elect | Kind::LostDisk | Kind::Reset | Kind::RestartLoop => 3,
-        _ => 1,
-    }
-}
-
 /// A fault of brokers, mostly of the active one or of a coordinator; or an admin operation.
-fn of_cluster(scenario: &Scenario, kind: Kind, active: Option<Target>, draws: &mut Draws) -> Action {
-    let mut action = draws.sample(action(&Shape::of(scenario), kind, false));
+fn of_cluster(scenario: &Scenario, kind: HuntKind, active: Option<Target>, draws: &mut Draws) -> Fault {
+    let mut untimed = draws.sample(kind.faults(&Shape::of(scenario).space(false)));
     let coordinators = Vec::from_iter(scenario.workloads.iter().flat_map(|workload| match workload {
         Workload::Group(group) => {
             [group.group.clone()].into_iter().chain(group.to.as_ref().map(|_| group.transactional_id(0))).collect()
@@ -116,17 +104,17 @@ fn of_cluster(scenario: &Scenario, kind: Kind, active: Option<Target>, draws: &m
     }));
     let coordinator = draws.one_of(&coordinators).cloned().map(Target::Coordinator).filter(|_| draws.percent(50));
     if let Some(target) = active.filter(|_| draws.percent(60)).or(coordinator)
-        && !matches!(kind, Kind::Decommission | Kind::Join | Kind::Unregister)
-        && !action.targets().contains(&&target)
-        && let Some(first) = action.targets_mut().into_iter().next()
+        && ![HuntKind::DECOMMISSION, HuntKind::JOIN, HuntKind::UNREGISTER].contains(&kind)
+        && !untimed.action.targets().contains(&&target)
+        && let Some(first) = untimed.action.targets_mut().into_iter().next()
     {
         *first = target;
     }
-    action
+    untimed
 }
 
 /// A fault of a producer or a member. Any active client can be paused or cut off.
-pub(super) fn of_client(scenario: &Scenario, active: Option<Target>, draws: &mut Draws) -> Option<Action> {
+pub(super) fn of_client(scenario: &Scenario, active: Option<Target>, draws: &mut Draws) -> Option<Fault> {
     let all = Vec::from_iter(scenario.workloads.iter().flat_map(|workload| match workload {
         Workload::Group(group) => {
             let members = (0..group.members).map(|number| Target::Member(group.group.clone(), number));
@@ -139,9 +127,9 @@ pub(super) fn of_client(scenario: &Scenario, active: Option<Target>, draws: &mut
     let client = active.filter(|_| draws.percent(70)).unwrap_or(named.clone());
     Some(match draws.below(7) {
         0 | 1 => stop(named, lasts, draws),
-        2 | 3 => Action::Pause { what: Pause { broker: client }, lasts },
+        2 | 3 => Fault::new(Pause { broker: client }).lasting(lasts),
         4 => isolate(client, draws.pick(&[Direction::Both, Direction::In, Direction::Out]), lasts),
-        5 => Action::Reset(Reset { between: [client, Target::All], half_open: draws.percent(30) }),
+        5 => Fault::new(Reset { between: [client, Target::All], half_open: draws.percent(30) }),
         _ => slow_link(
             [client, draws.pick(&[&Target::All, &Target::Any]).clone()],
             20,

@@ -14,12 +14,13 @@ pub(super) fn rot(seed: u64, scenario: &mut Scenario) {
         return;
     }
     let rot_before = |(index, fault): (usize, &ScenarioFault)| {
-        let ScenarioFault::Once(fault @ Fault { action: Action::Crash { what, .. }, .. }) = fault else { return None };
+        let ScenarioFault::Once(fault @ Fault { action: Action::Crash(what), .. }) = fault else { return None };
         // The first point is written some seconds after the start.
         let is_late = matches!(fault.trigger, Trigger::At(at) if at > FIRST_FAULT.times(3));
         let is_named = matches!(what.broker, Target::Broker(_) | Target::Leader(_) | Target::Controller);
         let action = Action::Corrupt(Corrupt { broker: what.broker.clone(), how: Corruption::RecoveryPoint });
-        (what.power == Power::Lost && is_late && is_named).then(|| (index, Fault { action, ..fault.clone() }))
+        (what.power == Power::Lost && is_late && is_named)
+            .then(|| (index, Fault { action, lasts: None, ..fault.clone() }))
     };
     if let Some((index, fault)) = scenario.faults.iter().enumerate().rev().find_map(rot_before) {
         scenario.faults.insert(index, ScenarioFault::Once(fault));

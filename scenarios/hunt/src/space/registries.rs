@@ -3,8 +3,8 @@
 use tribunal_common::{CleanupPolicy, ObsKind};
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Condition, Crash, Cut, Fault, Pause, Rate, Registries, SCHEMAS, Scenario, ScenarioFault, Target,
-    Topic, Trigger, Workload,
+    Condition, Crash, Cut, Fault, Pause, Rate, Registries, SCHEMAS, Scenario, ScenarioFault, Target, Topic, Trigger,
+    Workload,
 };
 
 use super::draws::Draws;
@@ -50,19 +50,12 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             false => Target::Member(Registries::NAME.to_owned(), draws.below(u64::from(registries)) as u32),
         };
         let lasts = Span::from_millis(draws.pick(&[50, 700, 2_500]));
-        let restart = After::Span(lasts);
-        let action = match draws.below(3) {
-            0 => Action::Crash { what: Crash { broker, ..Crash::default() }, restart },
-            1 => Action::Pause { what: Pause { broker }, lasts },
-            _ => Action::Partition { what: Cut { isolate: Some(broker), ..Cut::default() }, heal: restart },
+        let untimed = match draws.below(3) {
+            0 => Fault::new(Crash { broker, ..Crash::default() }).lasting(lasts),
+            1 => Fault::new(Pause { broker }).lasting(lasts),
+            _ => Fault::new(Cut { isolate: Some(broker), ..Cut::default() }).lasting(lasts),
         };
-        scenario.faults.push(ScenarioFault::Once(Fault {
-            trigger,
-            after: Span::ZERO,
-            action,
-            line: 0,
-            is_drawn: false,
-        }));
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger, ..untimed }));
     }
     super::make_right(scenario);
 }

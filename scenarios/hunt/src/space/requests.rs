@@ -1,7 +1,7 @@
 //! Request faults in drawn scenarios.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, RequestFault, Scenario, Target, Workload};
+use tribunal_language::{Fault, RequestFault, Scenario, Target, Workload};
 use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::draws::Draws;
@@ -18,11 +18,11 @@ pub(super) fn coordinated(scenario: &Scenario) -> (bool, bool) {
 }
 
 /// A fault of the next requests of a client or of a broker.
-pub(super) fn any(scenario: &Scenario, draws: &mut Draws) -> Action {
+pub(super) fn any(scenario: &Scenario, draws: &mut Draws) -> Fault {
     if draws.percent(60) { of_clients(scenario, draws) } else { of_brokers(scenario, draws) }
 }
 
-pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Action {
+pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Fault {
     use ApiKey::*;
     let mut apis = vec![
         AlterPartition,
@@ -55,7 +55,7 @@ pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Action {
         1 => RequestFault { delay: time, applied: draws.percent(60), ..request },
         _ => RequestFault { late: time, ..request },
     };
-    Action::Request(refused.unwrap_or(disturbed))
+    Fault::new(refused.unwrap_or(disturbed))
 }
 
 /// In half of the cases, an error for a request of another broker.
@@ -100,7 +100,7 @@ fn between_brokers(api: ApiKey) -> &'static [ErrorCode] {
     }
 }
 
-pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
+pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Fault {
     use ApiKey::*;
     let (has_group, has_transactions) = coordinated(scenario);
     let mut apis = vec![
@@ -139,7 +139,7 @@ pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
         times: draws.pick(&[1, 1, 3, 12]),
         ..RequestFault::default()
     };
-    Action::Request(with_effect(request, draws))
+    Fault::new(with_effect(request, draws))
 }
 
 /// Draws what happens to the chosen requests of a client.
@@ -198,6 +198,7 @@ mod tests {
 
     use super::*;
     use crate::space::whole::{draw, written};
+    use tribunal_language::Action;
 
     #[test]
     fn every_request_between_brokers_gets_errors_in_a_valid_file() {
@@ -207,11 +208,11 @@ mod tests {
         let mut refused = std::collections::BTreeSet::new();
         for seed in 0..500 {
             let drawn = of_brokers(&scenario, &mut Draws::new(seed, "test"));
-            if let Action::Request(RequestFault { api, error: Some(_), .. }) = drawn
+            if let Action::Request(RequestFault { api, error: Some(_), .. }) = drawn.action
                 && refused.insert(api)
                 && let ScenarioFault::Once(Fault { action, .. }) = &mut scenario.faults[0]
             {
-                *action = drawn;
+                *action = drawn.action;
                 written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}"));
             }
         }

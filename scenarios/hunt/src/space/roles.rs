@@ -1,7 +1,6 @@
 //! The roles of a client library, as small scenarios without faults. Each request that it sends in one gets single faults.
 
-use tribunal_contract::Span;
-use tribunal_language::{Action, RequestFault, Scenario, Source};
+use tribunal_language::{Action, Fault, RequestFault, Scenario, Source};
 use tribunal_protocol::ApiKey;
 use tribunal_world::run::{HuntedLibrary, SingleFault};
 
@@ -84,10 +83,10 @@ pub fn roles(library: &HuntedLibrary) -> Vec<(Scenario, String)> {
 }
 
 /// The scenario of a single fault. One that lasts begins after the first records.
-pub(crate) fn with_fault(SingleFault { role, request }: &SingleFault, name: &str) -> Scenario {
+pub(crate) fn with_fault(SingleFault { role, request, lasts }: &SingleFault, name: &str) -> Scenario {
     let mut scenario = Scenario { name: name.to_owned(), ..(**role).clone() };
-    let at = if request.lasts > Some(Span::ZERO) { BURSTS[1] } else { 0 };
-    themes::add(&mut scenario, at, Action::Request(request.clone()));
+    let at = if lasts.is_some() { BURSTS[1] } else { 0 };
+    themes::add(&mut scenario, at, Fault { lasts: *lasts, ..Fault::new(request.clone()) });
     scenario
 }
 
@@ -111,7 +110,7 @@ pub(crate) fn dense(singles: &[SingleFault], seed: u64, name: &str) -> Scenario 
     short.retain(|one| apis.contains(&one.api) || matches!(one.api.ours(), Some(ApiKey::Fetch | ApiKey::Produce)));
     for _ in 0..FAULTS {
         let request = RequestFault { nth: 1, ..draws.pick(&short).clone() };
-        themes::add(&mut scenario, draws.below(BURSTS[5]), Action::Request(request));
+        themes::add(&mut scenario, draws.below(BURSTS[5]), Fault::new(request));
     }
     scenario
 }

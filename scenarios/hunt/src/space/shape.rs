@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tribunal_common::FlushPolicy;
-use tribunal_language::Scenario;
+use tribunal_language::{HuntSpace, Scenario, TopicShape};
 
 use super::TOPICS;
 
@@ -21,17 +21,12 @@ pub struct Shape {
     pub(crate) racks: Vec<String>,
 }
 
-/// The properties of a topic that faults depend on.
-#[derive(Clone, Debug)]
-pub(crate) struct TopicShape {
-    pub(crate) name: String,
-    pub(crate) partitions: u32,
-    pub(crate) replication: u32,
-    pub(crate) min_insync: u32,
-    pub(crate) unclean: bool,
-}
-
 impl Shape {
+    /// What a fault can aim at. Only one that waits for a condition has a subject.
+    pub(crate) fn space(&self, has_subject: bool) -> HuntSpace {
+        HuntSpace { brokers: self.brokers, topics: self.topics.clone(), racks: self.racks.clone(), has_subject }
+    }
+
     /// The shape of an existing scenario.
     pub(crate) fn of(scenario: &Scenario) -> Shape {
         let topics = scenario.topics.iter().map(|topic| TopicShape {

@@ -1,7 +1,7 @@
 //! Static members (KIP-345) that join while their group rebalances. Faults that are drawn one by one seldom meet that moment.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, After, Crash, Fault, Group, SlowLink, SpanRange, Target, Trigger};
+use tribunal_language::{Crash, Fault, Group, SlowLink, SpanRange, Target, Trigger};
 
 use super::draws::Draws;
 
@@ -22,21 +22,16 @@ pub(super) fn amid_rebalance(group: &mut Group, calm: Span, draws: &mut Draws) -
     let apart = calm.as_millis() / last;
     (group.members, group.instances, group.start_apart) = (last as u32 + 1, None, Span::from_millis(apart));
     let member = |number: u64| Target::Member(group.group.clone(), number as u32);
-    let fault = |after: u64, action| Fault {
-        trigger: Trigger::At(Span::from_millis(apart * last + after)),
-        after: Span::ZERO,
-        action,
-        line: 0,
-        is_drawn: false,
-    };
+    let fault =
+        |after: u64, untimed| Fault { trigger: Trigger::At(Span::from_millis(apart * last + after)), ..untimed };
     // The first member leads the group, so the generation waits long for its assignment.
     let latency = SpanRange { min: Span::from_millis(150), max: Span::from_millis(300) };
     let what = SlowLink { between: [member(0), Target::All], latency, bandwidth: None };
-    let slow = fault(0, Action::SlowLink { what, lasts: Span::from_millis(2_500) });
+    let slow = fault(0, Fault::new(what).lasting(Span::from_millis(2_500)));
     let first = 400 + draws.below(400);
     let restarts = (0..3).map(|n| {
         let what = Crash { broker: member(last), ..Crash::default() };
-        fault(first + n * 350, Action::Crash { what, restart: After::Span(Span::from_millis(50)) })
+        fault(first + n * 350, Fault::new(what).lasting(Span::from_millis(50)))
     });
     std::iter::once(slow).chain(restarts).collect()
 }

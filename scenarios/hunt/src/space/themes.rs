@@ -4,8 +4,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, AlterTopic, Cluster, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
-    ScenarioFault, Shutdown, SpanRange, Target, Trigger, Workload,
+    AlterTopic, Cluster, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario, ScenarioFault,
+    Shutdown, SpanRange, Target, Trigger, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_world::capabilities::Feature;
@@ -62,9 +62,9 @@ pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntS
 }
 
 /// Adds a fault at so many milliseconds.
-pub(super) fn add(scenario: &mut Scenario, millis: u64, action: Action) {
+pub(super) fn add(scenario: &mut Scenario, millis: u64, untimed: Fault) {
     let trigger = Trigger::At(Span::from_millis(millis));
-    scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0, is_drawn: false }));
+    scenario.faults.push(ScenarioFault::Once(Fault { trigger, ..untimed }));
 }
 
 /// The workload at which faults aim: the library's, or else a group, or else the first producer.
@@ -73,11 +73,10 @@ fn subject(scenario: &Scenario) -> Workload {
     libraries::suspect(scenario).or(group).unwrap_or(&scenario.workloads[0]).clone()
 }
 
-fn stop(broker: Target, lasts: Span, is_clean: bool) -> Action {
-    let restart = After::Span(lasts);
+fn stop(broker: Target, lasts: Span, is_clean: bool) -> Fault {
     match is_clean {
-        true => Action::Shutdown { what: Shutdown { broker }, restart },
-        false => Action::Crash { what: Crash { broker, ..Crash::default() }, restart },
+        true => Fault::new(Shutdown { broker }).lasting(lasts),
+        false => Fault::new(Crash { broker, ..Crash::default() }).lasting(lasts),
     }
 }
 
@@ -107,7 +106,7 @@ fn clean_rebalances(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draw
     add(scenario, at, stop(member, Span::from_millis(draws.pick(&[1_000, 2_000])), true));
     if draws.percent(25) {
         let (topic, partitions) = (scenario.topics[0].name.clone(), Some(scenario.topics[0].partitions + 1));
-        add(scenario, draws.below(at), Action::AlterTopic(AlterTopic { topic, partitions, ..AlterTopic::default() }));
+        add(scenario, draws.below(at), Fault::new(AlterTopic { topic, partitions, ..AlterTopic::default() }));
     }
 }
 
@@ -142,18 +141,15 @@ fn long_stop(scenario: &mut Scenario, has_replicas: bool, scope: &HuntScope, dra
     // Waiting is cheap only while our brokers run on the kernel.
     let (is_silent, silence) =
         (scope.capabilities.has(Feature::BrokerState) && draws.percent(12), Span::from_secs(LONG_SILENCE));
-    let action = match draws.percent(50) {
+    let untimed = match draws.percent(50) {
         is_clean if !is_silent => {
             stop(broker, Span::from_secs(if has_replicas { LONG_STOP } else { OFFLINE }), is_clean)
         }
-        true => Action::Pause { what: Pause { broker }, lasts: silence },
-        false => Action::Crash {
-            what: Crash { broker, power: Power::Lost, ..Crash::default() },
-            restart: After::Span(silence),
-        },
+        true => Fault::new(Pause { broker }).lasting(silence),
+        false => Fault::new(Crash { broker, power: Power::Lost, ..Crash::default() }).lasting(silence),
     };
     let at = 2_000 + draws.below(1_500);
-    add(scenario, at, action);
+    add(scenario, at, untimed);
     // A client that starts meanwhile finds the stopped broker among its bootstrap servers.
     if draws.percent(if !has_replicas { 80 } else { 25 }) {
         add(scenario, at + 4_000, stop(libraries::target(&subject), Span::from_secs(1), true));
@@ -218,6 +214,6 @@ fn failing_requests(scenario: &mut Scenario, draws: &mut Draws) {
             }
             _ => requests::with_effect(request, draws),
         };
-        add(scenario, 0, Action::Request(request));
+        add(scenario, 0, Fault::new(request));
     }
 }

@@ -24,12 +24,12 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
         let ScenarioFault::Once(fault) = fault else { continue };
         let fits = matches!(
             fault.action,
-            Action::Crash { .. }
+            Action::Crash(_)
                 | Action::Disk(_)
-                | Action::Pause { .. }
+                | Action::Pause(_)
                 | Action::RestartLoop(_)
-                | Action::Shutdown { .. }
-                | Action::StallDisk { .. }
+                | Action::Shutdown(_)
+                | Action::StallDisk(_)
         );
         for target in
             fault.action.targets_mut().into_iter().filter(|target| fits && matches!(target, Target::Broker(_)))

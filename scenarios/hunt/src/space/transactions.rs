@@ -4,7 +4,7 @@
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, ClientKind, Fault, Isolation, Pause, Rate, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
+    ClientKind, Fault, Isolation, Pause, Rate, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 
 use super::draws::Draws;
@@ -90,14 +90,8 @@ pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
                     let broker = Target::Client(ClientKind::Producer, clients);
                     let lasts = Span::from_millis(producer.transaction_timeout.as_millis() * (8 + draws.below(5)) / 10);
                     let trigger = Trigger::At(Span::from_millis(800 + draws.below(1_000)));
-                    let action = Action::Pause { what: Pause { broker }, lasts };
-                    scenario.faults.push(ScenarioFault::Once(Fault {
-                        trigger,
-                        after: Span::ZERO,
-                        action,
-                        line: 0,
-                        is_drawn: false,
-                    }));
+                    let untimed = Fault::new(Pause { broker }).lasting(lasts);
+                    scenario.faults.push(ScenarioFault::Once(Fault { trigger, ..untimed }));
                 }
                 clients += producer.clients;
             }

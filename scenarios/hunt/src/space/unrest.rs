@@ -8,11 +8,11 @@
 use proptest::prelude::*;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Cluster, Condition, Crash, Cut, Direction, Elect, Election, Partition, Pause, Power, Shutdown,
-    SlowLink, SpanRange, Target,
+    Cluster, Condition, Crash, Cut, Direction, Elect, Election, Fault, Partition, Pause, Power, Shutdown, SlowLink,
+    SpanRange, Target,
 };
 
-use super::faults::{Gene, partition};
+use super::faults::Gene;
 use super::{Shape, millis};
 
 /// Further settings of these scenarios.
@@ -57,7 +57,7 @@ pub(super) fn manner() -> impl Strategy<Value = Manner> {
 /// The faults, all of one partition: perhaps a first move, long before the others; then links that make logs and
 /// metadata uneven; then the moves.
 pub(super) fn genes(shape: &Shape) -> impl Strategy<Value = Vec<Gene>> + use<> {
-    partition(shape).prop_flat_map(|of| {
+    shape.space(false).partition().prop_flat_map(|of| {
         let first = prop::option::weighted(0.4, goes(&of));
         let logs = prop::collection::vec((millis(0..500), uneven(&of)), 0..=2);
         let news = prop::collection::vec((millis(0..1_500), late(&of)), 1..=2);
@@ -65,17 +65,17 @@ pub(super) fn genes(shape: &Shape) -> impl Strategy<Value = Vec<Gene>> + use<> {
         let back = prop::option::weighted(0.7, (gap.clone(), comes_back(&of)));
         let moves = prop::collection::vec((gap, goes(&of), back), 1..=3);
         (first, logs, news, moves).prop_map(|(first, logs, news, moves)| {
-            let on_the_clock = |gap, action| Gene::new(gap, None, Span::ZERO, action);
+            let on_the_clock = |gap, untimed| Gene::new(gap, None, Span::ZERO, untimed);
             let mut slow: Vec<Gene> =
-                logs.into_iter().chain(news).map(|(gap, action)| on_the_clock(gap, action)).collect();
+                logs.into_iter().chain(news).map(|(gap, untimed)| on_the_clock(gap, untimed)).collect();
             if let (Some(_), Some(next)) = (&first, slow.first_mut()) {
                 next.gap = next.gap + SETTLED;
             }
             let moves = moves.into_iter().flat_map(|(gap, goes, back)| {
-                let back = back.map(|(gap, (when, after, action))| Gene::new(gap, when, after, action));
+                let back = back.map(|(gap, (when, after, untimed))| Gene::new(gap, when, after, untimed));
                 std::iter::once(on_the_clock(gap, goes)).chain(back)
             });
-            let first = first.map(|action| on_the_clock(Span::ZERO, action));
+            let first = first.map(|untimed| on_the_clock(Span::ZERO, untimed));
             first.into_iter().chain(slow).chain(moves).collect()
         })
     })
@@ -85,7 +85,7 @@ pub(super) fn genes(shape: &Shape) -> impl Strategy<Value = Vec<Gene>> + use<> {
 const SETTLED: Span = Span::from_secs(2);
 
 /// Makes replicas fetch at different speeds.
-fn uneven(of: &Partition) -> impl Strategy<Value = Action> + use<> {
+fn uneven(of: &Partition) -> impl Strategy<Value = Fault> + use<> {
     let (leader, followers) = (Target::Leader(of.clone()), Target::Followers(of.clone()));
     let pairs = vec![
         [leader.clone(), followers.clone()],
@@ -97,7 +97,7 @@ fn uneven(of: &Partition) -> impl Strategy<Value = Action> + use<> {
 }
 
 /// Makes a node miss the controller's decisions, or learn them late.
-fn late(of: &Partition) -> impl Strategy<Value = Action> + use<> {
+fn late(of: &Partition) -> impl Strategy<Value = Fault> + use<> {
     let (leader, follower) = (Target::Leader(of.clone()), Target::Follower(of.clone()));
     let pairs = vec![[follower.clone(), Target::Controller], [leader, Target::Controller]];
     let (cut, paused) = (follower.clone(), follower);
@@ -105,32 +105,32 @@ fn late(of: &Partition) -> impl Strategy<Value = Action> + use<> {
         4 => (prop::sample::select(pairs), 100..2_500u64, 1..3u64, 1_500..12_000u64)
             .prop_map(|(pair, least, more, lasts)| slow_link(pair, least, least * more, lasts)),
         1 => millis(300..7_000)
-            .prop_map(move |lasts| Action::Pause { what: Pause { broker: paused.clone() }, lasts }),
+            .prop_map(move |lasts| Fault::new(Pause { broker: paused.clone() }).lasting(lasts)),
         1 => (prop::sample::select(vec![Direction::Both, Direction::In]), millis(300..4_000))
             .prop_map(move |(direction, heal)| isolate(cut.clone(), direction, heal)),
     ]
 }
 
 /// Makes the leader stop, or seem to have stopped.
-fn goes(of: &Partition) -> impl Strategy<Value = Action> + use<> {
+fn goes(of: &Partition) -> impl Strategy<Value = Fault> + use<> {
     let leader = Target::Leader(of.clone());
     let (crashed, stopped, paused, cut) = (leader.clone(), leader.clone(), leader.clone(), leader);
     prop_oneof![
         3 => millis(50..1_500).prop_map(move |span| {
             let what = Crash { broker: crashed.clone(), power: Power::Kept, ..Crash::default() };
-            Action::Crash { what, restart: After::Span(span) }
+            Fault::new(what).lasting(span)
         }),
         2 => millis(100..3_000).prop_map(move |span| {
-            Action::Shutdown { what: Shutdown { broker: stopped.clone() }, restart: After::Span(span) }
+            Fault::new(Shutdown { broker: stopped.clone() }).lasting(span)
         }),
-        1 => millis(200..3_000).prop_map(move |lasts| Action::Pause { what: Pause { broker: paused.clone() }, lasts }),
+        1 => millis(200..3_000).prop_map(move |lasts| Fault::new(Pause { broker: paused.clone() }).lasting(lasts)),
         1 => millis(200..3_000).prop_map(move |heal| isolate(cut.clone(), Direction::Both, heal)),
     ]
 }
 
 /// Elects the preferred replica: at once, or at a delay after a replica is back in sync.
-fn comes_back(of: &Partition) -> impl Strategy<Value = (Option<Condition>, Span, Action)> + use<> {
-    let elect = Action::Elect(Elect { partition: of.clone(), kind: Election::Preferred, broker: None });
+fn comes_back(of: &Partition) -> impl Strategy<Value = (Option<Condition>, Span, Fault)> + use<> {
+    let elect = Fault::new(Elect { partition: of.clone(), kind: Election::Preferred, broker: None });
     let (at_once, partition) = (elect.clone(), of.clone());
     prop_oneof![
         2 => Just((None, Span::ZERO, at_once)),
@@ -141,12 +141,12 @@ fn comes_back(of: &Partition) -> impl Strategy<Value = (Option<Condition>, Span,
     ]
 }
 
-pub(super) fn isolate(broker: Target, direction: Direction, heal: Span) -> Action {
-    Action::Partition { what: Cut { isolate: Some(broker), direction, ..Cut::default() }, heal: After::Span(heal) }
+pub(super) fn isolate(broker: Target, direction: Direction, heal: Span) -> Fault {
+    Fault::new(Cut { isolate: Some(broker), direction, ..Cut::default() }).lasting(heal)
 }
 
 /// Times are in milliseconds.
-pub(super) fn slow_link(between: [Target; 2], min: u64, max: u64, lasts: u64) -> Action {
+pub(super) fn slow_link(between: [Target; 2], min: u64, max: u64, lasts: u64) -> Fault {
     let latency = SpanRange { min: Span::from_millis(min), max: Span::from_millis(max) };
-    Action::SlowLink { what: SlowLink { between, latency, bandwidth: None }, lasts: Span::from_millis(lasts) }
+    Fault::new(SlowLink { between, latency, bandwidth: None }).lasting(Span::from_millis(lasts))
 }

@@ -1,6 +1,6 @@
 //! Old machines that run on beside those that have replaced them.
 
-use tribunal_language::{Action, After, DiskLoss, Fault, Scenario, ScenarioFault};
+use tribunal_language::{Action, DiskLoss, Fault, Scenario, ScenarioFault};
 
 use super::draws::Draws;
 
@@ -11,7 +11,7 @@ const FROZEN: u64 = 50;
 pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let mut draws = Draws::new(seed, "zombies");
     for fault in &mut scenario.faults {
-        if let ScenarioFault::Once(Fault { action: Action::Crash { what, restart: After::Span(_) }, .. }) = fault {
+        if let ScenarioFault::Once(Fault { action: Action::Crash(what), lasts: Some(_), .. }) = fault {
             what.zombie = what.disk != DiskLoss::Kept && draws.percent(FROZEN);
         }
     }

@@ -2,8 +2,9 @@
 
 use tribunal_contract::Span;
 
-use super::{Setup, bounds, known_partition, milliseconds, positive};
-use crate::keys::Context;
+use super::Setup;
+use crate::syntax::keys::Context;
+use crate::syntax::limits::{bounds, milliseconds, positive};
 use crate::target::Partition;
 use crate::workload::{Consumer, Partitioner, Partitions, Producer, RecordKeys, Serializer};
 
@@ -118,7 +119,7 @@ fn partitioner(cx: &mut Context, setup: &Setup<'_>, at: &dyn Fn(&str) -> String,
         }
         (Partitioner::Explicit, Some(index)) => {
             let partition = Partition { topic: producer.topic.clone(), index };
-            known_partition(cx, setup, &at("partition"), &partition);
+            setup.declared().check_partition(cx, &at("partition"), &partition);
         }
         (_, Some(_)) => {
             cx.error_at(&at("partition"), "`partition` goes with partitioner \"explicit\"", "leave it out");
@@ -144,7 +145,7 @@ pub(super) fn check_consumer(cx: &mut Context, setup: &Setup<'_>, path: &str, co
         }
         for (position, &index) in these.iter().enumerate() {
             let path = format!("{}[{position}]", at("partitions"));
-            known_partition(cx, setup, &path, &Partition { topic: consumer.topic.clone(), index });
+            setup.declared().check_partition(cx, &path, &Partition { topic: consumer.topic.clone(), index });
             if these[..position].contains(&index) {
                 cx.error_at(&path, format!("partition {index} twice"), "");
             }

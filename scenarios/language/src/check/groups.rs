@@ -2,12 +2,10 @@
 
 use tribunal_contract::Span;
 
-use super::{MAX_CLIENTS, Setup, bounds, known_topic, positive};
-use crate::group::{Assignor, Commit, Group, Protocol};
-use crate::keys::{Clients, Context};
-use crate::nearest::suggestion;
-use crate::registry::Registries;
-use crate::target::Target;
+use super::{MAX_CLIENTS, Setup};
+use crate::syntax::keys::Context;
+use crate::syntax::limits::{bounds, positive};
+use crate::workload::group::{Assignor, Commit, Group, Protocol};
 use crate::workload::{From, Workload};
 
 fn all<'s>(setup: &Setup<'s>) -> impl Iterator<Item = (usize, &'s Group)> + use<'s> {
@@ -33,14 +31,14 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &G
     }
     for (position, topic) in group.topics.iter().enumerate() {
         let path = format!("{}[{position}]", at("topics"));
-        known_topic(cx, setup, &path, topic);
+        setup.declared().check_topic(cx, &path, topic);
         if group.topics[..position].contains(topic) {
             cx.error_at(&path, format!("topic `{topic}` twice"), "");
         }
     }
     match (&group.to, group.commit) {
         (Some(to), Commit::Transaction) => {
-            known_topic(cx, setup, &at("to"), to);
+            setup.declared().check_topic(cx, &at("to"), to);
             if group.topics.contains(to) {
                 cx.error_at(
                     &at("to"),
@@ -118,57 +116,4 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &G
         }
     }
     bounds(cx, &at("max_poll_records"), group.max_poll_records, 1..=1_000_000);
-}
-
-/// The transactional ids of all clients.
-fn transactional_ids(setup: &Setup<'_>) -> Vec<String> {
-    let of = |workload: &Workload| match workload {
-        Workload::Producer(producer) => producer.transactional_ids(),
-        Workload::Group(group) if group.commit == Commit::Transaction => {
-            (0..group.members).map(|member| group.transactional_id(member)).collect()
-        }
-        _ => Vec::new(),
-    };
-    setup.workloads.iter().flat_map(of).collect()
-}
-
-/// Checks a target that names a group, or a transactional id.
-pub(super) fn check_target(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target, name: &str) {
-    let ids = transactional_ids(setup);
-    if matches!(target, Target::Coordinator(_)) && ids.iter().any(|id| id == name) {
-        return;
-    }
-    let registries = super::registry::count(setup);
-    if name == Registries::NAME && registries > 0 && !matches!(target, Target::Coordinator(_)) {
-        return known_member(cx, path, target, name, registries);
-    }
-    let Some((_, group)) = all(setup).find(|(_, group)| group.group == name) else {
-        // The groups of real clients are not in the file.
-        if cx.clients == Clients::Real && matches!(target, Target::Coordinator(_)) {
-            return;
-        }
-        let mut names: Vec<&str> = all(setup).map(|(_, group)| group.group.as_str()).collect();
-        if matches!(target, Target::Coordinator(_)) {
-            names.extend(ids.iter().map(String::as_str));
-        }
-        let label = match names[..] {
-            [] => "there is no workload with kind = \"group\"".to_owned(),
-            _ => suggestion(name, &names),
-        };
-        return cx.error_at(path, format!("there is no group `{name}`"), label);
-    };
-    known_member(cx, path, target, name, group.members);
-}
-
-/// Reports a member that does not exist.
-fn known_member(cx: &mut Context, path: &str, target: &Target, name: &str, members: u32) {
-    if let Target::Member(_, index) = target
-        && *index >= members
-    {
-        let label = match members {
-            1 => "there is member 0 only".to_owned(),
-            count => format!("members are 0 to {}", count - 1),
-        };
-        cx.error_at(path, format!("there is no member {index} of {name}"), label);
-    }
 }

@@ -1,11 +1,12 @@
 //! Listeners: the topics that their records may go to.
 
-use super::{Setup, bounds, positive};
-use crate::group::{Assignor, Group, Protocol};
-use crate::keys::Context;
-use crate::listener::Listener;
-use crate::recovery::Recovery;
-use crate::retries::Retries;
+use super::Setup;
+use crate::syntax::keys::Context;
+use crate::syntax::limits::{bounds, positive};
+use crate::workload::group::{Assignor, Group, Protocol};
+use crate::workload::listener::Listener;
+use crate::workload::recovery::Recovery;
+use crate::workload::retries::Retries;
 
 /// Checks what a listener has beyond a group.
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &Group, listener: &Listener) {

@@ -1,9 +1,9 @@
 //! Checks the tables of live clusters.
 
-use super::{bounds, positive};
-use crate::images::FILL_IN;
-use crate::keys::{Clients, Context};
-use crate::live_tables::{Guarantee, Identity, Live, Server, variable_name};
+use crate::live::images::FILL_IN;
+use crate::live::{Guarantee, Identity, Live, Server, variable_name};
+use crate::syntax::keys::{Clients, Context};
+use crate::syntax::limits::{bounds, positive};
 
 const MAX_INSTANCES: u32 = 32;
 const MAX_INPUTS: u32 = 100_000;

@@ -1,7 +1,7 @@
 //! Checks the service objectives.
 
 use super::Setup;
-use crate::keys::{Clients, Context};
+use crate::syntax::keys::{Clients, Context};
 use crate::{Percentiles, Workload};
 
 /// Refuses an objective that nothing could miss.

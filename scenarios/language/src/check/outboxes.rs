@@ -1,8 +1,9 @@
 //! Producers with an outbox.
 
+use super::Setup;
 use super::listeners::check_retries;
-use super::{Setup, bounds, milliseconds};
-use crate::keys::Context;
+use crate::syntax::keys::Context;
+use crate::syntax::limits::{bounds, milliseconds};
 use crate::target::rack_name;
 use crate::workload::{Outbox, Producer, Workload};
 

@@ -1,9 +1,10 @@
 //! Checks of schema registries.
 
-use super::{MAX_CLIENTS, Setup, bounds};
-use crate::keys::Context;
-use crate::registry::{Registries, SCHEMAS};
+use super::{MAX_CLIENTS, Setup};
+use crate::syntax::keys::Context;
+use crate::syntax::limits::bounds;
 use crate::workload::Workload;
+use crate::workload::registry::{Registries, SCHEMAS};
 
 /// The largest number of subjects of a workload.
 const MAX_SUBJECTS: u32 = 1_000;
@@ -41,13 +42,4 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, registry:
         let label = format!("the run ends at {:?}", setup.duration);
         cx.error_at(&at("start"), "registries that start after the end", label);
     }
-}
-
-/// The number of registries.
-pub(super) fn count(setup: &Setup<'_>) -> u32 {
-    let of = |workload: &Workload| match workload {
-        Workload::Registry(registry) => registry.registries,
-        _ => 0,
-    };
-    setup.workloads.iter().map(of).sum()
 }

@@ -2,8 +2,9 @@
 
 use tribunal_contract::Span;
 
-use super::{Checked, Setup, bounds, milliseconds, positive};
-use crate::keys::Context;
+use super::{Checked, Setup};
+use crate::syntax::keys::Context;
+use crate::syntax::limits::{bounds, milliseconds, positive};
 use crate::{Action, Commit, Fault, Workload};
 
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {

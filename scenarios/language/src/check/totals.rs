@@ -1,7 +1,7 @@
 //! Limits on a scenario as a whole, whose parts may each be within their own. Plans are exempt: stored runs must replay.
 
 use super::Setup;
-use crate::keys::{Clients, Context};
+use crate::syntax::keys::{Clients, Context};
 use crate::workload::{Producer, Workload};
 
 /// The maximum size of a scenario file, in bytes.

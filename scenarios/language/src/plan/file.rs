@@ -9,8 +9,8 @@ use tribunal_contract::Span;
 use super::Found;
 use crate::check::{self, Checked, Setup};
 use crate::files::{self, LoadError};
-use crate::keys::{Clients, Context, Keys, Visitor, Writer};
-use crate::units::{quote, read_str, string_value};
+use crate::syntax::keys::{Clients, Context, Keys, Visitor, Writer};
+use crate::syntax::units::string_value;
 use crate::{
     Branch, Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Timing, Topic, Workload,
     parse_bug, parse_file, parse_seed, resolve_producer, settings,
@@ -22,10 +22,6 @@ pub const FORMAT: u32 = 1;
 /// A seed in hexadecimal.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seed(u64);
-
-use crate::keys::Value;
-use toml::Spanned;
-use toml::de::DeValue;
 
 /// A trace hash, as in `verdict.json`.
 #[derive(Clone, Copy, Debug)]

@@ -8,14 +8,15 @@ mod corrected;
 mod file;
 mod generate;
 mod retention;
-mod stream;
+mod unsimulated;
 
 use tribunal_common::Bug;
 
 pub use contents::{Branch, Plan};
 pub use file::{FORMAT, is_plan};
-pub use generate::MAX_RANDOM_FAULTS;
-pub use stream::Stream;
+
+pub use crate::faults::random_draw::MAX_RANDOM_FAULTS;
+pub use crate::stream::Stream;
 
 /// A failure that was found with a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]

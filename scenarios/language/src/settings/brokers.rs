@@ -1,17 +1,10 @@
 //! The settings of `[cluster]`, and those of `serve` that override them.
 
 use super::{Given, Givens, MIN_INSYNC, Resolver, Scope, cap_min_insync, names};
-use crate::keys::Clients;
+use crate::settings::names::{BROKER_PREDICTED, is_connect_timeout};
+use crate::syntax::keys::Clients;
+use crate::syntax::setting_table::Overrides;
 use crate::{Cluster, Live, Protocol, Workload};
-
-/// The broker settings of a command line, as `NAME=VALUE`.
-#[derive(Clone, Debug, Default)]
-pub struct Overrides {
-    /// Those of `--config-file`.
-    pub file: Vec<String>,
-    /// Those of `--config`.
-    pub flags: Vec<String>,
-}
 
 impl Overrides {
     /// All that override `[cluster]`, with those of `[serve]`. A later one wins.
@@ -105,5 +98,13 @@ impl Resolver<'_> {
                 self.ignored.extend((decided != given).then(|| name.to_owned()));
             }
         }
+    }
+}
+
+impl Cluster {
+    /// Whether its runs apply a broker setting that the simulator has.
+    pub fn applies(&self, name: &str) -> bool {
+        let needs_prediction = is_connect_timeout(name) || BROKER_PREDICTED.split(' ').any(|known| known == name);
+        self.predicts_kafka() || !needs_prediction
     }
 }

@@ -5,7 +5,8 @@
 
 use super::Resolver;
 use super::names::Meaning;
-use crate::{Cluster, Commit, Partitioner, Producer, Protocol, RecordKeys, Workload, key_by_name};
+use crate::syntax::key_by_name;
+use crate::{Cluster, Commit, Partitioner, Producer, Protocol, RecordKeys, Workload};
 
 impl Workload {
     pub(super) fn has_settings_file(&self) -> bool {

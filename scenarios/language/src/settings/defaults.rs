@@ -5,8 +5,9 @@ use tribunal_contract::Span;
 
 use super::Scope;
 use super::names::Meaning;
-use crate::keys::{Context, Keys};
-use crate::{Cluster, Consumer, Defaults, Eventually, Group, Producer, Workload, key_by_name};
+use crate::syntax::key_by_name;
+use crate::syntax::keys::{Context, Keys};
+use crate::{Cluster, Consumer, Defaults, Eventually, Group, Producer, Workload};
 
 /// The broker settings that `defaults = "short"` shortens. The table of Kafka's settings has their defaults.
 const BROKER: &str = "broker.heartbeat.interval.ms broker.session.timeout.ms controller.quorum.election.timeout.ms \
@@ -97,7 +98,7 @@ pub(super) fn allow_for_timeouts(cx: &Context, cluster: &Cluster, workloads: &[W
         ("group_within", &mut eventually.group_within, readers + groups.max().unwrap_or_default()),
     ] {
         if !cx.has(&format!("expect.eventually.{key}")) {
-            *within = (*within + more).min(crate::units::LONGEST);
+            *within = (*within + more).min(crate::syntax::units::LONGEST);
         }
     }
 }

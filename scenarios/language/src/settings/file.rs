@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::names::Meaning;
-use super::{Given, Givens, MAX_LENGTH, Resolver, Scope, is_name};
+use super::{Given, Givens, Resolver, Scope, is_name};
 use crate::files;
 use crate::properties::{self, Property};
+use crate::syntax::setting_table::MAX_LENGTH;
 
 /// The number of a file's settings without an effect that are listed. Every plan has that list. Kafka has fewer settings.
 const MAX_LISTED: usize = 400;

@@ -3,14 +3,15 @@
 //! For the others it keeps its own defaults, so a plan leaves their keys out too. Bounds need some value, and take Kafka's.
 
 use std::collections::BTreeSet;
-use std::hash::{Hash, Hasher};
 
 use tribunal_contract::Span;
 
-use super::unsimulated::is_connect_timeout;
-use super::{CLIENT_RACK, Scope, Settings, defaults};
-use crate::keys::{Context, Keys};
-use crate::{Client, Commit, Expect, Protocol, Workload, key_by_name};
+use super::names::is_connect_timeout;
+use super::{Scope, defaults};
+use crate::syntax::key_by_name;
+use crate::syntax::keys::{Context, Keys};
+use crate::syntax::setting_table::{CLIENT_RACK, Settings};
+use crate::{Client, Commit, Expect, Protocol, Unwritten, Workload};
 
 /// The settings that say what a workload promises. A library always gets them.
 const OF_PROMISES: [&str; 9] = [
@@ -31,26 +32,6 @@ const OF_LIBRARIES: &str = "allow.auto. check.crcs client.dns. compression. conn
 /// Parts of the names of addresses, files, plugins and secrets.
 const OF_DEPLOYMENT: &str =
     "auth broker.list class credential host key location pass path plugin pwd sasl secret server ssl token url user";
-
-/// The keys that a table's file does not have. It takes no part in comparisons: only a library can tell them from defaults.
-#[derive(Clone, Debug, Default)]
-pub struct Unwritten {
-    keys: Vec<&'static str>,
-    /// The entries of `settings` that are only Kafka's defaults.
-    settings: Vec<&'static str>,
-}
-
-impl PartialEq for Unwritten {
-    fn eq(&self, _: &Unwritten) -> bool {
-        true
-    }
-}
-
-impl Eq for Unwritten {}
-
-impl Hash for Unwritten {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
-}
 
 /// Whether a client setting that the simulator lacks stays in the plan for a library. With `any_name` it may be one of the
 /// library's own.
@@ -88,7 +69,7 @@ pub(super) fn note_unwritten_bounds(cx: &Context, expect: &mut Expect) {
 
 impl Workload {
     /// The kind of table whose settings it takes.
-    pub(super) fn scope(&self) -> Scope {
+    pub(crate) fn scope(&self) -> Scope {
         match self {
             Workload::Consumer(_) | Workload::Registry(_) => Scope::Consumer,
             Workload::Group(group) if group.commit == Commit::Transaction => Scope::Pipeline,
@@ -206,7 +187,7 @@ impl Expect {
             ("group_within", &mut expect.eventually.group_within, of_readers + time("session_timeout", 90)),
         ] {
             if self.unwritten.keys.contains(&key) {
-                *within = (*within + more).min(crate::units::LONGEST);
+                *within = (*within + more).min(crate::syntax::units::LONGEST);
             }
         }
         expect

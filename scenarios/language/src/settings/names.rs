@@ -5,7 +5,7 @@ use tribunal_common::settings::{self, Support, items};
 
 use self::Form::{Is, Limit, Millis, Near, Other, Word};
 use crate::nearest::nearest;
-use crate::units::{LONGEST, quote};
+use crate::syntax::units::{LONGEST, quote};
 
 /// The kind of table that has settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,10 +98,10 @@ const BROKER: &[Row] = &[
 ];
 
 /// Only a run that predicts Kafka applies these. The plans of earlier releases have them without an effect.
-pub(super) const BROKER_PREDICTED: &str = "controlled.shutdown.enable fetch.max.bytes replica.fetch.min.bytes \
+pub(crate) const BROKER_PREDICTED: &str = "controlled.shutdown.enable fetch.max.bytes replica.fetch.min.bytes \
     replica.fetch.response.max.bytes request.timeout.ms";
 /// The timeouts of a new connection, which both brokers and clients have.
-pub(super) const CONNECT_TIMEOUTS: &str = "socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
+pub(crate) const CONNECT_TIMEOUTS: &str = "socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
 
 const BROKER_PASSED: &str = "controller.quorum.retry.backoff.ms group.consumer.assignors group.consumer.max.size \
     group.consumer.migration.policy group.max.session.timeout.ms group.max.size group.min.session.timeout.ms \
@@ -191,7 +191,7 @@ const PRODUCER_PASSED: &str = "batch.size buffer.memory delivery.timeout.ms ling
 const READER_PASSED: &str = "fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes";
 
 /// How the names of client settings without an effect begin.
-pub(super) const CLIENT_IGNORED: &str = "allow.auto. auto.include. basic.auth. bootstrap. check.crcs client. compression. config.providers \
+pub(crate) const CLIENT_IGNORED: &str = "allow.auto. auto.include. basic.auth. bootstrap. check.crcs client. compression. config.providers \
     connections. default.api. enable.metrics. exclude.internal. group.id interceptor. key. metadata.max.idle. metadata.recovery. \
     metric partitioner. receive.buffer. sasl. schema.registry. security. send.buffer. socket. ssl. value.";
 
@@ -298,7 +298,7 @@ impl Scope {
         }
     }
 
-    pub(super) fn known(self, name: &str) -> Option<&'static settings::Setting> {
+    pub(crate) fn known(self, name: &str) -> Option<&'static settings::Setting> {
         self.of_kafka().iter().find(|known| known.name == name)
     }
 
@@ -338,7 +338,7 @@ impl Scope {
             _ => known.check(value).is_ok() && fits_field(known, value),
         };
         is_valid
-            && value.len() <= super::MAX_LENGTH
+            && value.len() <= crate::syntax::setting_table::MAX_LENGTH
             && !(settings::is_of_deployment(known.name) || known.may_be_secret(value) || known.needs_plugin(value))
     }
 
@@ -355,10 +355,10 @@ impl Scope {
             _ => known.is_some_and(|known| matches!(known.support, Support::Read)),
         };
         if row.is_none() && !is_passed && !is_of_tables {
-            let is_rack = name == super::CLIENT_RACK
+            let is_rack = name == crate::syntax::setting_table::CLIENT_RACK
                 && matches!(self, Scope::Consumer | Scope::Group | Scope::Pipeline)
                 && crate::target::rack_name(value)
-                && value.len() <= super::MAX_LENGTH;
+                && value.len() <= crate::syntax::setting_table::MAX_LENGTH;
             if is_rack || known.is_some_and(|known| self.is_portable(known, value)) {
                 return Ok(Meaning::Unsimulated);
             }
@@ -366,7 +366,7 @@ impl Scope {
                 || self.of_kafka().is_empty() && CLIENT_IGNORED.split(' ').any(|start| name.starts_with(start));
             return Ok(if is_known { Meaning::Ignored } else { Meaning::Unknown });
         }
-        if value.len() > super::MAX_LENGTH {
+        if value.len() > crate::syntax::setting_table::MAX_LENGTH {
             return Err("too long: a value may have 1 KiB".to_owned());
         }
         known.map_or(Ok(()), |known| known.check(value))?;
@@ -409,3 +409,7 @@ fn fits_field(known: &settings::Setting, value: &str) -> bool {
 
 /// More milliseconds or bytes than any run reaches, and few enough to count in nanoseconds.
 const MOST: u64 = 1 << 40;
+
+pub(crate) fn is_connect_timeout(name: &str) -> bool {
+    CONNECT_TIMEOUTS.split(' ').any(|known| known == name)
+}

@@ -3,7 +3,7 @@
 use tribunal_common::CleanupPolicy;
 
 use super::{Givens, MIN_INSYNC, Resolver, Scope, cap_min_insync, inherited, names};
-use crate::keys::Clients;
+use crate::syntax::keys::Clients;
 use crate::{Cluster, Topic};
 
 impl Resolver<'_> {

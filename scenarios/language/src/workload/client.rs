@@ -3,11 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use toml::Spanned;
-use toml::de::DeValue;
-
-use crate::keys::{Context, Value};
-use crate::units::{quote, read_str, string_value};
+use crate::syntax::units::string_value;
 
 /// The description of the key.
 pub(crate) const CLIENT_KEY: &str = "A client library, which needs --deterministic for simulated time, or --world processes or kafka:VERSION for real time: \"java\", \"librdkafka\", \"aiokafka\", \"kafkajs\", \"franz-go\" or \"sarama\", each with an optional \":VERSION\" or \":./PATH\" of your own build, or \"driver:COMMAND\". \"tribunal\" if left out.";

@@ -5,10 +5,11 @@ use toml::de::DeValue;
 use tribunal_contract::Span;
 
 use super::{CLIENT_KEY, Client};
-use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
-use crate::settings::{Configurable, Settings};
-use crate::units::{parse_span, quote, read_str, read_word, show_span, string_value, word_value};
+use crate::syntax::key_by_name::settable;
+use crate::syntax::keys::{Context, Keys, Value, Visitor};
+use crate::syntax::setting_table::{Configurable, Settings, configurable};
+use crate::syntax::units::{parse_span, read_word, show_span, string_value, word_value};
 
 /// Clients that read partitions of a topic. Each client reads all of the partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -182,3 +183,6 @@ string_value! {
             From::ByDuration(age) => show_span(*age),
         };
 }
+
+configurable!(Consumer);
+settable!(Consumer);

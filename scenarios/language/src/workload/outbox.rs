@@ -1,13 +1,10 @@
 //! `outbox = { … }` of a producer: its messages are in a table of a database until Kafka has them.
 
-use toml::Spanned;
-use toml::de::DeValue;
 use tribunal_contract::Span;
 
-use crate::action::tables;
-use crate::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
-use crate::retries::Retries;
-use crate::units::{quote, read_str, word_value};
+use crate::syntax::keys::tables;
+use crate::syntax::units::word_value;
+use crate::workload::retries::Retries;
 
 /// An application with SQLite on its disk, and a polling service that sends what is in the table.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,11 +8,12 @@ use tribunal_contract::Span;
 use tribunal_records::Compression;
 
 use super::{CLIENT_KEY, Client, Outbox};
-use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
-use crate::records::{Columns, FileRecord};
-use crate::settings::{Configurable, Settings};
-use crate::units::{Rate, SizeRange, SpanRange, quote, read_int, read_str, read_word, word_value};
+use crate::syntax::key_by_name::settable;
+use crate::syntax::keys::{Context, Keys, Value, Visitor};
+use crate::syntax::setting_table::{Configurable, Settings, configurable};
+use crate::syntax::units::{Rate, SizeRange, SpanRange, read_int, read_str, read_word, word_value};
+use crate::workload::records::{Columns, FileRecord};
 
 /// Clients that write records to a topic, open loop: they send at their rate, however slow the brokers are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -375,3 +376,6 @@ impl Value for RecordKeys {
         })
     }
 }
+
+configurable!(Producer);
+settable!(Producer);

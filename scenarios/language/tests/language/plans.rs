@@ -107,20 +107,20 @@ fn random_faults_keep_to_their_bounds() {
         let drawn = &plan.faults[4..];
         assert!((30..200).contains(&drawn.len()), "{} faults in 4s, 50ms apart", drawn.len());
         let (mut cut_until, mut down) = (0, Vec::new());
-        for Fault { trigger, action, .. } in drawn {
+        for Fault { trigger, action, lasts, .. } in drawn {
+            let lasts = lasts.unwrap_or_default();
             let Trigger::At(at) = trigger else { panic!("{trigger:?}") };
             assert!((5_000_000_000..9_000_000_000).contains(&at.0));
             down.retain(|end| *end > at.0);
             match action {
-                Action::Partition { heal: tribunal_language::After::Span(heal), .. } => {
+                Action::Partition(_) => {
                     assert!(at.0 >= cut_until, "partitions do not overlap");
-                    cut_until = at.0 + heal.0;
+                    cut_until = at.0 + lasts.0;
                 }
-                Action::Pause { lasts, .. } => down.push(at.0 + lasts.0),
-                Action::Crash { restart: tribunal_language::After::Span(restart), .. }
-                | Action::Shutdown { restart: tribunal_language::After::Span(restart), .. } => {
-                    assert!((1_000_000_000..=2_000_000_000).contains(&restart.0));
-                    down.push(at.0 + restart.0);
+                Action::Pause(_) => down.push(at.0 + lasts.0),
+                Action::Crash(_) | Action::Shutdown(_) => {
+                    assert!((1_000_000_000..=2_000_000_000).contains(&lasts.0));
+                    down.push(at.0 + lasts.0);
                 }
                 _ => (),
             }

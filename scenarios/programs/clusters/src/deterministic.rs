@@ -19,13 +19,12 @@ use tribunal_common::Bug;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::lock;
 use tribunal_hosts::clock::{SimulatedClock, block_on};
-use tribunal_hosts::differences::Record;
+use tribunal_hosts::differences::{self, Record};
 use tribunal_hosts::process::scratch;
 use tribunal_hosts::{
-    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Stacks, Supervisor, address_of, differences,
-    local_address_of,
+    Echo, HostEvents, Hosts, Inspector, LEAVE_OUT, Programs, RunLoop, Stacks, Supervisor, address_of, local_address_of,
 };
-use tribunal_language::{Action, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload};
+use tribunal_language::{Action, Family, PlaceEvent, Plan, StartDate, Stop, Workload};
 use tribunal_model::Property;
 use tribunal_process::{Following, Processes, Resumable, Settings};
 use tribunal_reports::{ReportError, RunFolder};
@@ -44,11 +43,12 @@ use tribunal_world::external;
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::run::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
 
-pub use self::images::ImageFolder;
-pub use self::options::{Options, Replayed, Shown};
 use crate::drivers;
 use crate::on_kernel::Simulation;
 use crate::processes::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, local_ports};
+
+pub use self::images::ImageFolder;
+pub use self::options::{Options, Replayed, Shown};
 
 /// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
 const STREAMS_STATE: &str = "kafka-streams";
@@ -208,7 +208,7 @@ impl DeterministicWorld {
         if !has_program(plan) && !plan.live.deliveries.is_empty() {
             return Ok(Some("a [[delivery]] needs a program: add an [[app]], or `command` in [serve]".to_owned()));
         }
-        let is_of_broker = |action: &Action| matches!(action, Action::Process { what, .. } if what.needs_process() && !what.of.is_client() && what.of.app().is_none());
+        let is_of_broker = |action: &Action| matches!(action, Action::Process(what) if what.needs_process() && !what.of.is_client() && what.of.app().is_none());
         if self.brokers.is_none() && plan.faults.iter().any(|fault| is_of_broker(&fault.action)) {
             return Ok(Some(
                 "except for `packet_loss`, a `process` fault of a broker needs its process: add --world kafka:4.1.1"
@@ -219,10 +219,7 @@ impl DeterministicWorld {
             || has_program(plan)
             || plan.workloads.iter().any(|workload| workload.driver().is_some());
         if !has_processes
-            && plan
-                .faults
-                .iter()
-                .any(|fault| matches!(&fault.action, Action::Process { what, .. } if what.needs_process()))
+            && plan.faults.iter().any(|fault| matches!(&fault.action, Action::Process(what) if what.needs_process()))
         {
             return Ok(Some(
                 "a `process` fault needs a program or a client library: add one, or give --client".to_owned(),
@@ -611,15 +608,13 @@ fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
 fn needs_disk_of_program(action: &Action) -> bool {
     action.targets().iter().any(|target| target.app().is_some() || target.is_client())
         && match action {
-            Action::Crash { what, .. } => what.power == Power::Lost,
-            Action::Service { what: ServiceAction::Place(fault), .. } => fault.event == PlaceEvent::PowerLoss,
-            Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
-            _ => is_of_disk(action),
+            Action::Place(fault) => fault.event == PlaceEvent::PowerLoss,
+            _ => action.stop() == Some(Stop::PowerLoss) || is_of_disk(action),
         }
 }
 
 fn is_of_disk(action: &Action) -> bool {
-    matches!(action, Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. })
+    action.family() == Family::Disk
 }
 
 fn start_millis(plan: &Plan) -> i64 {

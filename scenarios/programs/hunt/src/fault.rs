@@ -1,12 +1,11 @@
 //! What a hunt injects. A trial has one or more episodes, each with one fault or many.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::{Action, Circumstance, PlaceEvent, ServiceAction};
+use tribunal_language::{Action, Circumstance, Fault as PlanFault, PlaceEvent};
 use tribunal_reports::program_hunt::{Attempt, FaultCoverage, Outcome};
 use tribunal_service::run::places::SeenPlace;
 
-use crate::requests::Effect;
-use crate::requests::Injection;
+use crate::requests::{Effect, Injection};
 
 /// The families that request faults have too.
 pub(crate) const RESTART: &str = "process restart";
@@ -77,7 +76,8 @@ pub(crate) enum Class {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
     pub(crate) after_ms: u64,
-    pub(crate) action: Action,
+    /// The fault without its trigger.
+    pub(crate) untimed: PlanFault,
 }
 
 /// The keys of a fault at a place.
@@ -138,8 +138,8 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    pub(crate) fn step(mut self, after_ms: u64, action: Action) -> Fault {
-        self.steps.push(Step { after_ms, action });
+    pub(crate) fn step(mut self, after_ms: u64, untimed: PlanFault) -> Fault {
+        self.steps.push(Step { after_ms, untimed });
         self
     }
 
@@ -174,8 +174,8 @@ impl Fault {
     }
 
     pub(crate) fn records(&self) -> u32 {
-        let records = |step: &Step| match &step.action {
-            Action::Service { what: ServiceAction::Input(input), .. } => input.records,
+        let records = |step: &Step| match &step.untimed.action {
+            Action::Input(input) => input.records,
             _ => 0,
         };
         self.input.iter().map(records).sum()

@@ -46,8 +46,8 @@ pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World, within: Optio
                 let is_last = class.selector.api == "Produce" && class.occurrences.len() <= FEW;
                 let earlier: &mut u32 = roles_with.entry((class.selector.api.clone(), is_last, fault)).or_default();
                 let all = variants(&class, fault, &client).into_iter();
-                ranked.extend(all.map(|(later, request)| {
-                    (rank / 4 + later + *earlier * PER_ROLE, SingleFault { role: role.clone(), request })
+                ranked.extend(all.map(|(later, request, lasts)| {
+                    (rank / 4 + later + *earlier * PER_ROLE, SingleFault { role: role.clone(), request, lasts })
                 }));
                 *earlier += 1;
             }
@@ -95,24 +95,28 @@ fn faults(request: &Request) -> Vec<(u32, Effect)> {
     all
 }
 
-/// The fault at a middle request, at the first two, for some seconds, and at the first alone. Each has what it adds to the rank.
-fn variants(class: &Class, fault: Effect, client: &str) -> Vec<(u32, RequestFault)> {
+/// The fault at a middle request, at the first two, for some seconds, and at the first alone. Each has what it adds to the rank,
+/// and its length.
+fn variants(class: &Class, fault: Effect, client: &str) -> Vec<(u32, RequestFault, Option<Span>)> {
     let selector = Selector { api: class.selector.api.clone(), client: Some(client.to_owned()), ..Selector::default() };
     let (first, middle) = (class.occurrences[0], class.occurrences[class.occurrences.len() / 3]);
     let Some(once) = Injection { selector, nth: middle, effect: fault }.request_fault() else { return Vec::new() };
     let can_repeat = once.close || once.error.is_some_and(|error| error.is_retriable());
     let is_steady = class.occurrences.len() > FEW;
-    let throttled = RequestFault { close: false, throttle: Some(Span::from_millis(2_500)), ..once.clone() };
-    let all = [
-        (true, 0, once.clone()),
-        (
-            can_repeat,
-            if is_steady || class.selector.api == "Produce" { 4 } else { 20 },
-            RequestFault { nth: first, times: 2, ..once.clone() },
-        ),
-        (can_repeat && is_steady, 8, RequestFault { nth: 1, times: 0, lasts: Some(LASTS), ..once.clone() }),
-        (first != middle, 24, RequestFault { nth: first, ..once.clone() }),
-        (fault == Effect::LostRequest && once.api.ours().is_some_and(can_throttle), 8, throttled),
-    ];
-    all.into_iter().filter(|(is_possible, ..)| *is_possible).map(|(_, later, request)| (later, request)).collect()
+    let lasts = fault.length();
+    let mut all = vec![(0, once.clone(), lasts)];
+    if can_repeat {
+        let rank = if is_steady || class.selector.api == "Produce" { 4 } else { 20 };
+        all.push((rank, RequestFault { nth: first, times: 2, ..once.clone() }, lasts));
+    }
+    if can_repeat && is_steady {
+        all.push((8, RequestFault { nth: 1, times: 0, ..once.clone() }, Some(LASTS)));
+    }
+    if first != middle {
+        all.push((24, RequestFault { nth: first, ..once.clone() }, lasts));
+    }
+    if fault == Effect::LostRequest && once.api.ours().is_some_and(can_throttle) {
+        all.push((8, RequestFault { close: false, throttle: Some(Span::from_millis(2_500)), ..once }, lasts));
+    }
+    all
 }

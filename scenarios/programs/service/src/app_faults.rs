@@ -1,8 +1,7 @@
 //! Which processes a fault of an app means, and what it needs of the service.
 
 use tribunal_language::{
-    Action, App, Diagnostic, Fault, Identity, InputKind, Live, PlaceCall, Places, Plan, ServiceAction, Trigger,
-    Workload,
+    Action, App, Diagnostic, Family, Fault, Identity, InputKind, Live, PlaceCall, Places, Plan, Trigger, Workload,
 };
 
 use crate::copies::identity_of_copies;
@@ -31,28 +30,30 @@ pub(crate) fn mistake(plan: &Plan, places: &Places, path: &str, fault: &Fault) -
             "add a [[delivery]], or `verify`",
         ));
     }
-    let Action::Service { what, .. } = &fault.action else { return None };
+    if fault.action.family() != Family::Service {
+        return None;
+    }
     let is_server = |name: &str| plan.live.servers().iter().any(|app| name.split('/').next() == Some(&app.name));
     let is_peer = |name: &String| {
         is_server(name)
             || name.parse::<std::net::SocketAddr>().is_ok()
             || plan.live.apps.iter().chain(&plan.live.container_hosts()).any(|app| app.name == *name)
     };
-    let (message, help) = match what {
-        ServiceAction::Input(_) if !plan.live.has_service() => ("there is no service", "add an [[app]]"),
-        ServiceAction::Input(input) => ("this scenario cannot have such input", obstacle(plan, input.kind)?),
+    let (message, help) = match &fault.action {
+        Action::Input(_) if !plan.live.has_service() => ("there is no service", "add an [[app]]"),
+        Action::Input(input) => ("this scenario cannot have such input", obstacle(plan, input.kind)?),
         _ if fault.action.targets()[0].app().is_some_and(is_server) => {
             ("this fault is not for a `server`", "name an app with a `command`")
         }
-        ServiceAction::Place(own) if own.of.app().is_none() && plan.live.serve.command.is_none() => {
+        Action::Place(own) if own.of.app().is_none() && plan.live.serve.command.is_none() => {
             ("there is no command", "add `command` to [serve], or name an app")
         }
-        ServiceAction::Place(own) if own.call == PlaceCall::Send && !own.to.iter().all(is_peer) => {
+        Action::Place(own) if own.call == PlaceCall::Send && !own.to.iter().all(is_peer) => {
             ("`to` names no app", "write its name without `app:`; for a file also give `call`")
         }
         _ => return None,
     };
-    Some(places.mistake(&format!("{path}.{}", what.name()), message, help))
+    Some(places.mistake(&format!("{path}.{}", fault.action.name()), message, help))
 }
 
 /// Why a plan cannot have further input of this kind.

@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, Plan, ServiceAction, Trigger};
+use tribunal_language::{Action, Family, Plan, Trigger};
 use tribunal_reports::ReportError;
 use tribunal_sim::Seed;
 use tribunal_world::run::{How, Trial, World, judge, run_caught};
@@ -24,8 +24,9 @@ const NEARBY: Span = Span::from_millis(150);
 /// Why a run says nothing, if its file is a saved finding. `has_happened` takes the index of a fault.
 pub(crate) fn untested(plan: &Plan, registry_requests: u32, has_happened: impl Fn(usize) -> bool) -> Option<String> {
     let mut missed = plan.faults.iter().enumerate().filter(|(index, fault)| {
-        matches!(fault.action, Action::Request(_) | Action::Process { .. } | Action::Clock(_) | Action::Service { .. })
-            && !has_happened(*index)
+        let may_miss = fault.action.family() == Family::Service
+            || matches!(fault.action, Action::Request(_) | Action::Process(_) | Action::Clock(_));
+        may_miss && !has_happened(*index)
     });
     let outage = plan.live.outages.iter().find(|outage| outage.nth > registry_requests);
     let fault = match missed.next() {
@@ -92,9 +93,7 @@ impl<'p> Variations<'p> {
         for fault in &mut plan.faults {
             match &mut fault.action {
                 Action::Request(request) => request.nth = request.nth.saturating_add_signed(step).max(1),
-                Action::Service { what: ServiceAction::Place(place), .. } => {
-                    place.nth = place.nth.saturating_add_signed(step).max(1)
-                }
+                Action::Place(place) => place.nth = place.nth.saturating_add_signed(step).max(1),
                 _ if let Trigger::At(at) | Trigger::Start(at) = &mut fault.trigger => *at = moved(*at),
                 _ => fault.after = moved(fault.after),
             }

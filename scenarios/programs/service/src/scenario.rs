@@ -5,11 +5,11 @@ use std::path::Path;
 
 use tribunal_common::{BrokerConfig, Bug, ObsKind};
 use tribunal_contract::Span;
-use tribunal_language::files::LoadError;
+use tribunal_language::files::{self, LoadError};
 use tribunal_language::settings::Overrides;
 use tribunal_language::{
-    Action, Clock, Condition, Diagnostic, Diagnostics, Live, Places, Plan, Scenario, ScenarioFault, Source, Stop,
-    Target, Trigger, Workload, files,
+    Action, Clock, Condition, Diagnostic, Diagnostics, Family, Fault, Live, Places, Plan, Scenario, ScenarioFault,
+    Source, Stop, Target, Trigger, Workload,
 };
 use tribunal_model::Property;
 use tribunal_protocol::Str;
@@ -198,7 +198,7 @@ impl LiveScenario {
                 let label = "your program does not report it; brokers report `record-acknowledged`";
                 wrong.push(places.mistake(&format!("{path}.when.event"), "an observation of workloads", label));
             }
-            wrong.extend(app_mistake(&plan, &places, &path, &fault.action, can));
+            wrong.extend(app_mistake(&plan, &places, &path, fault, can));
             wrong.extend(crate::app_faults::mistake(&plan, &places, &path, fault));
         }
         for (index, topic) in live.serve.create.iter().flatten().enumerate() {
@@ -442,7 +442,8 @@ fn refusal(scenario: &Scenario, plan: &Plan, places: &Places, refused: &Unsuppor
 }
 
 /// `app:NAME` means the clients with that id for a fault of links, and otherwise the processes of an `[[app]]` or an outbox.
-fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: Capabilities) -> Option<Diagnostic> {
+fn app_mistake(plan: &Plan, places: &Places, path: &str, fault: &Fault, can: Capabilities) -> Option<Diagnostic> {
+    let action = &fault.action;
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
     if matches!(action, Action::Clock(Clock { broker: Target::Clients, .. })) && !can.has(Feature::ProcessFaults) {
         return Some(places.mistake(&at("broker"), "a real program has the machine's clock", "add --deterministic"));
@@ -450,7 +451,7 @@ fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: C
     let is_outbox =
         |name: &&str| plan.workloads.iter().filter_map(Workload::outbox).any(|(_, outbox)| outbox.name == *name);
     action.targets().into_iter().filter_map(Target::app).find(|name| !is_outbox(name))?;
-    if let Some((target, ..)) = aimed_at_app(action).filter(|_| places.has("app[0]")) {
+    if let Some((target, ..)) = aimed_at_app(fault).filter(|_| places.has("app[0]")) {
         if !is_declared(&plan.live.apps, target) {
             let label = "name an [[app]], or one of its instances from 0, such as \"app:billing/0\"";
             return Some(places.mistake(&at("broker"), format!("there is no process `{target}`"), label));
@@ -467,17 +468,7 @@ fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: C
         let key = ["disk", "metadata", "mid_step", "zombie"].into_iter().find(|key| places.has(&at(key)))?;
         return Some(places.mistake(&at(key), format!("`{key}` is for brokers"), "leave it out"));
     }
-    let is_of_host = matches!(
-        action,
-        Action::Clock(_)
-            | Action::Disk(_)
-            | Action::FullDisk { .. }
-            | Action::Process { .. }
-            | Action::Service { .. }
-            | Action::SlowCpu { .. }
-            | Action::SlowDisk { .. }
-            | Action::StallDisk { .. }
-    );
+    let is_of_host = matches!(action.family(), Family::Disk | Family::Host | Family::Service);
     if is_of_host && !can.has(Feature::ProcessFaults) && places.has("app[0]") {
         return Some(places.mistake(
             &format!("{path}.{}", action.name()),
@@ -495,7 +486,7 @@ fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: C
         ));
     }
     let label = "faults of links take \"clients\" for all of them, and \"app:NAME\" for those with that client.id";
-    let is_of_links = matches!(action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
+    let is_of_links = action.family() == Family::Network;
     (!is_of_links).then(|| {
         places.mistake(&format!("{path}.{}", action.name()), "the clients of `serve` are programs of their own", label)
     })

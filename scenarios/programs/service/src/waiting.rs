@@ -32,7 +32,7 @@ pub fn recovery_time(live: &Live) -> Duration {
 pub fn planned_time(plan: &Plan) -> Duration {
     let ends = plan.faults.iter().map(|fault| {
         let begins = if let Trigger::At(at) = fault.trigger { at } else { plan.duration };
-        duration(begins) + duration(fault.after) + duration(fault.action.length(&plan.cluster))
+        duration(begins) + duration(fault.after) + duration(fault.length(&plan.cluster))
     });
     let input = (!plan.workloads.is_empty()).then(|| duration(plan.duration));
     ends.chain(input).max().unwrap_or_default() + recovery_time(&plan.live)

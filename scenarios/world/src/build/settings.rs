@@ -5,7 +5,7 @@ use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
 use tribunal_language::settings::{CONNECT_TIMEOUT, LONGEST_CONNECT_TIMEOUT, Scope, Settings};
-use tribunal_language::{Action, Cluster, Defaults, Group, Plan, Power, Stop, Topic, Workload};
+use tribunal_language::{Action, Cluster, Defaults, Group, Plan, Stop, Topic, Workload};
 use tribunal_reports::Conditions;
 use tribunal_sim::{Config, Latency, Range};
 
@@ -49,12 +49,7 @@ pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<It
         .chain([plan.cluster.settings.get("log.flush.interval.ms")])
         .flatten()
         .any(|millis: i64| millis < i64::MAX);
-    let loses_power = plan.faults.iter().any(|fault| match &fault.action {
-        Action::Crash { what, .. } => what.power == Power::Lost,
-        Action::RollingRestart(what) => what.stop == Stop::PowerLoss,
-        Action::RestartLoop(what) => what.stop == Stop::PowerLoss,
-        _ => false,
-    });
+    let loses_power = plan.faults.iter().any(|fault| fault.action.stop() == Some(Stop::PowerLoss));
     let flush = match broker_settings(plan).flush_scheduler_interval() {
         None => has_limit.then_some(settings::NO_FLUSH_SCHEDULER),
         Some(_) => (loses_power && !can.has(Feature::Internals))

@@ -103,9 +103,7 @@ pub fn driver_refusal(plan: &Plan, can: Capabilities) -> Option<String> {
         // Libraries report no topic ids, and a real process has the clock and the speed of this machine.
         Action::RecreateTopic(_) => Some("`recreate_topic`"),
         Action::Clock(_) if !can.has(Feature::ProcessFaults) => Some("`clock`"),
-        Action::SlowCpu { what, .. } if !can.has(Feature::ProcessFaults) || what.broker.is_client() => {
-            Some("`slow_cpu`")
-        }
+        Action::SlowCpu(what) if !can.has(Feature::ProcessFaults) || what.broker.is_client() => Some("`slow_cpu`"),
         _ => None,
     });
     Some(format!("{} is not supported with {client}: remove it, or use --client tribunal", of_workloads.or(of_faults)?))

@@ -1,7 +1,7 @@
 //! A user's program as the client of a run.
 
 use tribunal_contract::{Span, Time};
-use tribunal_language::{Action, After, RequestFault, Stop};
+use tribunal_language::{Action, After, Fault, RequestFault, Stop};
 use tribunal_model::{Property, PropertyKind};
 
 use super::Control;
@@ -91,12 +91,13 @@ impl std::fmt::Debug for dyn Program {
     }
 }
 
-/// The target, signal and down time of an action that stops or pauses an app.
-pub fn aimed_at_app(action: &Action) -> Option<(&str, Signal, After)> {
-    match action {
-        Action::Crash { what, restart } => Some((what.broker.app()?, Signal::Kill, *restart)),
-        Action::Shutdown { what, restart } => Some((what.broker.app()?, Signal::Terminate, *restart)),
-        Action::Pause { what, lasts } => Some((what.broker.app()?, Signal::Pause, After::Span(*lasts))),
+/// The app whose processes a fault signals, the signal, and the time until they run again.
+pub fn aimed_at_app(fault: &Fault) -> Option<(&str, Signal, After)> {
+    let down = fault.lasts.map_or(After::Never, After::Span);
+    match &fault.action {
+        Action::Crash(crash) => Some((crash.broker.app()?, Signal::Kill, down)),
+        Action::Shutdown(shutdown) => Some((shutdown.broker.app()?, Signal::Terminate, down)),
+        Action::Pause(pause) => Some((pause.broker.app()?, Signal::Pause, down)),
         Action::RollingRestart(rolling) => {
             let signal = if rolling.stop == Stop::Clean { Signal::Terminate } else { Signal::Kill };
             Some((rolling.of.as_ref()?.app()?, signal, After::Span(rolling.down)))

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedSet;
-use tribunal_language::{Action, Cluster, KafkaAction, Plan};
+use tribunal_language::{Action, Cluster, Plan};
 use tribunal_model::{Property, PropertyKind};
 
 /// Whether clients, the proxy or the brokers' metadata show this kind of observation.
@@ -97,7 +97,10 @@ pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl
         ("tries", serve.tries.is_some()),
     ];
     let is_simulated = can.has(crate::capabilities::Feature::ProcessFaults);
-    let has_request_quota = plan.faults.iter().any(|fault| matches!(&fault.action, Action::Kafka { what: KafkaAction::Quota(quota), .. } if quota.request_percentage.is_some()));
+    let has_request_quota = plan
+        .faults
+        .iter()
+        .any(|fault| matches!(&fault.action, Action::Quota(quota) if quota.request_percentage.is_some()));
     let lists: [(_, SortedSet<_>); 4] = [
         (
             "keys of [serve] without effect in real time",

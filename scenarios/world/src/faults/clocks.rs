@@ -1,13 +1,34 @@
 //! Moves clocks, and tells the checks how far.
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Plan, Workload};
+use tribunal_language::{Clock, Plan, Workload};
 use tribunal_model::ClockUse;
 use tribunal_sim::Fault as KernelFault;
 
 use super::{Faults, SimKernel};
+use crate::faults::Task;
+use crate::faults::actions::Injection;
 
 impl Faults {
+    /// Moves clocks and lets them drift, and schedules the end of both.
+    pub(super) fn change_clocks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, clock: &Clock) {
+        let (jump_nanos, drifts) = (clock.offset.0, clock.drift_ppm != 0);
+        for node in self.hit_nodes(kernel, injection, &clock.broker) {
+            self.clock_uses.insert(node, use_of(injection.plan, node));
+            if jump_nanos != 0 {
+                self.move_clock(kernel, node, jump_nanos);
+            }
+            let undo = Task::SetClock { node, nanos: jump_nanos, drifts };
+            match injection.fault.lasts {
+                Some(lasts) => self.schedule(kernel, injection.now + lasts, undo),
+                None => self.hold(undo),
+            }
+            if drifts {
+                self.drift_clock(kernel, node, clock.drift_ppm);
+            }
+        }
+    }
+
     pub(super) fn move_clock(&mut self, kernel: &mut SimKernel, node: NodeId, by: i64) {
         let (before, nanos) = (kernel.clock(node), self.clocks.entry(node).or_insert(0));
         *nanos = nanos.saturating_add(by);

@@ -5,7 +5,7 @@ use tribunal_language::{Action, Fault, Plan};
 use tribunal_reports::words::list;
 
 use crate::faults::Faults;
-use crate::faults::fault_log::{Happened, outlasts_healing};
+use crate::faults::fault_log::Happened;
 use crate::faults::weakening::Weakening;
 
 const SWITCH: &str = "`fault_atlas = false` in [cluster] turns that protection off";
@@ -85,7 +85,7 @@ impl Faults {
         let mut nodes: SortedMap<&str, SortedSet<NodeId>> = SortedMap::new();
         let mut is_shorter = false;
         for one in faults {
-            let is_final = outlasts_healing(&plan.faults[one.fault].action);
+            let is_final = plan.faults[one.fault].outlasts_healing();
             let returned = one.nodes.iter().filter(|node| is_final && self.returned.contains(node));
             let returned = returned.map(|node| (*node, "returned for the final reads"));
             let shorter = Vec::from_iter(returned.chain(one.spared.iter().map(|node| (*node, "stayed unharmed"))));
@@ -115,7 +115,7 @@ pub(crate) fn without_target(action: &Action, one: &Happened) -> Option<String> 
     let unresolved = targets.iter().zip(&one.meant).find(|(_, nodes)| nodes.is_empty());
     match (action, &one.meant[..], unresolved) {
         _ if one.processes == Some(None) => Some(format!("`{}` is down", targets[0])),
-        (Action::Partition { .. }, ..) => {
+        (Action::Partition(_), ..) => {
             one.links.is_empty().then(|| "its targets match no node at the moment".to_owned())
         }
         (.., Some((target, _))) => Some(format!("`{target}` means no broker at the moment")),

@@ -2,12 +2,15 @@
 
 use std::ops::Range;
 
-use tribunal_contract::{DiskError, NodeId};
-use tribunal_language::{Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power};
+use tribunal_contract::{DiskError, NodeId, Span};
+use tribunal_language::{
+    Corrupt, Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, Power,
+};
 use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
 use tribunal_sim::{DiskOp, Fault as KernelFault, Mode, Repeat, Seed, stable_hash};
 
+use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel};
 use crate::node::Node;
@@ -28,8 +31,33 @@ pub(super) enum DiskState {
 }
 
 impl Faults {
+    pub(super) fn corrupt_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, corrupt: &Corrupt) {
+        for node in self.present_nodes(kernel, injection, &corrupt.broker) {
+            self.corrupt(kernel, node, corrupt.how, injection.chance);
+        }
+    }
+
+    /// Limits the free space of disks. A node that the atlas spares is paused for that time instead.
+    pub(super) fn fill_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, full: &FullDisk) {
+        for node in self.present_nodes(kernel, injection, &full.broker) {
+            if self.may_damage(kernel, node, Damage::Unclean) {
+                self.expect_halt(kernel, node);
+                let capacity = kernel.disk(node).used().saturating_add(full.free);
+                self.impose(kernel, [KernelFault::DiskCapacity { node, bytes: Some(capacity) }], injection.end());
+            } else {
+                self.pause_instead(kernel, node, injection.fault.lasts.unwrap_or_default());
+            }
+        }
+    }
+
+    pub(super) fn fail_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, disk: &DiskFault) {
+        for node in self.present_nodes(kernel, injection, &disk.broker) {
+            self.fail_disk(kernel, node, disk, injection.fault.lasts);
+        }
+    }
+
     /// Makes operations of a disk fail from now on.
-    pub(crate) fn fail_disk(&mut self, kernel: &mut SimKernel, node: NodeId, disk: &DiskFault) {
+    fn fail_disk(&mut self, kernel: &mut SimKernel, node: NodeId, disk: &DiskFault, lasts: Option<Span>) {
         let op = kernel_operation(disk.fail);
         let error = match disk.error {
             DiskErrorKind::Io => DiskError::Io,
@@ -39,16 +67,12 @@ impl Faults {
         let damage = if op == DiskOp::Sync { Damage::SyncFailure } else { Damage::Unclean };
         if self.may_damage(kernel, node, damage) {
             self.expect_halt(kernel, node);
-            self.impose_disk_error(kernel, KernelFault::DiskFail { node, op, error, repeat }, disk.lasts);
+            self.impose_disk_error(kernel, KernelFault::DiskFail { node, op, error, repeat }, lasts);
         } else if op == DiskOp::Sync && self.atlas.allows(kernel, node, Damage::Unclean) {
             // A failed append stops the broker too, and loses nothing that it has acknowledged.
             self.log.weaken(node, super::weakening::Weakening::FailedAppend);
             self.expect_halt(kernel, node);
-            self.impose_disk_error(
-                kernel,
-                KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat },
-                disk.lasts,
-            );
+            self.impose_disk_error(kernel, KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat }, lasts);
         }
     }
 

@@ -2,7 +2,7 @@
 //! never changes a run.
 
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::{Action, After, KafkaAction, Plan, Stop};
+use tribunal_language::{Plan, Stop};
 
 use crate::faults::weakening::Weakening;
 use crate::run::Struck;
@@ -202,8 +202,9 @@ impl FaultLog {
     /// leaves.
     pub(crate) fn heal(&mut self, plan: &Plan, now: Time) {
         for fault in self.happened.iter_mut().filter(|fault| !fault.is_left_out()) {
-            let action = &plan.faults[fault.fault].action;
-            if fault.pending_tasks > 0 || !(is_momentary(action) || outlasts_healing(action)) {
+            let planned = &plan.faults[fault.fault];
+            let ends_at_healing = !planned.is_momentary() && !planned.outlasts_healing();
+            if fault.pending_tasks > 0 || ends_at_healing {
                 fault.ended.get_or_insert(now);
             }
             fault.pending_tasks = 0;
@@ -212,10 +213,8 @@ impl FaultLog {
 
     /// Notes the end of the faults that have no task to end them.
     pub(crate) fn end_lasting(&mut self, plan: &Plan, now: Time) {
-        let lasting = self
-            .happened
-            .iter_mut()
-            .filter(|one| one.pending_tasks == 0 && !is_momentary(&plan.faults[one.fault].action));
+        let lasting =
+            self.happened.iter_mut().filter(|one| one.pending_tasks == 0 && !plan.faults[one.fault].is_momentary());
         lasting.filter(|one| !one.is_left_out()).for_each(|one| _ = one.ended.get_or_insert(now));
     }
 
@@ -227,37 +226,10 @@ impl FaultLog {
     /// The faults at the end of the run.
     pub(crate) fn finish(&self, plan: &Plan, end: Time) -> Vec<Happened> {
         let mut all = self.happened.clone();
-        let lasts = |fault: &Happened| !fault.is_left_out() && !is_momentary(&plan.faults[fault.fault].action);
+        let lasts = |fault: &Happened| !fault.is_left_out() && !plan.faults[fault.fault].is_momentary();
         for fault in all.iter_mut().filter(|fault| lasts(fault)) {
             fault.ended.get_or_insert(end);
         }
         all
-    }
-}
-
-/// Whether an action has no duration.
-fn is_momentary(action: &Action) -> bool {
-    match action {
-        Action::Clock(clock) => clock.lasts.is_none(),
-        Action::Disk(disk) => disk.once,
-        Action::AlterTopic(_)
-        | Action::Corrupt(_)
-        | Action::DeleteRecords(_)
-        | Action::Elect(_)
-        | Action::Join(_)
-        | Action::Reassign(_)
-        | Action::RecreateTopic(_) => true,
-        Action::Kafka { what: KafkaAction::AlterBroker(_), lasts } => lasts.is_none(),
-        Action::Request(request) => request.lasts.is_none(),
-        Action::Reset(_) | Action::Unregister(_) => true,
-        _ => false,
-    }
-}
-
-/// Whether an action remains in effect after healing.
-pub(crate) fn outlasts_healing(action: &Action) -> bool {
-    match action {
-        Action::Crash { restart, .. } | Action::Shutdown { restart, .. } => *restart == After::Never,
-        _ => false,
     }
 }

@@ -5,29 +5,34 @@ use tribunal_language::{Action, Plan, SlowDisk, StallDisk};
 use tribunal_sim::Fault;
 
 use crate::external::HostChange;
+use crate::faults::actions::Injection;
 use crate::faults::served::change_host;
 use crate::faults::{Faults, SimKernel};
 
 /// Whether an action holds up a broker's appends, even those that need no sync.
 pub(crate) fn holds_appends(plan: &Plan, action: &Action) -> bool {
     let concerns_writes = match action {
-        Action::SlowDisk { .. } => true,
-        Action::StallDisk { what, .. } => what.writes != Some(false),
-        _ => false,
+        Action::StallDisk(stall) => stall.writes != Some(false),
+        _ => action.delays_disk(),
     };
     concerns_writes && plan.cluster.predicts_kafka()
 }
 
 impl Faults {
+    pub(super) fn stall_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, stall: &StallDisk) {
+        for node in self.hit_nodes(kernel, injection, &stall.broker) {
+            self.stall_disk(injection.plan, kernel, node, stall, injection.end());
+        }
+    }
+
+    pub(super) fn slow_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, slow: &SlowDisk) {
+        for node in self.hit_nodes(kernel, injection, &slow.broker) {
+            self.slow_disk(injection.plan, kernel, node, slow, injection.end());
+        }
+    }
+
     /// Stalls a node's syncs until a time, and its other writes too where that happens on Kafka.
-    pub(super) fn stall_disk(
-        &mut self,
-        plan: &Plan,
-        kernel: &mut SimKernel,
-        node: NodeId,
-        what: &StallDisk,
-        until: Time,
-    ) {
+    fn stall_disk(&mut self, plan: &Plan, kernel: &mut SimKernel, node: NodeId, what: &StallDisk, until: Time) {
         let stalled_syncs = Fault::DiskStall { node, stalled: true };
         if what.writes == Some(false) {
             return self.impose(kernel, [stalled_syncs], until);
@@ -51,14 +56,7 @@ impl Faults {
     }
 
     /// Slows a node's syncs until a time. Kafka's appends wait for a slow disk too, so those of a broker that predicts it do.
-    pub(super) fn slow_disk(
-        &mut self,
-        plan: &Plan,
-        kernel: &mut SimKernel,
-        node: NodeId,
-        what: &SlowDisk,
-        until: Time,
-    ) {
+    fn slow_disk(&mut self, plan: &Plan, kernel: &mut SimKernel, node: NodeId, what: &SlowDisk, until: Time) {
         let slow_syncs = Fault::SyncLatency { node, percent: what.factor.saturating_mul(100) };
         let slows_appends = what.factor > 1 && self.is_broker_like_kafka(plan, node);
         if !slows_appends {

@@ -1,7 +1,7 @@
 //! Faults that are injected and find nothing to disturb. Their runs say nothing about such a failure.
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Action, Crash, DiskLoss, Election, Partition, Plan, Power, Target};
+use tribunal_language::{Action, Election, Family, Partition, Plan, Target};
 use tribunal_reports::words::list;
 use tribunal_sim::Mode;
 
@@ -23,12 +23,11 @@ impl Before {
 
 /// Whether an action does nothing to a node that is down.
 pub(super) fn needs_process(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::Crash { what: Crash { power: Power::Kept, disk: DiskLoss::Kept, .. }, .. }
-            | Action::Pause { .. }
-            | Action::Shutdown { .. }
-    )
+    match action {
+        Action::Crash(crash) => !crash.loses_data(),
+        Action::Shutdown(_) => true,
+        _ => action.freezes_process(),
+    }
 }
 
 impl Faults {
@@ -95,7 +94,8 @@ impl Faults {
                     state(&to.partition)?.replicas.iter().map(|id| *id as u32).eq(to.replicas.iter().copied());
                 is_same.then(|| format!("changed nothing: {} already had these replicas", to.partition))
             }
-            (Action::Join(_) | Action::Kafka { .. } | Action::Unregister(_), _) => None,
+            (Action::Join(_) | Action::Unregister(_), _) => None,
+            _ if action.family() == Family::Kafka => None,
             _ if nodes.is_empty() => None,
             (_, [target]) if before.lacks_process(action, nodes) => {
                 Some(format!("hit no process: `{target}` was already down"))
@@ -128,7 +128,7 @@ fn why_unmet(kernel: &SimKernel, action: &Action, nodes: &[NodeId]) -> Option<&'
             let was_met = disks.any(|disk| disk.has_failed(kernel_operation(fault.fail)));
             (!was_met).then_some("changed nothing: its disk had no such operation while it lasted")
         }
-        Action::FullDisk { .. } => {
+        Action::FullDisk(_) => {
             let was_met = disks.any(|disk| disk.has_been_full());
             (!was_met).then_some("changed nothing: all writes fitted into the free space")
         }

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use tribunal_common::PartitionState;
 use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_core::BrokerInput;
-use tribunal_language::{Partition, Plan, Reassign};
+use tribunal_language::{Decommission, Join, Partition, Plan, Reassign, Target, Unregister};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::apps::AdminInput;
 use crate::build::ADMIN;
+use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel, Task};
 use crate::node::{Node, NodeInput};
@@ -21,6 +22,30 @@ const STOP_POLL: Span = Span::from_millis(100);
 const INTERNAL: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
 
 impl Faults {
+    /// Starts a broker of `join_later`. Every other fault skips brokers that have not joined yet.
+    pub(super) fn add_broker(&mut self, kernel: &mut SimKernel, join: &Join) {
+        if let Target::Broker(id) = join.broker {
+            self.log.done_to(&[NodeId(id)]);
+            self.join(kernel, NodeId(id));
+        }
+    }
+
+    pub(super) fn decommission(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, leaving: &Decommission) {
+        for node in self.hit_nodes(kernel, injection, &leaving.broker) {
+            self.drain(injection.plan, kernel, node, leaving.look);
+        }
+    }
+
+    pub(super) fn unregister_brokers(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, gone: &Unregister) {
+        for node in self.present_nodes(kernel, injection, &gone.broker) {
+            // An unregistered broker returns as an unknown broker, as after an unclean stop.
+            if self.may_damage(kernel, node, Damage::Unclean) {
+                self.atlas.forget(kernel, node);
+                self.unregister(kernel, node);
+            }
+        }
+    }
+
     /// Starts a broker for the first time.
     pub(crate) fn join(&mut self, kernel: &mut SimKernel, node: NodeId) {
         if self.absent.remove(&node) {

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use tribunal_common::PartitionState;
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::{
-    AlterBroker, Cluster, DiskLoss, Elect, Election, KafkaAction, Partition, QuotaLimits, Reassign, VoterChange,
+    AlterBroker, Cluster, DiskLoss, Elect, Election, FailLogDir, Partition, Quota, QuotaLimits, Reassign, Target,
+    UpgradeFeatures, VoterChange,
 };
 use tribunal_protocol::Str;
 use tribunal_reports::words::{duration, list};
@@ -17,6 +18,7 @@ use tribunal_sim::Mode;
 use crate::apps::{AdminInput, Resource};
 use crate::build::ADMIN;
 use crate::external::{self, Order};
+use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel, Task};
 use crate::node::{Node, NodeInput};
@@ -109,58 +111,76 @@ impl Operation {
 }
 
 impl Faults {
-    /// Begins the plan's fault `fault`. `nodes` are those of its target, if it has one.
-    pub(super) fn operate(
+    pub(super) fn alter_broker(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, alter: &AlterBroker) {
+        let nodes = match &alter.broker {
+            Some(target) => self.present_nodes(kernel, injection, target),
+            None => self.brokers.clone(),
+        };
+        self.log.done_to(&nodes);
+        let operation = Operation::of_settings(alter, &nodes, injection.fault.lasts);
+        self.begin_operation(kernel, Operation { fault: injection.index, ..operation }, injection.fault.lasts);
+    }
+
+    /// Fails a log directory of each broker that the atlas does not spare.
+    pub(super) fn fail_log_dir(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, fail: &FailLogDir) {
+        let fault = injection.index;
+        let damage = if fail.disk == DiskLoss::Kept { Damage::Unclean } else { Damage::Lost };
+        let mut disturbed = self.present_nodes(kernel, injection, &fail.broker);
+        disturbed.retain(|node| self.may_damage(kernel, *node, damage));
+        for node in &disturbed {
+            order(kernel, Order::FailLogDir(*node, fault, fail.clone()));
+        }
+        let loses_data = damage == Damage::Lost && !disturbed.is_empty();
+        if loses_data && let Some(checks) = &kernel.observer().outside.external {
+            checks.borrow_mut().see_disk_loss();
+        }
+        let operation = Operation { fault, disturbed, kind: Kind::FailedLogDir, ..Operation::default() };
+        self.begin_operation(kernel, operation, injection.fault.lasts);
+    }
+
+    pub(super) fn upgrade_features(
         &mut self,
         kernel: &mut SimKernel,
-        fault: usize,
-        (action, lasts): (&KafkaAction, Option<Span>),
-        nodes: Option<Vec<NodeId>>,
+        injection: &Injection<'_>,
+        upgrade: &UpgradeFeatures,
     ) {
-        let operation = match action {
-            KafkaAction::AlterBroker(alter) => {
-                let nodes = nodes.unwrap_or_else(|| self.brokers.clone());
-                self.log.done_to(&nodes);
-                Operation::of_settings(alter, &nodes, lasts)
-            }
-            KafkaAction::FailLogDir(fail) => {
-                let damage = if fail.disk == DiskLoss::Kept { Damage::Unclean } else { Damage::Lost };
-                let mut disturbed = nodes.unwrap_or_default();
-                disturbed.retain(|node| self.may_damage(kernel, *node, damage));
-                disturbed.iter().for_each(|node| order(kernel, Order::FailLogDir(*node, fault, fail.clone())));
-                if let Some(checks) = kernel
-                    .observer()
-                    .outside
-                    .external
-                    .as_ref()
-                    .filter(|_| damage == Damage::Lost && !disturbed.is_empty())
-                {
-                    checks.borrow_mut().see_disk_loss();
-                }
-                Operation { disturbed, kind: Kind::FailedLogDir, ..Operation::default() }
-            }
-            KafkaAction::UpgradeFeatures(features) => {
-                self.log.done_to(&self.brokers);
-                order(kernel, Order::UpgradeFeatures(features.clone()));
-                Operation { kind: Kind::Change, ..Operation::default() }
-            }
-            KafkaAction::Voters(change, _) => {
-                nodes.into_iter().flatten().for_each(|node| self.change_voter(kernel, node, *change, lasts));
-                // Until the change is committed, the controllers may count different majorities.
-                let operation =
-                    Operation { fault, disturbed: self.voters.clone(), kind: Kind::Change, ..Operation::default() };
-                return self.begin_operation(kernel, operation, None);
-            }
-            KafkaAction::Quota(quota) => {
-                let disturbed = nodes.unwrap_or_default();
-                self.log.done_to(&disturbed);
-                let ids =
-                    disturbed.iter().copied().map(external::client_id).chain(quota.client_id.as_deref().map(Str::from));
-                let quotas = ids.map(|id| (id, quota.limits().collect())).collect();
-                Operation { quotas, disturbed, ..Operation::default() }
-            }
+        self.log.done_to(&self.brokers);
+        order(kernel, Order::UpgradeFeatures(upgrade.levels.clone()));
+        let operation = Operation { fault: injection.index, kind: Kind::Change, ..Operation::default() };
+        self.begin_operation(kernel, operation, None);
+    }
+
+    pub(super) fn set_quota(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, quota: &Quota) {
+        let disturbed = match &quota.of {
+            Some(clients) => self.hit_nodes(kernel, injection, clients),
+            None => Vec::new(),
         };
-        self.begin_operation(kernel, Operation { fault, ..operation }, lasts);
+        let workload_ids = disturbed.iter().copied().map(external::client_id);
+        let client_ids = workload_ids.chain(quota.client_id.as_deref().map(Str::from));
+        let quotas = client_ids.map(|id| (id, quota.limits().collect())).collect();
+        let operation = Operation { fault: injection.index, quotas, disturbed, ..Operation::default() };
+        self.begin_operation(kernel, operation, injection.fault.lasts);
+    }
+
+    pub(super) fn change_voters(
+        &mut self,
+        kernel: &mut SimKernel,
+        injection: &Injection<'_>,
+        target: &Target,
+        change: VoterChange,
+    ) {
+        for node in self.present_nodes(kernel, injection, target) {
+            self.change_voter(kernel, node, change, injection.fault.lasts);
+        }
+        // Until the change is committed, the controllers may count different majorities.
+        let disturbed = self.voters.clone();
+        let operation = Operation { fault: injection.index, disturbed, kind: Kind::Change, ..Operation::default() };
+        self.begin_operation(kernel, operation, None);
+    }
+
+    pub(super) fn request_election(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, elect: &Elect) {
+        let new_leaders = elect.broker.as_ref().map(|target| self.present_nodes(kernel, injection, target));
+        self.elect(kernel, injection.index, elect, new_leaders);
     }
 
     fn change_voter(&mut self, kernel: &mut SimKernel, node: NodeId, change: VoterChange, down: Option<Span>) {

@@ -1,11 +1,11 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::{Action, After, Plan, Power, Stop, Target, Workload};
+use tribunal_language::{Action, After, Fault, Plan, Power, Stop, Target, Workload};
 
 use crate::external::{HostChange, Signal, aimed_at_app};
 use crate::faults::clients::turns;
-use crate::faults::fault_log::{Happened, outlasts_healing};
+use crate::faults::fault_log::Happened;
 use crate::faults::{Faults, SimKernel, Task};
 
 /// Returns whether the node has a host of simulated processes.
@@ -23,8 +23,9 @@ impl Faults {
     }
 
     /// Performs an action if it is aimed at the processes of an `[[app]]`.
-    pub(super) fn signal_app(&mut self, plan: &Plan, kernel: &mut SimKernel, action: &Action) -> bool {
-        let Some((program, (target, signal, down))) = self.program.as_ref().zip(aimed_at_app(action)) else {
+    pub(super) fn signal_app(&mut self, plan: &Plan, kernel: &mut SimKernel, fault: &Fault) -> bool {
+        let action = &fault.action;
+        let Some((program, (target, signal, down))) = self.program.as_ref().zip(aimed_at_app(fault)) else {
             return false;
         };
         if plan.workloads.iter().filter_map(Workload::outbox).any(|(_, outbox)| outbox.name == target) {
@@ -51,7 +52,7 @@ impl Faults {
             }
             _ => (program.signal(target, signal, down), down),
         };
-        if matches!(action, Action::Crash { what, .. } if what.power == Power::Lost) {
+        if matches!(action, Action::Crash(what) if what.power == Power::Lost) {
             self.cut_power(kernel, target);
         }
         if let Some(fault) = self.log.current() {
@@ -117,7 +118,7 @@ impl Faults {
 
     /// The nodes that are stopping or down with no restart planned, each after the index of its fault in the plan.
     pub(crate) fn kept_down(&self, plan: &Plan) -> impl Iterator<Item = (usize, NodeId)> {
-        let lasts = |one: &&Happened| !one.is_withdrawn && outlasts_healing(&plan.faults[one.fault].action);
+        let lasts = |one: &&Happened| !one.is_withdrawn && plan.faults[one.fault].outlasts_healing();
         self.log.happened.iter().filter(lasts).flat_map(move |one| {
             let down = one.nodes.iter().filter(move |node| one.pending_tasks > 0 || self.buried.contains(node));
             down.map(move |node| (one.fault, *node))

@@ -1,6 +1,7 @@
 //! Admin requests on topics: DeleteRecords, AlterConfigs, CreatePartitions, and topics that are deleted and created again.
 
-use tribunal_language::{AlterTopic, Before, DeleteRecords, Plan};
+use tribunal_language::{AlterTopic, Before, DeleteRecords, Plan, RecreateTopic};
+use tribunal_model::RunEvent;
 use tribunal_protocol::Str;
 
 use crate::apps::AdminInput;
@@ -12,6 +13,22 @@ use crate::node::{Node, NodeInput};
 const HIGH_WATERMARK: i64 = -1;
 
 impl Faults {
+    /// Has the admin client delete a topic and create it again, unless too few brokers are left for its replicas.
+    pub(super) fn recreate_topic(&mut self, plan: &Plan, kernel: &mut SimKernel, again: &RecreateTopic) {
+        if !self.has_brokers_for(plan, &again.topic) {
+            return self.log.leave_move_out();
+        }
+        let topic = Str::from(again.topic.as_str());
+        let now = kernel.now();
+        let observer = kernel.observer_mut();
+        // A program's history is read from its requests, which need not say which topic of a name they mean.
+        let has_program_history = observer.outside.reported.is_some();
+        if !has_program_history && let Some(id) = self.ids.get(&topic) {
+            observer.checks.invariants.note(now, RunEvent::DeletingTopic(*id));
+        }
+        kernel.input(ADMIN, NodeInput::Admin(AdminInput::Recreate { topic }));
+    }
+
     /// Asks the admin to delete records. A share counts the committed records by ground truth.
     pub(crate) fn delete_records(&mut self, kernel: &mut SimKernel, delete: &DeleteRecords) {
         let Some(partition) = self.partition(&delete.partition) else { return };
@@ -84,4 +101,10 @@ pub(crate) fn alter_topic(alter: &AlterTopic) -> impl Iterator<Item = AdminInput
     let more = alter.partitions.map(|count| AdminInput::AddPartitions { topic: topic.clone(), count: count as i32 });
     let set = (!configs.is_empty()).then_some(AdminInput::AlterTopic { topic, configs });
     more.into_iter().chain(set)
+}
+
+pub(super) fn send_alteration(kernel: &mut SimKernel, alter: &AlterTopic) {
+    for command in alter_topic(alter) {
+        kernel.input(ADMIN, NodeInput::Admin(command));
+    }
 }

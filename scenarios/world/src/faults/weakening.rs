@@ -1,7 +1,7 @@
 //! What happens instead of damage that the atlas does not allow: the broker is just as unavailable, and keeps its data.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::{After, Plan};
+use tribunal_language::Plan;
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::capabilities::Feature;
@@ -27,7 +27,7 @@ impl Faults {
         kernel: &mut SimKernel,
         node: NodeId,
         loses_power: bool,
-        restart: After,
+        restart: Option<Span>,
     ) {
         if matches!(kernel.mode(node), Mode::Running | Mode::Paused)
             && !self.atlas.allows(kernel, node, Damage::Unclean)
@@ -43,16 +43,22 @@ impl Faults {
             kernel.apply(KernelFault::Crash { node });
         }
         match restart {
-            After::Span(down) => self.keep_down(kernel, node, kernel.now() + down),
-            After::Never => self.keep_down_until_healed(node),
+            Some(down) => self.keep_down(kernel, node, kernel.now() + down),
+            None => self.keep_down_until_healed(node),
         }
     }
 
     /// Pauses a broker for as long as it was to be down.
-    pub(crate) fn pause_until_restart(&mut self, plan: &Plan, kernel: &mut SimKernel, node: NodeId, restart: After) {
+    pub(crate) fn pause_until_restart(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        restart: Option<Span>,
+    ) {
         match restart {
-            After::Span(down) => self.pause_instead(kernel, node, down),
-            After::Never => {
+            Some(down) => self.pause_instead(kernel, node, down),
+            None => {
                 self.returned.insert(node);
                 self.pause_instead(kernel, node, plan.duration);
             }

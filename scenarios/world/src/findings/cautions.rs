@@ -48,7 +48,7 @@ pub(crate) fn of_long_commit(plan: &Plan, figures: &KeyFigures) -> Option<String
 /// For the groups and faults with which our client was measured to recover sooner than Java's.
 pub(crate) fn of_network_stall(plan: &Plan, figures: &KeyFigures) -> Option<String> {
     figures.consumer_stall.as_ref().filter(|stall| stall.length_s >= UNAVAILABLE_AFTER_S)?;
-    plan.faults.iter().find(|fault| matches!(fault.action, Action::Partition { .. } | Action::SlowLink { .. }))?;
+    plan.faults.iter().find(|fault| matches!(fault.action, Action::Partition(_) | Action::SlowLink(_)))?;
     longer_stalls_of_java(&plan.workloads).filter(|_| plan.cluster.has_kafka_timeouts())
 }
 

@@ -299,7 +299,7 @@ impl Facts<'_> {
                 let mut since = self.events.observations().filter(|(seen, ..)| (fault.began..=at).contains(seen));
                 let is_sudden = matches!(
                     self.plan.faults[fault.fault].action,
-                    Action::Crash { .. } | Action::Partition { .. } | Action::Pause { .. }
+                    Action::Crash(_) | Action::Partition(_) | Action::Pause(_)
                 );
                 !is_sudden && !self.has_truth
                     || since.any(|(.., obs)| matches!(*obs, Obs::ControlledShutdown { broker, .. } if broker == id))

@@ -198,11 +198,11 @@ impl<'r> Facts<'r> {
             return Vec::new();
         }
         let how = match &self.plan.faults[fault.fault].action {
-            Action::Crash { what, .. } if what.power == Power::Lost => Some(How::Stopped(Stop::PowerLoss)),
-            Action::Crash { .. } => Some(How::Stopped(Stop::Kill)),
-            Action::FullDisk { .. } => None,
-            Action::Pause { .. } => Some(How::Paused),
-            Action::Shutdown { .. } => Some(How::Stopped(Stop::Clean)),
+            Action::Crash(what) if what.power == Power::Lost => Some(How::Stopped(Stop::PowerLoss)),
+            Action::Crash(_) => Some(How::Stopped(Stop::Kill)),
+            Action::FullDisk(_) => None,
+            Action::Pause(_) => Some(How::Paused),
+            Action::Shutdown(_) => Some(How::Stopped(Stop::Clean)),
             _ => {
                 let turns = fault.turns.iter().filter_map(|turn| {
                     let pause_end = fault.ended.into_iter().chain([turn.at + turn.down]).min();

@@ -1,10 +1,8 @@
 //! Faults as steps of a finding.
 
-use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::{
-    Action, Crash, Cut, Direction, DiskErrorKind, DiskLoss, Election, Power, RequestFault, Stop, Target,
-};
-use tribunal_reports::words::{count, duration, list};
+use tribunal_contract::{NodeId, SortedSet, Time};
+use tribunal_language::{Action, Crash, DiskLoss, Family, Power, Scene, Target};
+use tribunal_reports::words::list;
 
 use super::harm::Class;
 use super::remedy::Setting;
@@ -35,13 +33,13 @@ impl Facts<'_> {
         steps.push(self.fault_step(fault, weight, one));
         steps.extend(self.quorum_step(fault.began, one));
         let who = self.nodes(&fault.nodes);
+        let planned = &self.plan.faults[fault.fault];
+        let has_end = planned.lasts.is_some() && !planned.is_momentary();
         let end = match action {
             _ if fault.has_only_paused() => return,
-            Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. } => {
-                format!("the disk of {who} works again")
-            }
-            Action::Partition { .. } => "the network heals".to_owned(),
-            Action::SlowLink { .. } => "the link is fast again".to_owned(),
+            Action::Partition(_) => "the network heals".to_owned(),
+            Action::SlowLink(_) => "the link is fast again".to_owned(),
+            _ if action.family() == Family::Disk && has_end => format!("the disk of {who} works again"),
             _ => return,
         };
         steps.extend(fault.ended.filter(|ended| *ended <= until).map(|ended| {
@@ -52,142 +50,56 @@ impl Facts<'_> {
     /// The beginning of a fault.
     pub(super) fn fault_step(&self, fault: &Happened, weight: Weight, one: &Scoped<'_>) -> Candidate {
         let action = &self.plan.faults[fault.fault].action;
-        let loses_cache = matches!(action, Action::Crash { what: Crash { power: Power::Lost, .. }, .. });
+        let loses_cache = matches!(action, Action::Crash(Crash { power: Power::Lost, .. }));
         let setting = (loses_cache && one.class == Class::Loss).then_some(Setting::Flush);
         let step = Candidate::new(fault.began, weight, self.beginning(fault, action, one));
         Candidate { is_fault: true, line: self.line(fault), setting, ..step }
     }
 
+    /// The sentence for the beginning of a fault, as far as the fault atlas has let it happen.
     fn beginning(&self, fault: &Happened, action: &Action, one: &Scoped<'_>) -> String {
-        let who = self.with_role(&fault.nodes, fault, one);
-        let is_one = fault.nodes.len() == 1;
-        let does = |singular: &str, plural: &str| format!("{who} {}", if is_one { singular } else { plural });
-        let between = || Vec::from_iter(fault.meant.iter().map(|side| self.with_role(side, fault, one))).join(" and ");
-        match action {
-            Action::AlterTopic(alter) => {
-                let all = [
-                    ("partitions", alter.partitions.map(u64::from)),
-                    ("max.message.bytes", alter.max_message_bytes),
-                    ("min.insync.replicas", alter.min_insync.map(u64::from)),
-                    ("retention.bytes", alter.retention_bytes),
-                    ("retention.ms", alter.retention_ms),
-                ];
-                let changed =
-                    Vec::from_iter(all.iter().filter_map(|(name, value)| Some(format!("{name}={}", (*value)?))));
-                format!("an administrator changes the settings of {}: {}", alter.topic, changed.join(", "))
-            }
-            Action::Clock(clock) if clock.offset.0 == 0 => format!("the clock of {who} begins to drift"),
-            Action::Clock(clock) => format!("the clock of {who} jumps by {:+} ms", clock.offset.0 / 1_000_000),
-            Action::Corrupt(_) => format!("bytes on the disk of {who} become corrupt"),
-            Action::Crash { .. } if fault.has_only_paused() => {
-                format!("{} in place of a crash", does("pauses", "pause"))
-            }
-            Action::FullDisk { .. } if fault.has_only_paused() => {
-                format!("{} in place of a full disk", does("pauses", "pause"))
-            }
-            Action::Shutdown { .. } if fault.has_only_paused() => {
-                format!("{} in place of a shutdown", does("pauses", "pause"))
-            }
-            Action::Crash { what, .. } => {
-                let stop = if what.power == Power::Lost {
-                    does("loses power", "lose power")
-                } else {
-                    does("crashes", "crash")
-                };
-                let disk = match what.disk {
-                    _ if fault.weakened.len() == fault.nodes.len() => "",
-                    DiskLoss::Kept if what.power == Power::Lost && !one.class.is_wait() => UNFLUSHED,
-                    DiskLoss::Kept => "",
-                    DiskLoss::Old => ", and will return with an old disk",
-                    DiskLoss::Wiped => ", and will return with an empty disk",
-                };
-                format!("{stop}{disk}{}", if what.zombie { "; the old process is only frozen" } else { "" })
-            }
-            Action::Decommission(_) => does("is decommissioned", "are decommissioned"),
-            Action::DeleteRecords(delete) => format!("an administrator deletes records of {}", delete.partition),
-            Action::Disk(disk) => {
-                let error = if disk.error == DiskErrorKind::Io { "EIO" } else { "ENOSPC" };
-                let (which, operation) =
-                    (if disk.once { "the next" } else { "every" }, format!("{:?}", disk.fail).to_lowercase());
-                format!("the disk of {who} fails {which} {operation} with {error}")
-            }
-            Action::Elect(elect) => {
-                let kind = if elect.kind == Election::Unclean { "an unclean" } else { "a preferred" };
-                format!("an administrator asks for {kind} leader election of {}", elect.partition)
-            }
-            Action::FullDisk { .. } => format!("the disk of {who} fills up"),
-            Action::Kafka { what, .. } => what.sentence(&who),
-            Action::Join(_) => does("joins the cluster", "join the cluster"),
-            Action::Partition { what, .. } => {
-                let cut = match what {
-                    Cut { isolate: Some(_), clients, .. } => {
-                        let brokers = if fault.nodes.iter().any(|node| self.is_broker(*node)) {
-                            "the other brokers"
-                        } else {
-                            "the brokers"
-                        };
-                        format!(
-                            "{} from {brokers}{}",
-                            does("is cut off", "are cut off"),
-                            if *clients { " and from clients" } else { "" }
-                        )
-                    }
-                    _ => self.split(fault, one),
-                };
-                let direction = match what.direction {
-                    Direction::Both => "",
-                    Direction::In | Direction::Out => ", in one direction",
-                };
-                format!(
-                    "{cut}{direction}{}",
-                    what.flap.map_or(String::new(), |every| format!(", on and off every {}", span(every)))
-                )
-            }
-            Action::Pause { lasts, .. } => format!("{} for {}", does("pauses", "pause"), span(*lasts)),
-            Action::Reassign(reassign) if reassign.cancel => {
-                format!("the reassignment of {} is cancelled", reassign.partition)
-            }
-            Action::Reassign(reassign) => {
-                format!(
-                    "{} is reassigned to {}",
-                    reassign.partition,
-                    self.nodes(&Vec::from_iter(reassign.replicas.iter().copied().map(NodeId)))
-                )
-            }
-            Action::RecreateTopic(again) => format!("{} is deleted and created again", again.topic),
-            Action::Request(request) => request_text(request),
-            Action::Reset(_) => format!("the connections between {} are reset", between()),
-            Action::RestartLoop(restart) => {
-                format!(
-                    "{} to restart {}{}",
-                    does("begins", "begin"),
-                    count(restart.times.into(), "time"),
-                    how(restart.stop)
-                )
-            }
-            Action::RollingRestart(rolling) => format!(
-                "a rolling restart begins{}: {} every {}, each down for {}",
-                how(rolling.stop),
-                rolling.of.as_ref().map_or("a broker".to_owned(), |of| format!("one of `{of}`")),
-                span(rolling.every),
-                span(rolling.down)
-            ),
-            Action::Service { what, lasts } => what.sentence(*lasts),
-            Action::Shutdown { .. } => does("shuts down", "shut down"),
-            Action::Process { what, .. } => format!("{} {}", does("has", "have"), what.description()),
-            Action::SlowCpu { .. } => format!("the processor of {who} becomes slow"),
-            Action::SlowDisk { what, .. } => format!("the disk of {who} becomes {} times slower", what.factor),
-            Action::SlowLink { what, .. } => {
-                let rate =
-                    what.bandwidth.map_or(String::new(), |bytes| format!(", at {} per second", count(bytes, "byte")));
-                format!("messages between {} take up to {}{rate}", between(), span(what.latency.max))
-            }
-            Action::StallDisk { .. } => format!("the disk of {who} stalls"),
-            Action::Unregister(_) => does("is unregistered", "are unregistered"),
+        let scene = self.scene(fault, action, one);
+        let replaced_by_pause = match action {
+            Action::Crash(_) => Some("a crash"),
+            Action::FullDisk(_) => Some("a full disk"),
+            Action::Shutdown(_) => Some("a shutdown"),
+            _ => None,
+        };
+        if fault.has_only_paused()
+            && let Some(replaced) = replaced_by_pause
+        {
+            return format!("{} in place of {replaced}", scene.with_verb("pauses", "pause"));
+        }
+        let Action::Crash(crash) = action else { return action.sentence(&scene) };
+        let has_lost_nothing = fault.weakened.len() == fault.nodes.len();
+        if has_lost_nothing {
+            return Action::Crash(Crash { disk: DiskLoss::Kept, ..crash.clone() }).sentence(&scene);
+        }
+        let loses_only_page_cache = crash.power == Power::Lost && crash.disk == DiskLoss::Kept;
+        let loss = if loses_only_page_cache && !one.class.is_wait() { UNFLUSHED } else { "" };
+        action.sentence(&scene) + loss
+    }
+
+    /// The nodes that a fault has hit, with the roles that they had then.
+    fn scene(&self, fault: &Happened, action: &Action, one: &Scoped<'_>) -> Scene {
+        let who = match action {
+            Action::Reassign(reassign) => self.nodes(&Vec::from_iter(reassign.replicas.iter().copied().map(NodeId))),
+            _ => self.with_role(&fault.nodes, fault, one),
+        };
+        let sides = match action {
+            Action::Partition(_) => self.split(fault, one),
+            _ => Vec::from_iter(fault.meant.iter().map(|side| self.with_role(side, fault, one))).join(" and "),
+        };
+        Scene {
+            who,
+            is_plural: fault.nodes.len() != 1,
+            has_broker: fault.nodes.iter().any(|node| self.is_broker(*node)),
+            sides,
+            lasts: self.plan.faults[fault.fault].lasts,
         }
     }
 
-    /// A network partition, from the side that loses most links.
+    /// The sides of a network partition, as in `broker 1 off from broker 2`. The first is the one that loses most links.
     fn split(&self, fault: &Happened, one: &Scoped<'_>) -> String {
         let apart =
             |node: &NodeId| Vec::from_iter(fault.links.iter().filter(|(from, _)| from == node).map(|(_, to)| *to));
@@ -195,7 +107,7 @@ impl Facts<'_> {
         let side = Vec::from_iter(fault.nodes.iter().copied().filter(|node| apart(node) == others));
         let more = if fault.links.len() > 2 * side.len() * others.len() { ", among other links" } else { "" };
         format!(
-            "a network partition cuts {} off from {}{more}",
+            "{} off from {}{more}",
             self.with_role(&side, fault, one),
             self.with_role(&others, fault, one).trim_end_matches(',')
         )
@@ -283,7 +195,7 @@ impl Facts<'_> {
             || self.faults.iter().filter(|fault| fault.began <= at && fault.ended.is_some_and(|ended| at < ended));
         let is_paused = |node: &NodeId| {
             active().any(|fault| {
-                matches!(self.plan.faults[fault.fault].action, Action::Pause { .. }) && fault.nodes.contains(node)
+                matches!(self.plan.faults[fault.fault].action, Action::Pause(_)) && fault.nodes.contains(node)
             })
         };
         let voters = self.plan.cluster.controller_ids().map(NodeId);
@@ -298,40 +210,5 @@ impl Facts<'_> {
             _ if 2 * up.len() <= all => format!("{} of {all} controllers are down", away.len()),
             _ => format!("none of the {all} controllers reaches a majority"),
         })
-    }
-}
-
-fn how(stop: Stop) -> &'static str {
-    match stop {
-        Stop::Clean => "",
-        Stop::Kill => ", by SIGKILL",
-        Stop::PowerLoss => ", by loss of power",
-    }
-}
-
-fn span(span: Span) -> String {
-    duration(span.as_secs_f64())
-}
-
-fn request_text(request: &RequestFault) -> String {
-    let effect = match () {
-        () if let Some(error) = request.error => format!("answered with {}", error.name()),
-        () if let Some(time) = request.throttle => format!("throttled for {}", span(time)),
-        () if let Some(time) = request.delay.or(request.late) => format!("delayed by {}", span(time)),
-        () if let Some(event) = request.event => format!("followed by a {}", event.name()),
-        () if request.hold == Some(true) => "held back".to_owned(),
-        () if request.release == Some(true) => "no longer held back".to_owned(),
-        () => "disconnected without a response".to_owned(),
-    };
-    let (api, applied) = (request.api.name(), if request.applied { " after taking effect" } else { "" });
-    let effect = match &request.from {
-        Some(sender) => format!("{effect}{applied}, for {sender}"),
-        None => effect + applied,
-    };
-    match request.times {
-        0 if let Some(lasts) = request.lasts => format!("for {}, {api} requests are {effect}", span(lasts)),
-        0 => format!("from now on {api} requests are {effect}"),
-        1 => format!("one {api} request is {effect}"),
-        times => format!("the next {times} {api} requests are {effect}"),
     }
 }

@@ -261,7 +261,7 @@ impl<'r> Facts<'r> {
         // Records are lost when their holder stops, which may be long after it got the first one.
         let leader = one.partition.and_then(|id| self.state(id, one.from)).map(|state| NodeId(state.leader as u32));
         let is_suspect = |fault: &Happened| match &self.plan.faults[fault.fault].action {
-            Action::Crash { what, .. } if what.power == Power::Lost || what.disk != DiskLoss::Kept => {
+            Action::Crash(what) if what.power == Power::Lost || what.disk != DiskLoss::Kept => {
                 matches!(one.class, Class::Loss | Class::Risk)
             }
             _ => one.class == Class::Loss && leader.is_some_and(|leader| fault.nodes.contains(&leader)),
@@ -284,13 +284,11 @@ impl<'r> Facts<'r> {
             Action::DeleteRecords(DeleteRecords { partition, .. })
             | Action::Elect(Elect { partition, .. })
             | Action::Reassign(Reassign { partition, .. }) => is_of(&partition.topic, Some(partition.index)),
-            Action::Crash { what: Crash { power: Power::Kept, disk: DiskLoss::Kept, .. }, .. }
-            | Action::Pause { .. }
-            | Action::Shutdown { .. } => {
-                fault.nodes.iter().any(|node| self.events.is_up(*node, just_before(fault.began)))
-            }
-            Action::Partition { .. } => !fault.links.is_empty(),
-            Action::Reset(_) | Action::SlowLink { .. } => {
+            Action::Crash(Crash { power: Power::Kept, disk: DiskLoss::Kept, .. })
+            | Action::Pause(_)
+            | Action::Shutdown(_) => fault.nodes.iter().any(|node| self.events.is_up(*node, just_before(fault.began))),
+            Action::Partition(_) => !fault.links.is_empty(),
+            Action::Reset(_) | Action::SlowLink(_) => {
                 fault.nodes.len() > 1 && fault.meant.iter().all(|side| !side.is_empty())
             }
             _ => true,

@@ -135,10 +135,7 @@ impl Facts<'_> {
     /// Java's producer looks for timeouts only when something wakes it, as each new batch does.
     fn late_timeout_note(&self) -> Option<String> {
         let outage = self.measures.waits.as_ref()?.outage?;
-        self.plan
-            .faults
-            .iter()
-            .find(|fault| matches!(fault.action, Action::Partition { .. } | Action::Pause { .. }))?;
+        self.plan.faults.iter().find(|fault| matches!(fault.action, Action::Partition(_) | Action::Pause(_)))?;
         let mut blocked = self.events.produces.blocked.iter().filter(|(_, send)| send.lacked_memory);
         let has_timed_out = |node| self.producer(node).is_some_and(|own| own.request_timeout <= outage.length);
         blocked.any(|((node, _), _)| has_timed_out(*node)).then(|| {

@@ -133,7 +133,7 @@ impl<'r> Facts<'r> {
 
         let mut layers = self.before_queue(send);
         layers.extend(
-            self.under(send.node, |action| matches!(action, Action::Pause { .. })).map(|time| (Phase::Unsent, time)),
+            self.under(send.node, |action| matches!(action, Action::Pause(_))).map(|time| (Phase::Unsent, time)),
         );
         layers.extend(throttles.iter().cloned());
         layers.extend(own.iter().flat_map(|one| self.way(one, &service)));
@@ -244,7 +244,7 @@ impl<'r> Facts<'r> {
     /// The phases of one request. `service` is what each broker was waiting for.
     fn way(&self, one: &Attempt<'_>, service: &SortedMap<NodeId, Layers>) -> Layers {
         let broker = one.broker;
-        let is_slow = |action: &Action| matches!(action, Action::Pause { .. } | Action::SlowCpu { .. });
+        let is_slow = |action: &Action| matches!(action, Action::Pause(_) | Action::SlowCpu(_));
         let mut layers = Layers::from_iter(self.down(broker).map(|time| (Phase::NoResponse(broker), time)));
         layers.extend(self.under(broker, is_slow).map(|time| (Phase::Broker(broker), time)));
         if let Some((time, pieces)) = one.at_broker().zip(service.get(&broker)) {
@@ -285,7 +285,7 @@ impl<'r> Facts<'r> {
                 layers.push((disk, time.start..synced.map_or(time.end, |(at, _)| *at)));
             } else if replicates {
                 // Kafka does not show its syncs. It syncs before followers can fetch.
-                let is_slow = |action: &Action| matches!(action, Action::SlowDisk { .. } | Action::StallDisk { .. });
+                let is_slow = |action: &Action| action.delays_disk();
                 layers.extend(self.under(one.broker, is_slow).map(|time| (disk, time)));
             } else {
                 layers.push((disk, time.clone()));

@@ -83,8 +83,8 @@ impl Facts<'_> {
         let (group, fault) = (one.group?, &self.faults[*one.faults.first()?]);
         let member = fault.nodes.iter().find(|node| self.members.iter().any(|(_, members)| members.contains(node)))?;
         let stays = match self.plan.faults[fault.fault].action {
-            Action::Shutdown { .. } => group.fixed,
-            ref action => matches!(action, Action::Crash { .. } | Action::Pause { .. }),
+            Action::Shutdown(_) => group.fixed,
+            ref action => matches!(action, Action::Crash(_) | Action::Pause(_)),
         };
         let (who, timeout) = (self.names.of_node(*member), Setting::GroupSession.millis(group.session_timeout));
         let text = format!(
@@ -132,9 +132,7 @@ impl Facts<'_> {
             .faults
             .iter()
             .map(|place| &self.faults[*place])
-            .filter(|fault| {
-                matches!(self.plan.faults[fault.fault].action, Action::SlowDisk { .. } | Action::StallDisk { .. })
-            })
+            .filter(|fault| self.plan.faults[fault.fault].action.delays_disk())
             .peekable();
         let is_awaited = slow.peek().is_some() || matches!(bottleneck, Some(Phase::Disk(_)));
         let leader = NodeId(self.state(id, one.to)?.leader as u32);
@@ -153,20 +151,15 @@ impl Facts<'_> {
             let state = self.state(id, one.from.max(fault.began))?;
             let leader = NodeId(state.leader as u32);
             let is_held_up = |node: NodeId| match self.plan.faults[fault.fault].action {
-                Action::Partition { .. } => {
-                    [(node, leader), (leader, node)].iter().any(|link| fault.links.contains(link))
-                }
-                ref action @ (Action::SlowDisk { .. } | Action::StallDisk { .. }) => {
-                    self.flushes(id) || holds_appends(self.plan, action)
-                }
-                Action::SlowLink { .. } => fault.joins(node, leader),
+                Action::Partition(_) => [(node, leader), (leader, node)].iter().any(|link| fault.links.contains(link)),
+                ref action if action.delays_disk() => self.flushes(id) || holds_appends(self.plan, action),
+                Action::SlowLink(_) => fault.joins(node, leader),
                 _ => true,
             };
             let is_follower = |node: NodeId| node != leader && state.isr.contains(&(node.0 as i32));
             let follower = fault.nodes.iter().find(|node| is_follower(**node) && is_held_up(**node))?;
             let is_leader_well = faults().all(|fault| {
-                !fault.nodes.contains(&leader)
-                    || matches!(self.plan.faults[fault.fault].action, Action::SlowLink { .. })
+                !fault.nodes.contains(&leader) || matches!(self.plan.faults[fault.fault].action, Action::SlowLink(_))
             });
             is_leader_well.then_some(*follower)
         })

@@ -1,7 +1,7 @@
 //! Drives the checks of real brokers that need no internals, and takes their results.
 
 use tribunal_contract::{NodeId, SortedSet, Span};
-use tribunal_language::{Action, KafkaAction};
+use tribunal_language::Action;
 use tribunal_model::{RunEvent, holds_up_a_broker};
 use tribunal_reports::words::list;
 
@@ -58,7 +58,7 @@ impl Run<'_> {
                 self.kernel.now().since(fault.began) <= Span(clock.offset.0.min(0).unsigned_abs()) + LOOK
             }
             // Kafka closes the connections of the threads that it removes.
-            Action::Kafka { what: KafkaAction::AlterBroker(alter), .. } => {
+            Action::AlterBroker(alter) => {
                 let changed = fault.ended.unwrap_or(fault.began);
                 alter.settings.0.keys().any(|name| name.ends_with("num.network.threads"))
                     && self.kernel.now().since(changed) <= LOOK
@@ -84,14 +84,12 @@ impl Run<'_> {
             Action::Unregister(_) => {
                 external.is_none_or(|checks| !checks.borrow().has_registered_since(node, fault.began))
             }
-            Action::Kafka { what: KafkaAction::AlterBroker(alter), .. } => {
+            Action::AlterBroker(alter) => {
                 (fault.ended.is_none() || alter.at_restart)
                     && alter.settings.0.iter().any(|(name, value)| holds_up_a_broker(name, value))
             }
             // A throttle outlasts the quota that has caused it.
-            Action::Kafka { what: KafkaAction::Quota(_), .. } => {
-                external.is_some_and(|checks| checks.borrow().is_throttling())
-            }
+            Action::Quota(_) => external.is_some_and(|checks| checks.borrow().is_throttling()),
             _ => false,
         }
     }

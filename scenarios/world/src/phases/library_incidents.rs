@@ -1,7 +1,7 @@
 //! Describes the faults of a run to the check of libraries' replaced clients and blocked calls.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, KafkaAction, Power};
+use tribunal_language::{Action, AlterBroker, Crash, Family, Fault, Power, Shutdown, Symptom, Target};
 use tribunal_model::libraries::FaultImpact;
 use tribunal_model::{Violation, holds_up_a_broker};
 
@@ -33,43 +33,81 @@ impl Run<'_> {
     }
 
     /// `None` for a fault that reaches a client only as the errors of responses, which its driver sees.
-    fn impact(&self, fault: &Happened) -> Option<FaultImpact> {
-        let (action, ended) = (&self.whole_plan().faults[fault.fault].action, fault.ended.unwrap_or(fault.began));
-        let (for_ever, delay) = ((self.kernel.now().since(ended), true), |length: Span| (length, length >= SHORT));
-        let (recovery, loses_requests) = match action {
-            Action::Request(own) if own.event.is_none() && own.hold.is_none() && own.from.is_none() => {
-                // A client is told of a throttle with its response, and waits only then.
-                (own.throttle.unwrap_or_default(), own.error.is_none() && own.throttle.is_none())
-            }
-            Action::Crash { what, .. } if what.power == Power::Kept => (RESTART, true),
-            Action::Shutdown { .. } => (RESTART, true),
-            Action::AlterTopic(_) | Action::DeleteRecords(_) => return None,
-            Action::Clock(clock) => delay(Span(clock.offset.0.unsigned_abs())),
-            Action::Pause { lasts, .. } | Action::StallDisk { lasts, .. } if *lasts < SHORT => delay(*lasts),
-            Action::SlowLink { what, lasts } if lasts.max(&what.latency.max) < &SHORT => {
-                delay(*lasts + what.latency.max)
-            }
-            Action::Request(own) if own.hold.is_some() && fault.ended.is_none() => for_ever,
-            Action::Kafka { what: KafkaAction::AlterBroker(alter), .. }
-                if !alter.settings.0.iter().any(|(name, value)| {
-                    holds_up_a_broker(name, value) || name.contains("num.network") || name.contains("throttled")
-                }) =>
-            {
-                return None;
-            }
-            Action::Kafka { what: KafkaAction::UpgradeFeatures(_) | KafkaAction::Voters(..), .. } => (SILENCE, true),
-            Action::Corrupt(_) | Action::Kafka { lasts: None, .. } | Action::Unregister(_) => for_ever,
-            _ => (SILENCE, true),
+    fn impact(&self, happened: &Happened) -> Option<FaultImpact> {
+        let fault = &self.whole_plan().faults[happened.fault];
+        let ended = happened.ended.unwrap_or(happened.began);
+        let (recovery, loses_requests) = match disturbance(fault, happened.ended.is_some())? {
+            Disturbance::Passing { recovery, loses_requests } => (recovery, loses_requests),
+            Disturbance::Permanent => (self.kernel.now().since(ended), true),
         };
-        // A driver sees the errors that its own client gets, except in the APIs that only Kafka has.
-        let refuses = matches!(action, Action::Request(own)
- if own.api.ours().is_none() && own.error.is_some_and(|error| !error.is_retriable()));
-        let stops_clients = match action {
-            Action::Crash { .. } | Action::Shutdown { .. } => action.targets().iter().all(|target| target.is_client()),
-            Action::RollingRestart(rolling) => rolling.of.as_ref().is_some_and(|target| target.is_client()),
-            _ => false,
-        };
-        let (began, ended, moves_clock) = (fault.began, ended + recovery, matches!(action, Action::Clock(_)));
-        Some(FaultImpact { began, ended, loses_requests, refuses, moves_clock, stops_clients })
+        Some(FaultImpact {
+            began: happened.began,
+            ended: ended + recovery,
+            loses_requests,
+            refuses: refuses_unseen(&fault.action),
+            moves_clock: matches!(fault.action, Action::Clock(_)),
+            stops_clients: stops_only_clients(&fault.action),
+        })
+    }
+}
+
+/// How a fault disturbs clients after its end.
+enum Disturbance {
+    /// For the time `recovery`.
+    Passing { recovery: Span, loses_requests: bool },
+    /// For the rest of the run.
+    Permanent,
+}
+
+/// How a fault disturbs clients, if it does. A type of fault that is not named here counts as a host that falls silent.
+fn disturbance(fault: &Fault, has_ended: bool) -> Option<Disturbance> {
+    let lasts = fault.lasts.unwrap_or_default();
+    let outage = |recovery: Span| Disturbance::Passing { recovery, loses_requests: true };
+    let delay = |length: Span| Disturbance::Passing { recovery: length, loses_requests: length >= SHORT };
+    Some(match &fault.action {
+        Action::AlterTopic(_) | Action::DeleteRecords(_) => return None,
+        Action::AlterBroker(alter) if !disturbs_connections(alter) => return None,
+        Action::AlterBroker(_) | Action::FailLogDir(_) | Action::Quota(_) if fault.lasts.is_none() => {
+            Disturbance::Permanent
+        }
+        Action::Corrupt(_) | Action::Unregister(_) => Disturbance::Permanent,
+        Action::Request(request) if request.event.is_none() && request.hold.is_none() && request.from.is_none() => {
+            // A client is told of a throttle with its response, and waits only then.
+            let is_answered = request.error.is_some() || request.throttle.is_some();
+            Disturbance::Passing { recovery: request.throttle.unwrap_or_default(), loses_requests: !is_answered }
+        }
+        Action::Request(request) if request.hold.is_some() && !has_ended => Disturbance::Permanent,
+        Action::Crash(crash) if crash.power == Power::Kept => outage(RESTART),
+        Action::Shutdown(_) => outage(RESTART),
+        Action::Clock(clock) => delay(Span(clock.offset.0.unsigned_abs())),
+        Action::SlowLink(slow) if lasts.max(slow.latency.max) < SHORT => delay(lasts + slow.latency.max),
+        action if action.symptom() == Symptom::Hang && action.family() != Family::Network && lasts < SHORT => {
+            delay(lasts)
+        }
+        _ => outage(SILENCE),
+    })
+}
+
+/// Whether a change of settings can delay requests or close connections.
+fn disturbs_connections(alter: &AlterBroker) -> bool {
+    let mut settings = alter.settings.0.iter();
+    settings.any(|(name, value)| {
+        holds_up_a_broker(name, value) || name.contains("num.network") || name.contains("throttled")
+    })
+}
+
+/// Whether a fault refuses requests for good in an API that only Kafka has. A driver sees the errors of all other APIs.
+fn refuses_unseen(action: &Action) -> bool {
+    let Action::Request(request) = action else { return false };
+    request.api.ours().is_none() && request.error.is_some_and(|error| !error.is_retriable())
+}
+
+fn stops_only_clients(action: &Action) -> bool {
+    match action {
+        Action::Crash(Crash { broker: target, .. }) | Action::Shutdown(Shutdown { broker: target }) => {
+            target.is_client()
+        }
+        Action::RollingRestart(rolling) => rolling.of.as_ref().is_some_and(Target::is_client),
+        _ => false,
     }
 }

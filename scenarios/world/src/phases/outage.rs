@@ -2,7 +2,7 @@
 
 use tribunal_common::{METADATA_LOG, PartitionState};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::Action;
+use tribunal_language::{Action, Family};
 use tribunal_model::libraries::Outage;
 use tribunal_sim::{Mode, stable_hash};
 
@@ -33,8 +33,10 @@ impl Run<'_> {
         // The kernel does not know these faults of processes.
         let is_hindered = self.faults.log.happened.iter().any(|one| {
             match self.plan.faults.get(one.fault).map(|fault| &fault.action) {
-                Some(Action::Kafka { .. }) => one.nodes.iter().any(|node| self.holds_up(one, *node)),
-                Some(Action::Process { .. }) => one.ended.is_none(),
+                Some(action) if action.family() == Family::Kafka => {
+                    one.nodes.iter().any(|node| self.holds_up(one, *node))
+                }
+                Some(Action::Process(_)) => one.ended.is_none(),
                 // A library may wait by the wall clock, or let its timeouts expire at a jump.
                 Some(Action::Clock(clock)) => {
                     now.since(one.began) <= Span(clock.offset.0.min(0).unsigned_abs()) + LOOK

@@ -6,15 +6,16 @@ mod results;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
-use tribunal_language::{Action, Plan, ServiceAction, Target};
+use tribunal_language::{Action, Plan, Target};
 use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
-pub use self::control::Control;
 use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::observer::Observer;
 use crate::external::{FOREIGN, Serving};
+
+pub use self::control::Control;
 
 /// A wait that lets the nodes take the steps that are due.
 pub(super) const MOMENT: Span = Span::from_millis(1);
@@ -76,7 +77,7 @@ impl Run<'_> {
         let servers = self.plan.live.servers();
         for app in self.plan.live.apps.iter().chain(&servers).filter(|_| attached.process_control().is_some()) {
             let is_scaled = self.plan.faults.iter().any(|fault| {
-                let Action::Service { what: ServiceAction::ExtraInstance(extra), .. } = &fault.action else {
+                let Action::ExtraInstance(extra) = &fault.action else {
                     return false;
                 };
                 extra.of.app() == Some(&app.name)
@@ -193,8 +194,8 @@ impl Run<'_> {
             let is_node_of_cluster = |target: &&Target| !target.is_client() && target.app().is_none();
             let hits_brokers = fault.action.targets().iter().any(is_node_of_cluster);
             if is_written && hits_brokers {
-                last_end = last_end
-                    .max(Some(happened.began + fault.action.longest(&plan.cluster).min(self.longest_awaited_fault())));
+                last_end =
+                    last_end.max(Some(happened.began + fault.longest(&plan.cluster).min(self.longest_awaited_fault())));
             }
         }
         let Some(end) = last_end else { return false };

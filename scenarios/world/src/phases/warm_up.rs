@@ -1,12 +1,11 @@
 //! Starts the cluster, and then the workload.
 
-use super::{Run, STEP, WARM_UP_LIMIT, served};
-
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::{Action, DiskLoss, SCHEMAS, Trigger, Workload};
+use tribunal_language::{Action, DiskLoss, Family, SCHEMAS, Trigger, Workload};
 use tribunal_model::Names;
 use tribunal_sim::{Fault, Ran, Seed};
 
+use super::{Run, STEP, WARM_UP_LIMIT, served};
 use crate::build::ADMIN;
 use crate::capabilities::Feature;
 use crate::checks::bounds::Counts;
@@ -160,14 +159,7 @@ impl Run<'_> {
         // A client that has not started yet cannot be paused or shut down.
         let (after_start, before_start): (Vec<_>, Vec<_>) = timed.partition(|(index, at)| {
             let action = &self.plan.faults[*index].action;
-            let is_of_process = matches!(
-                action,
-                Action::Crash { .. }
-                    | Action::Pause { .. }
-                    | Action::Shutdown { .. }
-                    | Action::RollingRestart(_)
-                    | Action::RestartLoop(_)
-            );
+            let is_of_process = action.family() == Family::Process;
             *at == self.zero
                 && is_of_process
                 && action.targets().iter().any(|target| target.is_client() || target.app().is_some())
@@ -175,8 +167,7 @@ impl Run<'_> {
         for (index, at) in before_start {
             self.faults.plan_fault(&mut self.kernel, at, index, None);
         }
-        let comes_back_old =
-            |action: &Action| matches!(action, Action::Crash { what, .. } if what.disk == DiskLoss::Old);
+        let comes_back_old = |action: &Action| matches!(action, Action::Crash(what) if what.disk == DiskLoss::Old);
         if self.plan.faults.iter().any(|fault| comes_back_old(&fault.action)) {
             for node in self.faults.brokers.clone() {
                 self.kernel.apply(Fault::DiskSnapshot { node });

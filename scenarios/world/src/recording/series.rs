@@ -217,7 +217,7 @@ impl Series {
 pub(crate) fn cuts(plan: &Plan, faults: &[Happened], names: &Names) -> Vec<(Time, ClusterChange)> {
     let mut all = Vec::new();
     for fault in faults {
-        let Action::Partition { what, .. } = &plan.faults[fault.fault].action else { continue };
+        let Action::Partition(what) = &plan.faults[fault.fault].action else { continue };
         for node in &fault.nodes {
             let to = fault.links.iter().filter(|(from, _)| from == node).map(|(_, to)| names.of_node(*to));
             let from = fault.links.iter().filter(|(_, to)| to == node).map(|(from, _)| names.of_node(*from));

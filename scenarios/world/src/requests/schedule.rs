@@ -1,11 +1,12 @@
 //! Arms request faults, and schedules what follows when one affects a request.
 
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::Span;
 use tribunal_language::{Action, Api, Plan, RequestEvent, RequestFault, Stop, Target};
 use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 
 use super::{Affected, Fault, gate, rule_of};
+use crate::faults::actions::Injection;
 use crate::faults::{Faults, SimKernel, Task};
 
 /// The time in which a request takes effect.
@@ -47,15 +48,10 @@ impl Faults {
         kernel.observer().requests.borrow_mut().add_clients(clients);
     }
 
-    /// Arms the plan's fault `index`, or performs its `release`.
-    pub(crate) fn arm(
-        &mut self,
-        kernel: &mut SimKernel,
-        index: usize,
-        request: &RequestFault,
-        resolve: (Option<NodeId>, u64),
-    ) {
-        if let Some(lasts) = request.lasts {
+    /// Arms a request fault, or performs its `release`.
+    pub(crate) fn arm(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, request: &RequestFault) {
+        let index = injection.index;
+        if let Some(lasts) = injection.fault.lasts {
             self.schedule(kernel, kernel.now() + lasts, Task::Disarm(index));
         }
         let armed = &mut *kernel.observer().requests.borrow_mut();
@@ -66,7 +62,7 @@ impl Faults {
             return self.log.begin(kernel.now(), index, Vec::new());
         }
         let senders = match &request.from {
-            Some(from) => Some(self.resolve(kernel, from, resolve.0, resolve.1)),
+            Some(from) => Some(self.resolve(kernel, from, injection.subject, injection.chance)),
             None => is_between_brokers(request.api).then(|| self.brokers.clone()),
         };
         armed.triggered.push(index);

@@ -38,6 +38,8 @@ pub struct SingleFault {
     pub role: std::sync::Arc<Scenario>,
     /// The fault.
     pub request: RequestFault,
+    /// The time after which the fault ends. `None` if a number of requests ends it.
+    pub lasts: Option<tribunal_contract::Span>,
 }
 
 impl HuntedLibrary {

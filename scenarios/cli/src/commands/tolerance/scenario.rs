@@ -1,8 +1,10 @@
 //! A counterexample of the model checker as a scenario.
 
 use tribunal_checker::tolerance::{Acks, Counterexample, Fault, Move, Settings};
+use tribunal_contract::Span;
 use tribunal_drill::search::Harm;
-use tribunal_language::Features;
+use tribunal_language::{Action, Crash, Cut, Fault as PlanFault, Features, RequestFault, Target};
+use tribunal_protocol::{ApiKey, ErrorCode};
 
 /// The second of the first step. Before it, the producer writes to the healthy cluster.
 const START_S: u64 = 8;
@@ -68,12 +70,12 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
         text += &format!("\n[[workload]]\nkind = \"consumer\"\ntopic = \"{topic}\"\n");
     }
     for (index, fault) in moves.iter().enumerate().filter_map(|(index, action)| Some((index, action.fault()?))) {
-        let (action, ending) = action(fault, replicas);
-        text += &format!("\n[[fault]]\nat = \"{}s\"\n{action}\n", at(index));
-        if let Some((key, recovery)) = ending {
-            let until = (index..moves.len()).find(|later| moves[*later] == recovery).map_or(end, at);
-            text += &format!("{key} = \"{}s\"\n", until - at(index));
-        }
+        let (action, recovery) = action(fault, replicas);
+        let until =
+            recovery.map(|recovery| (index..moves.len()).find(|later| moves[*later] == recovery).map_or(end, at));
+        let lasts = until.map(|until| Span::from_secs(until - at(index)));
+        let fault = PlanFault { lasts, ..PlanFault::new(action).at(Span::from_secs(at(index))) };
+        text += &format!("\n[[fault]]\n{}", fault.brief_text());
     }
     // A run allows these harms where the settings do, unless its file forbids them.
     let none = |figure: &str| format!("\n[expect]\nat_most = [{{ records = \"{figure}\", count = 0 }}]\n");
@@ -85,25 +87,20 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
     }
 }
 
-/// The line of a fault, and the key and the move that end it.
-fn action(fault: Fault, replicas: u8) -> (String, Option<(&'static str, Move)>) {
-    let broker = |id: u8| format!("\"broker {}\"", id + 1);
-    let request = |keys: &str| (format!("request = {{ api = \"Produce\", {keys} }}"), None);
-    let (line, key, recovery) = match fault {
-        Fault::Crash(id) => (format!("crash = {{ broker = {} }}", broker(id)), "restart_after", Move::Restart(id)),
-        Fault::PowerLoss(id) => {
-            (format!("crash = {{ broker = {}, power = \"lost\" }}", broker(id)), "restart_after", Move::Restart(id))
+/// What a fault of the model does in a scenario, and the move that ends it.
+fn action(fault: Fault, replicas: u8) -> (Action, Option<Move>) {
+    let broker = |index: u8| Target::Broker(u32::from(index) + 1);
+    let produce = RequestFault { api: ApiKey::Produce.into(), ..RequestFault::default() };
+    match fault {
+        Fault::Crash(index) => (Crash::of(broker(index)).into(), Some(Move::Restart(index))),
+        Fault::PowerLoss(index) => (Crash::power_loss(broker(index), false).into(), Some(Move::Restart(index))),
+        Fault::Isolation(index) => (Cut::isolating(broker(index)).into(), Some(Move::Reconnect(index))),
+        Fault::FollowersLag(leader) => {
+            let followers = (0..replicas).filter(|index| *index != leader).map(broker).collect();
+            (Cut::between(vec![broker(leader)], followers).into(), Some(Move::CatchUp))
         }
-        Fault::Isolation(id) => {
-            (format!("partition = {{ isolate = {} }}", broker(id)), "heal_after", Move::Reconnect(id))
-        }
-        Fault::FollowersLag(id) => {
-            let followers = Vec::from_iter((0..replicas).filter(|other| *other != id).map(broker)).join(", ");
-            (format!("partition = {{ groups = [[{}], [{followers}]] }}", broker(id)), "heal_after", Move::CatchUp)
-        }
-        Fault::LostResponse => return request("close = true, applied = true"),
-        Fault::LostRequest => return request("close = true"),
-        _ => return request("error = \"NOT_LEADER_OR_FOLLOWER\""),
-    };
-    (line, Some((key, recovery)))
+        Fault::LostResponse => (RequestFault { close: true, applied: true, ..produce }.into(), None),
+        Fault::LostRequest => (RequestFault { close: true, ..produce }.into(), None),
+        _ => (RequestFault { error: Some(ErrorCode::NotLeaderOrFollower), ..produce }.into(), None),
+    }
 }

@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
-use tribunal_language::{Acks, Assignment, Commit, Features, Scenario, Source};
+use tribunal_contract::Span;
+use tribunal_language::{
+    Acks, Assignment, Commit, Crash, Cut, Diagnostics, DiskLoss, Fault as PlanFault, Features, Power, RequestFault,
+    Scenario, Shutdown, Source, Target as Nodes,
+};
+use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_world::run::{RunError, World};
 
 use super::faults::{Action, Fault, Target};
@@ -129,8 +134,8 @@ impl Trial {
     /// Runs it in the simulator, and returns its harms. With `is_long` its faults last long enough to confirm a stop.
     pub(super) fn harms(&self, layout: &Layout, is_long: bool) -> Result<Vec<Harm>, RunError> {
         let ((trial, layout), hold) = (&self.without_idle_brokers(layout), if is_long { LONG_HOLD_S } else { HOLD_S });
-        let text = Writing { trial, layout, topic: "topic", harm: None, hold }.text();
-        let scenario = Scenario::parse(Source::new("a trial", text)).map_err(|why| RunError::new(why.to_string()))?;
+        let writing = Writing { trial, layout, topic: "topic", harm: None, hold };
+        let scenario = writing.scenario().map_err(|why| RunError::new(why.to_string()))?;
         let simulator: &dyn World = &tribunal_world::KernelWorld;
         let measured = measure(&Arc::new(scenario), self.seed, simulator, "".as_ref())?;
         let has_lost = |topic| measured.topics.get(topic).is_some_and(|own| own.lost_offsets > 0);
@@ -175,8 +180,38 @@ struct Writing<'w> {
     hold: u64,
 }
 
+/// The partition between two sides, unless one of them has no node.
+fn cut(one_side: Vec<Nodes>, other_side: Vec<Nodes>) -> Vec<tribunal_language::Action> {
+    if one_side.is_empty() || other_side.is_empty() {
+        Vec::new()
+    } else {
+        vec![Cut::between(one_side, other_side).into()]
+    }
+}
+
 impl Writing<'_> {
+    /// The trial as a scenario that can be run.
+    fn scenario(&self) -> Result<Scenario, Diagnostics> {
+        let mut scenario = Scenario::parse(Source::new("a trial", self.setup() + &self.expectation()))?;
+        scenario
+            .faults
+            .extend(self.faults().into_iter().map(|(fault, _)| tribunal_language::ScenarioFault::Once(fault)));
+        Ok(scenario)
+    }
+
+    /// The trial as a file.
     fn text(&self) -> String {
+        let mut text = self.setup();
+        for (fault, comment) in self.faults() {
+            text += "\n";
+            text.extend(comment.map(|comment| format!("# {comment}\n")));
+            text += &format!("[[fault]]\n{}", fault.brief_text());
+        }
+        text + &self.expectation()
+    }
+
+    /// The part of the file that precedes its faults.
+    fn setup(&self) -> String {
         let (name, about) = self.harm.map_or(("trial", "a trial"), |harm| (harm.name(), harm.text()));
         let head = format!(
             "name = \"{name}\"\nabout = \"A counterexample for the whole cluster: {about}.\"\nseeds = \"{}..{}\"\nduration = \"{}s\"\n",
@@ -184,7 +219,7 @@ impl Writing<'_> {
             self.trial.seed + 1,
             self.all_returned() + STEP_S + STEP_S / 2
         );
-        [head, self.cluster(), self.load(), self.faults(), self.expectation()].concat()
+        [head, self.cluster(), self.load()].concat()
     }
 
     /// The second at which the last target returns.
@@ -311,84 +346,105 @@ impl Writing<'_> {
         text
     }
 
-    fn faults(&self) -> String {
-        let (all, last, mut text) = (&self.trial.faults, self.trial.last_fault(), String::new());
-        for (nth, fault) in (0..).zip(all) {
-            // A target with two faults returns once.
-            let place = all.iter().rposition(|other| other.target == fault.target).unwrap_or(0) as u64;
-            let turn = if self.trial.returns_in_order { place } else { all.len() as u64 - 1 - place };
-            let is_last_of_target = place == nth;
-            let (at, end) = (START_S + STEP_S * nth, last + self.hold + STEP_S * turn);
-            // The link returns after the machine, so that the controller learns of the restart first.
-            let end = if is_last_of_target { end } else { end + STEP_S / 2 };
-            for (action, ending) in self.actions(fault) {
-                text += &format!("\n[[fault]]\nat = \"{at}s\"\n{action}\n");
-                text.extend(ending.map(|key| format!("{key} = \"{}s\"\n", end - at)));
+    /// All faults of the trial, each with the comment that its file has for it.
+    fn faults(&self) -> Vec<(PlanFault, Option<&'static str>)> {
+        let mut all = Vec::new();
+        for (nth, fault) in self.trial.faults.iter().enumerate() {
+            let (at, end) = self.period(nth);
+            for action in self.actions(fault) {
+                let at_its_time = PlanFault::new(action).at(Span::from_secs(at));
+                let is_one_request = fault.action == Action::FailedCommit;
+                all.push((
+                    if is_one_request { at_its_time } else { at_its_time.lasting(Span::from_secs(end - at)) },
+                    None,
+                ));
             }
         }
         if self.trial.is_early && self.has_transactions() {
-            text += &format!(
-                "\n# A transactional producer asks for its id as soon as it runs, and not only at its first record.\n\
-                 [[fault]]\nat = \"0s\"\ncrash = {{ broker = \"producers\" }}\nrestart_after = \"{}s\"\n",
-                self.producer_start()
-            );
+            let why = "A transactional producer asks for its id as soon as it runs, and not only at its first record.";
+            all.push((PlanFault::in_seconds(0, Crash::of(Nodes::Producers(None)), self.producer_start()), Some(why)));
         }
-        let restarted = match self.trial.probe {
-            Probe::Commits if self.harm.is_none() => 2,
-            Probe::Commits if self.harm == Some(Harm::CommitLost) => 1,
-            Probe::RestartedGroup(_) => 1,
-            _ => return text,
-        };
-        let (at, end) = (last - 1, self.all_returned() + STEP_S);
-        text + &format!(
-            "\n# A member asks for its committed offset only when it gets a partition.\n\
-             [[fault]]\nat = \"{at}s\"\nshutdown = {{ broker = \"members:group-{restarted}\" }}\nrestart_after = \"{}s\"\n",
-            end - at
-        )
+        if let Some(group) = self.restarted_group() {
+            let why = "A member asks for its committed offset only when it gets a partition.";
+            let (at, end) = (self.trial.last_fault() - 1, self.all_returned() + STEP_S);
+            all.push((
+                PlanFault::in_seconds(at, Shutdown { broker: Nodes::Members(format!("group-{group}")) }, end - at),
+                Some(why),
+            ));
+        }
+        all
     }
 
-    /// The lines of a fault's actions, each with the key that ends it.
-    fn actions(&self, fault: &Fault) -> Vec<(String, Option<&'static str>)> {
-        let (layout, nodes) = (self.layout, fault.target.nodes(self.layout));
-        let others = Vec::from_iter(layout.nodes().filter(|id| !nodes.contains(id)));
-        let cut = |sides: [Vec<String>; 2]| match sides.iter().any(Vec::is_empty) {
-            true => Vec::new(),
-            false => vec![(format!("partition = {{ groups = {sides:?} }}"), Some("heal_after"))],
+    /// The seconds at which the trial's fault with this index begins and ends.
+    fn period(&self, nth: usize) -> (u64, u64) {
+        let faults = &self.trial.faults;
+        // A target with two faults returns once.
+        let last_of_target = faults.iter().rposition(|other| other.target == faults[nth].target).unwrap_or(nth);
+        let earlier_returns =
+            if self.trial.returns_in_order { last_of_target } else { faults.len() - 1 - last_of_target };
+        // The link returns after the machine, so that the controller learns of the restart first.
+        let delay = if last_of_target == nth { 0 } else { STEP_S / 2 };
+        let first_return = self.trial.last_fault() + self.hold;
+        (START_S + STEP_S * nth as u64, first_return + STEP_S * earlier_returns as u64 + delay)
+    }
+
+    /// The number of the group that is down during the faults, if the probe needs one.
+    fn restarted_group(&self) -> Option<u32> {
+        match self.trial.probe {
+            Probe::Commits if self.harm.is_none() => Some(2),
+            Probe::Commits if self.harm == Some(Harm::CommitLost) => Some(1),
+            Probe::RestartedGroup(_) => Some(1),
+            _ => None,
+        }
+    }
+
+    /// What one fault of the search does in a scenario.
+    fn actions(&self, fault: &Fault) -> Vec<tribunal_language::Action> {
+        let hit = fault.target.nodes(self.layout);
+        let others = Vec::from_iter(self.layout.nodes().filter(|id| !hit.contains(id)));
+        let whole_nodes = |ids: &[u32]| Vec::from_iter(ids.iter().flat_map(|id| self.names(*id)));
+        let only_brokers = |ids: &[u32]| {
+            Vec::from_iter(ids.iter().copied().filter(|id| *id <= self.layout.brokers).map(Nodes::Broker))
         };
-        let crash =
-            |target: &str, keys: &str| (format!("crash = {{ broker = \"{target}\"{keys} }}"), Some("restart_after"));
-        let power = if fault.action == Action::PowerLoss { ", power = \"lost\"" } else { "" };
-        let wipes = |id: &u32| fault.action == Action::PowerLoss && layout.ephemeral.contains(id);
-        match (fault.action, &fault.target) {
-            (Action::FailedCommit, _) => {
-                vec![(
-                    "request = { api = \"OffsetCommit\", error = \"UNKNOWN_MEMBER_ID\", applied = true }".to_owned(),
-                    None,
-                )]
+        match fault.action {
+            Action::FailedCommit => {
+                let (api, error) = (ApiKey::OffsetCommit.into(), Some(ErrorCode::UnknownMemberId));
+                vec![RequestFault { api, error, applied: true, ..RequestFault::default() }.into()]
             }
-            (Action::Isolation, _) => {
-                cut([&nodes, &others].map(|side| side.iter().flat_map(|id| self.names(*id)).collect()))
-            }
-            (Action::ReplicationCut, _) => cut([&nodes, &others].map(|side| {
-                side.iter().filter(|id| **id <= layout.brokers).map(|id| format!("broker {id}")).collect()
-            })),
-            (_, Target::Zone(zone)) if !nodes.iter().any(wipes) => vec![crash(&format!("rack:{zone}"), power)],
-            _ => {
-                let names =
-                    nodes.iter().flat_map(|id| self.names(*id).into_iter().enumerate().map(move |name| (id, name)));
-                let disk = |id, nth| if nth == 0 && wipes(id) { ", disk = \"wiped\"" } else { "" };
-                names.map(|(id, (nth, name))| crash(&name, &format!("{power}{}", disk(id, nth)))).collect()
+            Action::Isolation => cut(whole_nodes(&hit), whole_nodes(&others)),
+            Action::ReplicationCut => cut(only_brokers(&hit), only_brokers(&others)),
+            Action::Crash => self.crashes(&fault.target, Power::Kept),
+            Action::PowerLoss => self.crashes(&fault.target, Power::Lost),
+        }
+    }
+
+    /// The crashes that stop a target. A node with ephemeral storage loses its disk with its power.
+    fn crashes(&self, target: &Target, power: Power) -> Vec<tribunal_language::Action> {
+        let nodes = target.nodes(self.layout);
+        let loses_disk = |id: &u32| power == Power::Lost && self.layout.ephemeral.contains(id);
+        if let Target::Zone(zone) = target
+            && !nodes.iter().any(loses_disk)
+        {
+            return vec![Crash { power, ..Crash::of(Nodes::Rack(zone.clone())) }.into()];
+        }
+        let mut crashes = Vec::new();
+        for id in &nodes {
+            for (nth, process) in self.names(*id).into_iter().enumerate() {
+                // The second name is the node's controller, if that is split off. It keeps its disk.
+                let disk = if nth == 0 && loses_disk(id) { DiskLoss::Wiped } else { DiskLoss::Kept };
+                crashes.push(Crash { power, disk, ..Crash::of(process) }.into());
             }
         }
+        crashes
     }
 
     /// The targets that stand for a node in the file.
-    fn names(&self, id: u32) -> Vec<String> {
+    fn names(&self, id: u32) -> Vec<Nodes> {
         let Layout { brokers, combined, .. } = *self.layout;
         match id {
-            _ if id > brokers => vec![format!("controller {}", combined + id - brokers)],
-            _ if id <= combined && self.splits_voters() => vec![format!("broker {id}"), format!("controller {id}")],
-            _ => vec![format!("broker {id}")],
+            _ if id > brokers => vec![Nodes::Voter(combined + id - brokers)],
+            _ if id <= combined && self.splits_voters() => vec![Nodes::Broker(id), Nodes::Voter(id)],
+            _ => vec![Nodes::Broker(id)],
         }
     }
 

@@ -4,21 +4,20 @@ use proptest::prelude::*;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, Condition, Corrupt, Corruption, Crash, Direction, DiskErrorKind, DiskFault, DiskOperation, Fault,
+    Action, Condition, Corrupt, Corruption, Crash, Direction, DiskErrorKind, DiskFault, DiskOperation, Fault, HuntKind,
     Partition, Reassign, Registries, RequestFault, RestartLoop, Scenario, ScenarioFault, StallDisk, Stop, Target,
     Trigger,
 };
 use tribunal_protocol::ApiKey;
 
 use super::Focus::{self, *};
-use crate::space::actions::{Kind, action};
 use crate::space::commit_steps::stop;
 use crate::space::draws::Draws;
 use crate::space::unrest::isolate;
 use crate::space::{Shape, TOPICS, make_right, reactions, requests};
 
 /// Each fault with its trigger, and the milliseconds after that.
-type Sequence = Vec<(Trigger, u64, Action)>;
+type Sequence = Vec<(Trigger, u64, Fault)>;
 type Draw = fn(&mut Scenario, &mut Draws) -> Sequence;
 
 /// Each sequence with its focuses, and the percentage of their scenarios that have it.
@@ -43,13 +42,11 @@ const SEQUENCES: [(Draw, &[Focus], u64); 15] = [
 pub(super) fn add(focus: Focus, scenario: &mut Scenario, draws: &mut Draws) {
     for (draw, focuses, percent) in SEQUENCES {
         if focuses.contains(&focus) && draws.percent(percent) {
-            for (trigger, after, action) in draw(scenario, draws) {
+            for (trigger, after, untimed) in draw(scenario, draws) {
                 scenario.faults.push(ScenarioFault::Once(Fault {
                     trigger,
                     after: Span::from_millis(after),
-                    action,
-                    line: 0,
-                    is_drawn: false,
+                    ..untimed
                 }));
             }
         }
@@ -74,12 +71,12 @@ fn first_partition() -> Partition {
 
 fn of_clients(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     Vec::from_iter((0..=draws.below(4)).filter_map(|_| {
-        let action = if draws.percent(70) {
+        let untimed = if draws.percent(70) {
             requests::of_clients(scenario, draws)
         } else {
             reactions::of_client(scenario, None, draws)?
         };
-        Some((early(draws), 0, action))
+        Some((early(draws), 0, untimed))
     }))
 }
 
@@ -90,7 +87,7 @@ fn between_brokers(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
 /// A correct broker only tries again, so many errors fit into one run. Each waits for its request, which other faults may cause.
 fn errors_between_brokers(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     let all = (0..12).map(|_| (early(draws), 0, requests::of_brokers(scenario, draws)));
-    all.filter(|(.., action)| matches!(action, Action::Request(request) if request.error.is_some())).collect()
+    all.filter(|(.., untimed)| matches!(&untimed.action, Action::Request(request) if request.error.is_some())).collect()
 }
 
 /// A reassignment of a few records is over at once, unless a new replica is away.
@@ -99,9 +96,8 @@ fn cancelled_reassignment(scenario: &mut Scenario, draws: &mut Draws) -> Sequenc
     let replicas =
         draws.sample(prop::sample::subsequence(Vec::from_iter(1..=brokers), 2..=brokers as usize).prop_shuffle());
     let (at, away) = (early(draws), Target::Broker(draws.pick(&replicas)));
-    let reassign = |replicas, cancel| {
-        Action::Reassign(Reassign { partition: first_partition(), replicas, cancel, throttle: None })
-    };
+    let reassign =
+        |replicas, cancel| Fault::new(Reassign { partition: first_partition(), replicas, cancel, throttle: None });
     vec![
         (at.clone(), 0, stop(away, Span::from_secs(2), draws)),
         (at, 0, reassign(replicas, false)),
@@ -114,10 +110,17 @@ fn missed_operations(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     scenario.cluster.snapshot_every = draws.pick(&[1, 2, 100]);
     let (at, broker, lasts) = (early(draws), Target::Follower(first_partition()), Span::from_secs(3));
     let away = if draws.percent(70) { isolate(broker, Direction::Both, lasts) } else { stop(broker, lasts, draws) };
-    let kinds = [Kind::AlterTopic, Kind::AlterTopic, Kind::DeleteRecords, Kind::Elect, Kind::Reassign, Kind::Recreate];
+    let kinds = [
+        HuntKind::ALTER_TOPIC,
+        HuntKind::ALTER_TOPIC,
+        HuntKind::DELETE_RECORDS,
+        HuntKind::ELECT,
+        HuntKind::REASSIGN,
+        HuntKind::RECREATE,
+    ];
     let operations = (1..5).map(|n| {
         let kind = draws.pick(&kinds);
-        (at.clone(), 400 * n, draws.sample(action(&Shape::of(scenario), kind, false)))
+        (at.clone(), 400 * n, draws.sample(kind.faults(&Shape::of(scenario).space(false))))
     });
     Vec::from_iter([(at.clone(), 0, away)].into_iter().chain(operations))
 }
@@ -128,12 +131,12 @@ fn short_leaderships(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     let mut faults = vec![(early(draws), 0, isolate(Target::Controller, Direction::Both, Span::from_secs(3)))];
     for count in 1..=3 {
         let lasts = Span::from_millis(draws.pick(&[700, 2_000, 3_500]));
-        let action = if draws.percent(50) {
+        let untimed = if draws.percent(50) {
             isolate(Target::Subject, Direction::Both, lasts)
         } else {
             stop(Target::Subject, lasts, draws)
         };
-        faults.push((when(ObsKind::QuorumLeaderElected, count), draws.pick(&[0, 0, 3, 100]), action));
+        faults.push((when(ObsKind::QuorumLeaderElected, count), draws.pick(&[0, 0, 3, 100]), untimed));
     }
     faults
 }
@@ -162,7 +165,7 @@ fn request_outlives_process(_: &mut Scenario, draws: &mut Draws) -> Sequence {
         down: millis(20),
         stop: Stop::Clean,
     };
-    vec![(at.clone(), 0, Action::Request(request)), (at, 0, Action::RestartLoop(restarts))]
+    vec![(at.clone(), 0, Fault::new(request)), (at, 0, Fault::new(restarts))]
 }
 
 /// Leaders and coordinators keep their roles, but their writes time out and are then refused.
@@ -197,7 +200,7 @@ fn recoveries(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     vec![(
         early(draws),
         500,
-        Action::RestartLoop(RestartLoop { broker: Target::Any, times: 3, up, down: Span::from_millis(20), stop }),
+        Fault::new(RestartLoop { broker: Target::Any, times: 3, up, down: Span::from_millis(20), stop }),
     )]
 }
 
@@ -217,12 +220,9 @@ fn stale_leader(_: &mut Scenario, draws: &mut Draws) -> Sequence {
         (
             expanded(),
             0,
-            Action::StallDisk {
-                what: StallDisk { broker: Target::Subject, writes: None },
-                lasts: millis(draws.pick(&[700, 2_000])),
-            },
+            Fault::new(StallDisk { broker: Target::Subject, writes: None }).lasting(millis(draws.pick(&[700, 2_000]))),
         ),
-        (expanded(), 0, Action::Request(lost)),
+        (expanded(), 0, Fault::new(lost)),
         (expanded(), draws.pick(&[20, 200]), stop(Target::Follower(first_partition()), millis(700), draws)),
     ]
 }
@@ -240,7 +240,7 @@ fn slow_start(_: &mut Scenario, draws: &mut Draws) -> Sequence {
     vec![(
         Trigger::At(Span::ZERO),
         0,
-        Action::Request(RequestFault { api: api.into(), error, times, ..RequestFault::default() }),
+        Fault::new(RequestFault { api: api.into(), error, times, ..RequestFault::default() }),
     )]
 }
 
@@ -249,21 +249,17 @@ fn failed_recovery(_: &mut Scenario, draws: &mut Draws) -> Sequence {
     let fail = draws.pick(&[DiskOperation::Open, DiskOperation::Read, DiskOperation::Truncate]);
     vec![
         (at.clone(), 0, stop(broker.clone(), Span::from_millis(700), draws)),
-        (at, 600, Action::Disk(DiskFault { broker, fail, error: DiskErrorKind::Io, once: true, lasts: None })),
+        (at, 600, Fault::new(DiskFault { broker, fail, error: DiskErrorKind::Io, once: true })),
     ]
 }
 
 fn rotten_segment(_: &mut Scenario, draws: &mut Draws) -> Sequence {
-    let rot = Action::Corrupt(Corrupt { broker: Target::Subject, how: Corruption::Rot });
+    let rot = Fault::new(Corrupt { broker: Target::Subject, how: Corruption::Rot });
     vec![(when(ObsKind::SegmentRolled, 1 + draws.below(9) as u32), 0, rot)]
 }
 
 /// The later restart comes after `min.compaction.lag.ms`, so the registries read a compacted topic.
 fn reloaded_registries(_: &mut Scenario, draws: &mut Draws) -> Sequence {
     let what = Crash { broker: Target::Members(Registries::NAME.to_owned()), ..Crash::default() };
-    vec![(
-        early(draws),
-        draws.pick(&[1_000, 4_500]),
-        Action::Crash { what, restart: After::Span(Span::from_millis(50)) },
-    )]
+    vec![(early(draws), draws.pick(&[1_000, 4_500]), Fault::new(what).lasting(Span::from_millis(50)))]
 }

@@ -35,7 +35,7 @@ impl Driver {
         let is_clean = |action: &Action| match action {
             Action::AlterTopic(alter) => alter.partitions.is_some(),
             Action::RollingRestart(RollingRestart { of: Some(of), stop: Stop::Clean, .. }) => of.is_client(),
-            Action::Shutdown { what, .. } => what.broker.is_client(),
+            Action::Shutdown(what) => what.broker.is_client(),
             _ => false,
         };
         if own.client.auto_commit.is_some() && self.cluster().plan().faults.iter().all(|fault| is_clean(&fault.action))

@@ -318,7 +318,7 @@ fn acceptance(mistake: &Mistake, faults: &[Fault]) -> Option<String> {
 fn remedies(faults: &[Fault], trial: &Trial) -> Vec<String> {
     let (run, steps) = (&trial.observed, faults.iter().filter(|one| one.request.is_some()).flat_map(|one| &one.steps));
     let at_requests = Vec::from_iter(
-        steps.filter_map(|step| if let Action::Request(fault) = &step.action { Some(fault) } else { None }),
+        steps.filter_map(|step| if let Action::Request(fault) = &step.untimed.action { Some(fault) } else { None }),
     );
     let has_outage = requests_of(faults).iter().any(|one| one.effect == Effect::RegistryOutage);
     // Every process restarts some day.

@@ -1,7 +1,7 @@
 //! Faults of the brokers that are aimed at no request.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, Api, Partition, Producer, RequestFault, RollingRestart, Target};
+use tribunal_language::{Api, Fault as PlanFault, Partition, Producer, RequestFault, RollingRestart, Target};
 use tribunal_protocol::ApiKey;
 
 use super::operations::{reset, stopped};
@@ -35,7 +35,7 @@ impl Profile<'_> {
             let what = format!("{} throttled three times for 3 s", key.name());
             let fault = Fault {
                 delay_ms: 3_000,
-                ..of_brokers(("throttle", 44), &what, 9, "throttle", Action::Request(throttle))
+                ..of_brokers(("throttle", 44), &what, 9, "throttle", PlanFault::new(throttle))
             };
             all.extend(self.baseline.classes.iter().any(|class| class.selector.api == key.name()).then_some(fault));
         }
@@ -54,8 +54,7 @@ impl Profile<'_> {
         let is_replicated = cluster.brokers.min(cluster.controllers) >= 3;
         if is_replicated {
             let seconds = 6 * u64::from(cluster.nodes());
-            let roll =
-                Action::RollingRestart(RollingRestart { every: Span::from_secs(6), ..RollingRestart::default() });
+            let roll = PlanFault::new(RollingRestart { every: Span::from_secs(6), ..RollingRestart::default() });
             let rolling = of_brokers(("rolling restart", 34), "rolling restart", seconds, "failover", roll);
             all.push(Fault { input: self.input(0, BUSY, 1, seconds * 1_000 / u64::from(BUSY)), ..rolling });
             for topic in &self.plan.topics {

@@ -1,7 +1,7 @@
 //! Input that a service will get some day: bursts, odd records, a new partition, and records after hours without any.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, AlterTopic, Circumstance, Input, InputKind};
+use tribunal_language::{AlterTopic, Circumstance, Fault as PlanFault, Input, InputKind};
 
 use super::profile::{Profile, STEADY, input_step};
 use crate::fault::{Class, Fault, Generator, Position, Step};
@@ -67,10 +67,8 @@ impl Profile<'_> {
             self.elsewhere(Generator::Operations, ("more partitions", 18), "the input", "one more partition", 0);
         for topic in self.plan.topics.iter().filter(|topic| self.producers().any(|own| own.topic == topic.name)) {
             let partitions = Some(topic.partitions + 1);
-            planned = planned.step(
-                0,
-                Action::AlterTopic(AlterTopic { topic: topic.name.clone(), partitions, ..AlterTopic::default() }),
-            );
+            planned = planned
+                .step(0, PlanFault::new(AlterTopic { topic: topic.name.clone(), partitions, ..AlterTopic::default() }));
         }
         (planned.input, planned.position) = (vec![unusual(500, 6, 2, InputKind::LastPartition)], Position::Last);
         let is_possible = !planned.steps.is_empty()

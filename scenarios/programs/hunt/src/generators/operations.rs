@@ -2,8 +2,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, After, App, Circumstance, Crash, Cut, ExtraInstance, PlaceEvent, PlaceFault, Power, Reset, RollingRestart,
-    Server, ServiceAction, Shutdown, SlowLink, SpanRange, Target,
+    App, Circumstance, Crash, Cut, ExtraInstance, Fault as PlanFault, PlaceEvent, PlaceFault, Power, Reset,
+    RollingRestart, Server, Shutdown, SlowLink, SpanRange, Target,
 };
 
 use super::places::OF_COMMAND_MS;
@@ -139,13 +139,7 @@ impl Profile<'_> {
             seconds,
             self.suspect("second instance", app),
         )
-        .step(
-            self.lead_ms(),
-            Action::Service {
-                what: ServiceAction::ExtraInstance(ExtraInstance { of: target(app) }),
-                lasts: Span::from_secs(seconds),
-            },
-        )
+        .step(self.lead_ms(), PlanFault::new(ExtraInstance { of: target(app) }).lasting(Span::from_secs(seconds)))
         .assuming(Circumstance::SecondInstance, Some(&app.name))
     }
 
@@ -158,7 +152,7 @@ impl Profile<'_> {
     fn of_client(&self, app: &App) -> Vec<Fault> {
         let mut scaled = self.scaled(app, 9);
         scaled.suspects.extend([RESTART, "rebalance"].map(|family| self.suspect(family, app)));
-        let roll = Action::RollingRestart(RollingRestart {
+        let roll = PlanFault::new(RollingRestart {
             of: Some(target(app)),
             every: Span::from_secs(2),
             ..RollingRestart::default()
@@ -181,7 +175,7 @@ impl Profile<'_> {
     fn cut_off(&self, app: &App, seconds: u64, rank: u32) -> Fault {
         let fault = format!("no connection to the brokers for {seconds} s");
         let what = Cut { groups: Some(vec![vec![target(app)], vec![Target::All]]), ..Cut::default() };
-        let cut = Action::Partition { what, heal: After::Span(Span::from_secs(seconds)) };
+        let cut = PlanFault::new(what).lasting(Span::from_secs(seconds));
         let planned =
             self.operation(app, ("brokers unreachable", rank), fault, seconds, self.suspect("network trouble", app));
         Fault { generator: Generator::Cluster, ..planned }.step(self.lead_ms(), cut)
@@ -209,9 +203,8 @@ impl Profile<'_> {
                 );
                 self.callers(peer).iter().fold(resets, |planned, caller| {
                     let (of, to) = (target(caller), Some(peer.name.clone()));
-                    let what =
-                        ServiceAction::Place(PlaceFault { of, to, event: PlaceEvent::Reset, ..PlaceFault::default() });
-                    planned.step(self.lead_for(peer), Action::Service { what, lasts: Span::from_secs(seconds) })
+                    let what = PlaceFault { of, to, event: PlaceEvent::Reset, ..PlaceFault::default() };
+                    planned.step(self.lead_for(peer), PlanFault::new(what).lasting(Span::from_secs(seconds)))
                 })
             }
         };
@@ -224,7 +217,7 @@ impl Profile<'_> {
         let mut all = Vec::from_iter(OUTAGES.map(|(seconds, rank)| self.outage(peer, seconds, rank)));
         let short = self.outage(peer, 3, 30);
         all.push(Fault { kind: "second outage", input: self.steady(14), ..short.clone().during(&short, 10_000) });
-        let on_links = |planned: Fault, at_ms, action: &dyn Fn([Target; 2]) -> Action| {
+        let on_links = |planned: Fault, at_ms, action: &dyn Fn([Target; 2]) -> PlanFault| {
             let links = self.callers(peer).into_iter().map(|caller| [target(caller), target(peer)]);
             links
                 .fold(planned, |planned, link| planned.step(at_ms, action(link)))
@@ -244,7 +237,7 @@ impl Profile<'_> {
             slow.suspects.push((UNKNOWN_OUTCOME, Some(peer.name.clone())));
             all.push(on_links(self.busy(slow, BUSY), begins_ms, &|between| {
                 let what = SlowLink { between, latency: SpanRange { min, max }, bandwidth: None };
-                Action::SlowLink { what, lasts: Span::from_secs(30) }
+                PlanFault::new(what).lasting(Span::from_secs(30))
             }));
         }
         let idle = self.operation(
@@ -284,7 +277,7 @@ impl Profile<'_> {
         planned.input = self.input(0, 40, 1, 200);
         for one in apps {
             let what = Crash { broker: target(one), power: Power::Lost, ..Crash::default() };
-            planned = planned.step(at, Action::Crash { what, restart: After::Span(Span::from_secs(1)) });
+            planned = planned.step(at, PlanFault::new(what).lasting(Span::from_secs(1)));
             for other in [self.callers(one), self.peers(one)].concat() {
                 planned = planned.step(at + 500, reset([target(other), target(one)]));
             }
@@ -294,14 +287,14 @@ impl Profile<'_> {
     }
 }
 
-pub(super) fn stopped(broker: Target, is_clean: bool, seconds: u64) -> Action {
-    let restart = After::Span(Span::from_secs(seconds));
+pub(super) fn stopped(broker: Target, is_clean: bool, seconds: u64) -> PlanFault {
+    let restart = Span::from_secs(seconds);
     match is_clean {
-        true => Action::Shutdown { what: Shutdown { broker }, restart },
-        false => Action::Crash { what: Crash { broker, ..Crash::default() }, restart },
+        true => PlanFault::new(Shutdown { broker }).lasting(restart),
+        false => PlanFault::new(Crash { broker, ..Crash::default() }).lasting(restart),
     }
 }
 
-pub(super) fn reset(between: [Target; 2]) -> Action {
-    Action::Reset(Reset { between, half_open: false })
+pub(super) fn reset(between: [Target; 2]) -> PlanFault {
+    PlanFault::new(Reset { between, half_open: false })
 }

@@ -1,8 +1,8 @@
 //! Faults at the places of a busy program: its sends to other apps, and its changes of files.
 
 use tribunal_contract::Span;
-use tribunal_language::PlaceEvent::{Delay, Hold, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
-use tribunal_language::{Action, App, Circumstance, PlaceCall, PlaceEvent, PlaceFault, ServiceAction};
+use tribunal_language::PlaceEvent::{self, Delay, Hold, Kill, NoReply, Pause, PowerLoss, Reset, Restart};
+use tribunal_language::{App, Circumstance, Fault as PlanFault, PlaceCall, PlaceFault};
 use tribunal_service::run::places::SeenPlace;
 
 use super::profile::{BUSY, Profile, STEADY, is_command, skips, target};
@@ -188,7 +188,8 @@ impl Profile<'_> {
         };
         let (to, text) = (Some(place.to.clone()), Some(place.text.clone()).filter(|text| !text.is_empty()));
         let fault = PlaceFault { of: target(app), call: place.call, to, text, nth, event, applied };
-        let action = Action::Service { what: ServiceAction::Place(fault.clone()), lasts: Span::from_millis(length_ms) };
+        let lasts = (length_ms > 0).then(|| Span::from_millis(length_ms));
+        let action = PlanFault { lasts, ..PlanFault::new(fault.clone()) };
         let is_of_peer = matches!(event, Delay | Hold | NoReply | Reset);
         let mut planned = Fault {
             place: fault.place(),

@@ -6,7 +6,7 @@ use tribunal_contract::{SortedSet, Span};
 use tribunal_hosts::Place;
 use tribunal_hosts::clock::duration;
 use tribunal_language::{
-    Action, App, Circumstance, Input, InputKind, PlaceCall, PlaceFault, Plan, Producer, ServiceAction, Target, Workload,
+    App, Circumstance, Fault as PlanFault, Input, InputKind, PlaceCall, PlaceFault, Plan, Producer, Target, Workload,
 };
 use tribunal_service::app_faults::obstacle;
 use tribunal_service::run::inputs::INPUTS;
@@ -272,7 +272,7 @@ fn just_before(seconds: f64) -> u64 {
 }
 
 pub(super) fn input_step(after_ms: u64, input: Input) -> Step {
-    Step { after_ms, action: Action::Service { lasts: input.length(), what: ServiceAction::Input(input) } }
+    Step { after_ms, untimed: PlanFault::new(input) }
 }
 
 pub(super) fn is_command(app: &App) -> bool {

@@ -1,7 +1,7 @@
 //! Faults at the Kafka requests of a program.
 
 use tribunal_contract::Span;
-use tribunal_language::Action;
+use tribunal_language::{Action, Fault as PlanFault};
 use tribunal_protocol::ErrorCode;
 use tribunal_sim::stable_hash;
 
@@ -128,8 +128,11 @@ impl Profile<'_> {
     /// A request that keeps failing.
     pub(crate) fn lasting(&self, injection: Injection, length_ms: u64) -> Fault {
         let mut once = self.at_request(injection, LIKELY / 2);
-        if let Some(Step { action: Action::Request(request), .. }) = once.steps.first_mut() {
-            (request.times, request.lasts) = (0, Some(Span::from_millis(length_ms)));
+        if let Some(step) = once.steps.first_mut()
+            && let Action::Request(request) = &mut step.untimed.action
+        {
+            request.times = 0;
+            step.untimed.lasts = Some(Span::from_millis(length_ms));
         }
         once.what += &format!(" for {:.1} s", length_ms as f64 / 1e3);
         Fault {
@@ -174,7 +177,8 @@ impl Profile<'_> {
         let (own, subject, is_timed) = (injection.effect, injection.selector.subject(), self.is_timed(&injection));
         let mut steps = steps(&injection, Some(self.lead_ms()));
         // Its session is expired for it, and no other member has to learn of that.
-        if let (Effect::Pause, [Step { action: Action::Request(request), .. }]) = (own, &mut steps[..])
+        if let (Effect::Pause, [step]) = (own, &mut steps[..])
+            && let Action::Request(request) = &mut step.untimed.action
             && self.own_apps().map(|app| app.instances).sum::<u32>() == 1
         {
             request.down = Some(Span::from_millis(500));
@@ -216,9 +220,11 @@ impl Profile<'_> {
 
 /// A fault below requests has a time: `lead_ms` in an episode, and otherwise that of its request.
 fn steps(injection: &Injection, lead_ms: Option<u64>) -> Vec<Step> {
-    let (after_ms, actions) = match injection.effect {
-        Effect::Below(what, at_ms) => (lead_ms.unwrap_or(at_ms), what.actions()),
-        _ => (0, Vec::from_iter(injection.request_fault().map(Action::Request))),
-    };
-    actions.into_iter().map(|action| Step { after_ms, action }).collect()
+    if let Effect::Below(what, at_ms) = injection.effect {
+        let after_ms = lead_ms.unwrap_or(at_ms);
+        return what.actions().into_iter().map(|untimed| Step { after_ms, untimed }).collect();
+    }
+    let Some(request) = injection.request_fault() else { return Vec::new() };
+    let untimed = PlanFault { lasts: injection.effect.length(), ..PlanFault::new(request) };
+    vec![Step { after_ms: 0, untimed }]
 }

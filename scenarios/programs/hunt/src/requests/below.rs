@@ -1,7 +1,7 @@
 //! The faults below requests that a hunt injects into simulated processes.
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, Clock, Offset, ProcessFault, Reset, Target};
+use tribunal_language::{Clock, Fault as PlanFault, Offset, ProcessFault, Reset, Target};
 
 /// What happens to the processes of a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -45,12 +45,12 @@ impl Below {
     }
 
     /// Its actions, for every program.
-    pub(crate) fn actions(self) -> Vec<Action> {
+    pub(crate) fn actions(self) -> Vec<PlanFault> {
         let plain = ProcessFault::default();
         let what = match self {
             ClockJump(seconds) => {
                 let offset = Offset(i64::from(seconds) * 1_000_000_000);
-                return vec![Action::Clock(Clock { broker: Target::Clients, offset, ..Clock::default() })];
+                return vec![PlanFault::new(Clock { broker: Target::Clients, offset, ..Clock::default() })];
             }
             ConnectHangs => ProcessFault { connect_hangs: true, ..plain },
             DelayedThread => ProcessFault { delayed_thread: Some(String::new()), ..plain },
@@ -60,7 +60,7 @@ impl Below {
         };
         // Only a client without connections connects, and looks names up.
         let reset = matches!(self, ConnectHangs | UnresolvedNames)
-            .then(|| Action::Reset(Reset { between: [Target::Clients, Target::All], half_open: false }));
-        [Action::Process { what, lasts: Span::from_secs(self.seconds().into()) }].into_iter().chain(reset).collect()
+            .then(|| PlanFault::new(Reset { between: [Target::Clients, Target::All], half_open: false }));
+        [PlanFault::new(what).lasting(Span::from_secs(self.seconds().into()))].into_iter().chain(reset).collect()
     }
 }

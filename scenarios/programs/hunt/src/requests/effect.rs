@@ -50,6 +50,11 @@ pub(crate) enum Effect {
 use Effect::*;
 
 impl Effect {
+    /// The length of its `request` fault. `None` if a number of requests ends that.
+    pub(crate) fn length(self) -> Option<Span> {
+        matches!(self, Outlasting(_)).then_some(OUTLASTS)
+    }
+
     /// The fault with this effect on any request. `None` if it is no `request` fault.
     pub(super) fn request_fault(self) -> Option<RequestFault> {
         let plain = RequestFault::default();
@@ -58,7 +63,7 @@ impl Effect {
             LostResponse => RequestFault { close: true, applied: true, ..plain },
             LostRequest => RequestFault { close: true, ..plain },
             Error(error) | Refused(error) => RequestFault { error: Some(error), ..plain },
-            Outlasting(error) => RequestFault { error: Some(error), times: 0, lasts: Some(OUTLASTS), ..plain },
+            Outlasting(error) => RequestFault { error: Some(error), times: 0, ..plain },
             ErrorAfter(error) => RequestFault { error: Some(error), applied: true, ..plain },
             Burst(error) => RequestFault { error: Some(error), times: 3, ..plain },
             SlowResponse(millis) => {

@@ -4,21 +4,11 @@ use std::time::Duration;
 
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, table, value};
 use tribunal_contract::Span;
-use tribunal_language::{Fault as WrittenFault, Trigger};
+use tribunal_language::{Fault as PlanFault, Trigger};
 
 use crate::fault::{Class, Episode, Fault, Position, Step, numbered};
 use crate::options::Options;
 use crate::requests::Effect;
-
-/// The language writes every key. A saved finding is easier to read without those that have these values.
-const DEFAULTS: [(&str, &str); 6] = [
-    ("direction", "\"both\""),
-    ("disk", "\"kept\""),
-    ("drift_ppm", "0"),
-    ("kind", "\"usual\""),
-    ("packet_loss", "0"),
-    ("power", "\"kept\""),
-];
 
 /// The user's scenario with these episodes after its own faults.
 pub(crate) fn scenario(options: &Options, episodes: &[Episode], timeout: Duration) -> String {
@@ -63,20 +53,8 @@ fn table_of(step: &Step, episode: Option<u32>, later_ms: u64) -> Table {
     let time = Span::from_millis(step.after_ms + later_ms);
     let (trigger, after) = episode.map_or((Trigger::At(time), Span::ZERO), |number| (Trigger::Episode(number), time));
     // The user has not asked for this fault, so it must not take the last copy of a record from the brokers.
-    let is_drawn = step.action.targets().iter().any(|target| target.is_broker());
-    let text = WrittenFault { trigger, after, action: step.action.clone(), line: 0, is_drawn }.text();
-    let written: DocumentMut = text.parse().expect("the language writes TOML");
-    let mut table = Table::from_iter(written.iter().map(|(key, item)| (key, item.clone())));
-    let lasts = table.contains_key("for");
-    for action in table.iter_mut().filter_map(|(_, item)| item.as_inline_table_mut()) {
-        action.retain(|key, value| {
-            let text = value.to_string();
-            let is_once = (key, text.trim()) == ("times", "1") && !lasts;
-            value.as_bool() != Some(false) && !is_once && !DEFAULTS.contains(&(key, text.trim()))
-        });
-        action.fmt();
-    }
-    table
+    let is_drawn = step.untimed.action.targets().iter().any(|target| target.is_broker());
+    PlanFault { trigger, after, is_drawn, ..step.untimed.clone() }.to_table()
 }
 
 /// Adds tables to an array, however the user has written that.

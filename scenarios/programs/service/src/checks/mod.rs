@@ -16,9 +16,9 @@ pub mod verify;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_hosts::clock::sleep;
-use tribunal_hosts::{Programs, clock};
-use tribunal_language::{App, Delivery, Guarantee, Workload};
+use tribunal_hosts::Programs;
+use tribunal_hosts::clock::{self, sleep};
+use tribunal_language::{Action, App, Delivery, Guarantee, Workload};
 use tribunal_model::Property;
 use tribunal_model::delivery::Compared;
 use tribunal_process::Slowed;
@@ -138,8 +138,10 @@ impl Service {
     /// after each of three errors in a row.
     async fn last_injection(&self) -> Option<Instant> {
         let last = self.cluster.with(|context, _| {
-            let all_end = context.scenario.plan.request_faults().all(|(_, fault)| {
-                fault.times != 0 || fault.lasts.is_some() && episodes::has_episodes(&context.scenario.plan)
+            let plan = &context.scenario.plan;
+            let all_end = plan.faults.iter().all(|fault| {
+                let Action::Request(request) = &fault.action else { return true };
+                request.times != 0 || fault.lasts.is_some() && episodes::has_episodes(plan)
             });
             context.request_summary().last_injected.filter(|_| all_end)
         });

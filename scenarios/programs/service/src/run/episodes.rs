@@ -6,16 +6,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use tribunal_hosts::clock;
-use tribunal_hosts::clock::duration;
-use tribunal_language::{Action, Fault, PlaceEvent, Plan, ServiceAction, Trigger};
+use tribunal_hosts::clock::{self, duration};
+use tribunal_language::{Action, Fault, PlaceEvent, Plan, Trigger};
 use tribunal_model::program_excuses::Recovery;
 use tribunal_protocol::ApiKey;
 use tribunal_world::external::{Control, Signal};
 
 use super::context::Context;
-use super::further_input::Fed;
-use super::{further_input, places};
+use super::further_input::{self, Fed};
+use super::places;
 
 /// The time for which a fault waits for its request or its place after all input is processed. Auto-commit takes 5 s.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -85,7 +84,7 @@ fn faults_of(plan: &Plan, number: u32) -> impl Iterator<Item = (usize, &Fault)> 
 }
 
 fn is_input(fault: &Fault) -> bool {
-    matches!(fault.action, Action::Service { what: ServiceAction::Input(_), .. })
+    matches!(fault.action, Action::Input(_))
 }
 
 impl Context {
@@ -169,7 +168,7 @@ impl Context {
     pub(crate) fn is_held_up(&self, run: &Control<'_, '_>) -> bool {
         let awaits_timer = faults_of(&self.scenario.plan, self.episode()).any(|(_, fault)| match &fault.action {
             Action::AlterTopic(alter) => alter.partitions.is_some(),
-            Action::Service { what: ServiceAction::Place(place), .. } => place.event == PlaceEvent::NoReply,
+            Action::Place(place) => place.event == PlaceEvent::NoReply,
             _ => false,
         });
         awaits_timer
@@ -212,10 +211,10 @@ impl Context {
                             (true, waited.max(recovery.without_metadata));
                     }
                     Action::AlterTopic(_) => {}
-                    Action::Service { what: ServiceAction::Input(input), .. } => recovery.records += input.records,
-                    action => {
+                    Action::Input(input) => recovery.records += input.records,
+                    _ => {
                         recovery.longest_fault =
-                            Some(action.length(&plan.cluster).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
+                            Some(fault.length(&plan.cluster).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
                     }
                 }
             }
@@ -251,12 +250,10 @@ impl Context {
     }
 
     pub(crate) fn begin_service_fault(&self, run: &mut Control<'_, '_>, index: usize) {
-        let (Action::Service { what, lasts }, handle) = (run.plan().faults[index].action.clone(), self.handle.clone())
-        else {
-            return;
-        };
-        match what {
-            ServiceAction::ExtraInstance(extra) => {
+        let planned = run.plan().faults[index].clone();
+        let (lasts, handle) = (planned.lasts.unwrap_or_default(), self.handle.clone());
+        match planned.action {
+            Action::ExtraInstance(extra) => {
                 let Some(instance) = extra.of.app().and_then(|app| self.apps.borrow_mut().start_extra(app)) else {
                     return;
                 };
@@ -269,11 +266,15 @@ impl Context {
                     });
                 });
             }
-            ServiceAction::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
-            ServiceAction::Place(fault) => {
+            Action::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
+            Action::Place(fault) => {
                 let hits = self.apps.borrow().places.borrow_mut().arm(index, fault.clone(), lasts);
                 clock::spawn(places::perform(handle, index, fault, lasts, hits));
             }
+            other => unreachable!(
+                "`{}` is in the family of services, and their supervisor has no effect for it",
+                other.name()
+            ),
         }
     }
 }

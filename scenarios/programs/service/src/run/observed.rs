@@ -126,7 +126,7 @@ impl Context {
         faults.stable_sort_by_key(|(_, fault)| fault.line);
         let met = faults.iter().filter_map(|(index, fault)| match fault.action {
             Action::Request(_) => Some(self.has_taken_effect(*index)),
-            Action::Process { .. } | Action::Clock(_) => Some(run.has_injected(*index)),
+            Action::Process(_) | Action::Clock(_) => Some(run.has_injected(*index)),
             _ => None,
         });
         let mut observed = Observed::of(&self.cluster.log(), started, ending, met.collect());

@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use tribunal_contract::Span;
-use tribunal_language::{Action, After, Fault, Shutdown, Target, Trigger};
+use tribunal_language::{Fault, Shutdown, Target};
 use tribunal_world::external::Control;
 
 use super::context::Context;
@@ -41,12 +41,8 @@ impl Context {
         let node = self.cluster.brokers().iter().zip(1..).find(|((id, ..), _)| Some(*id) == next).map(|(_, node)| node);
         if let Some(node) = node.filter(|_| run.is_well()) {
             // Clients feel it as they feel a fault, so the report shows it as one. If it is refused, the next look tries again.
-            let action = Action::Shutdown {
-                what: Shutdown { broker: Target::Broker(node) },
-                restart: After::Span(Span::from_nanos(PAUSE.as_nanos() as u64)),
-            };
-            let fault =
-                Fault { trigger: Trigger::At(run.elapsed()), after: Span::ZERO, action, line: 0, is_drawn: false };
+            let shutdown = Shutdown { broker: Target::Broker(node) };
+            let fault = Fault::new(shutdown).at(run.elapsed()).lasting(Span::from_nanos(PAUSE.as_nanos() as u64));
             let _ = run.inject(fault, "for the next part of the recording");
         }
     }

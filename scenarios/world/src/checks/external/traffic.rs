@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap};
-use tribunal_language::{Action, KafkaAction};
+use tribunal_language::Action;
 use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_reports::words::{count, duration, list};
 
@@ -69,11 +69,7 @@ impl ExternalChecks {
             let responses = count(responses, &format!("{} response", api.name()));
             format!("quotas throttled {responses}, by up to {}", duration(f64::from(longest) / 1e3))
         }));
-        let has_quota = self
-            .plan
-            .faults
-            .iter()
-            .any(|fault| matches!(fault.action, Action::Kafka { what: KafkaAction::Quota(_), .. }));
+        let has_quota = self.plan.faults.iter().any(|fault| matches!(fault.action, Action::Quota(_)));
         if has_quota && throttled.is_empty() {
             notes.push("no quota throttled a client; by default Kafka averages a rate over at least 10 s".to_owned());
         }

@@ -10,15 +10,13 @@ use tribunal_language::{Action, Fault, Plan, Target, Trigger};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_reports::FaultRecord;
+use tribunal_reports::cluster::ProcessState;
 use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
-use tribunal_reports::cluster::ProcessState;
-
 use crate::external::{AppChange, WireClients};
 use crate::faults::Task;
-use crate::faults::fault_log::outlasts_healing;
 use crate::node::{Node, NodeInput};
 use crate::phases::Run;
 
@@ -359,11 +357,7 @@ impl Control<'_, '_> {
         let is_mild = |index: &usize| {
             matches!(
                 self.plan().faults[*index].action,
-                Action::Clock(_)
-                    | Action::Request(_)
-                    | Action::SlowCpu { .. }
-                    | Action::SlowDisk { .. }
-                    | Action::SlowLink { .. }
+                Action::Clock(_) | Action::Request(_) | Action::SlowCpu(_) | Action::SlowDisk(_) | Action::SlowLink(_)
             )
         };
         let (down, up): (Vec<NodeId>, Vec<NodeId>) =
@@ -383,7 +377,7 @@ impl Run<'_> {
     fn temporary(&self) -> SortedSet<usize> {
         let lasting = self.faults.log.happened.iter().filter(|one| {
             one.pending_tasks > 0
-                && !outlasts_healing(&self.whole_plan().faults[one.fault].action)
+                && !self.whole_plan().faults[one.fault].outlasts_healing()
                 && self.why_idle(one).is_none()
         });
         lasting.map(|one| one.fault).chain(self.kernel.observer().requests.borrow().active()).collect()

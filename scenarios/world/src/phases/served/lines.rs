@@ -2,7 +2,7 @@
 
 use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_faults::Effect;
-use tribunal_language::{Action, RequestFault, ServiceAction, Target, Trigger};
+use tribunal_language::{Action, Family, RequestFault, Scene, Target, Trigger};
 use tribunal_reports::FaultRecord;
 use tribunal_reports::words::count;
 
@@ -90,15 +90,22 @@ impl Run<'_> {
             (Action::Elect(what), _) => what.partition.to_string(),
             (Action::Reassign(what), _) => what.partition.to_string(),
             (Action::Request(request), _) => format!("{} ({})", request.api.name(), effect(request)),
-            (Action::Kafka { what, .. }, Some(one)) => format!("({})", what.sentence(&self.listed(&one.nodes))),
-            (Action::Process { what, .. }, _) => format!("{} ({})", what.of, what.description()),
-            (Action::Service { what, lasts }, _) => format!("({})", what.sentence(*lasts)),
+            (action, Some(one)) if action.family() == Family::Kafka => {
+                format!("({})", action.sentence(&Scene { who: self.listed(&one.nodes), ..Scene::default() }))
+            }
+            (Action::Process(what), _) => format!("{} ({})", what.of, what.description()),
+            (action, _) if action.family() == Family::Service => {
+                format!(
+                    "({})",
+                    action.sentence(&Scene { lasts: self.whole_plan().faults[fault].lasts, ..Scene::default() })
+                )
+            }
             (Action::RollingRestart(rolling), _) if rolling.of.is_none() => {
                 self.listed(&crate::build::broker_nodes(&self.plan.cluster))
             }
             (_, None) => self.listed(&crate::build::broker_nodes(&self.plan.cluster)),
             (_, Some(Happened { processes: Some(Some(names)), .. })) => names.clone(),
-            (Action::Partition { what, .. }, Some(one)) if what.isolate.is_none() => {
+            (Action::Partition(what), Some(one)) if what.isolate.is_none() => {
                 format!("{} links", one.links.len())
             }
             (_, Some(one)) => match &one.meant[..] {
@@ -170,7 +177,7 @@ impl Run<'_> {
                 None if armed.triggered.contains(&index) => {
                     format!("{}{origin}, matched no request; check its keys", self.describe(index))
                 }
-                None if matches!(fault.action, Action::Service { what: ServiceAction::Place(_), .. }) => {
+                None if matches!(fault.action, Action::Place(_)) => {
                     format!("{}{origin}, met no such call before the end; check its keys", self.describe(index))
                 }
                 None => format!(

@@ -20,13 +20,11 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::{Programs, clock};
-use tribunal_language::{Action, PlaceEvent, Plan, ServiceAction};
+use tribunal_language::{Action, PlaceEvent, Plan};
 
-pub use self::counts::stable_name;
 use self::evidence::Evidence;
 use self::sends::Sends;
 use self::timeline::Timeline;
-pub use self::uses::key_for_stacks;
 use super::QUIET_UNSURE;
 use super::reader::Reader;
 use crate::diagnosis::CommandRecords;
@@ -35,6 +33,9 @@ use crate::path::writes;
 use crate::run::handle::Handle;
 use crate::transcript::attempts::RecordLog;
 use crate::waiting::POLL;
+
+pub use self::counts::stable_name;
+pub use self::uses::key_for_stacks;
 
 /// The time in which leaders must serve the written topics, in real and in simulated time. After it, acknowledgements count.
 const READS_WITHIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(30));
@@ -77,7 +78,7 @@ pub(crate) async fn judge(cluster: &Handle, began: Instant, ending: &mut Ending)
 /// Whether a fault lets a call to a server take effect without its reply.
 fn may_apply_unanswered_calls(plan: &Plan) -> bool {
     plan.faults.iter().any(|fault| match &fault.action {
-        Action::Service { what: ServiceAction::Place(at), .. } => at.applied || at.event != PlaceEvent::Reset,
+        Action::Place(at) => at.applied || at.event != PlaceEvent::Reset,
         _ => false,
     })
 }
