@@ -59,7 +59,8 @@ fn parse_releases(text: &str) -> Result<Releases, String> {
         Ok(Client::Library(library, _)) => Some(library),
         _ => return Err("begin with `kafka` or with a library of --client, such as `java`".to_owned()),
     };
-    let given = Result::<BTreeSet<_>, _>::from_iter(versions.replace("..", ",").split(',').map(str::parse))?;
+    let given = Result::<BTreeSet<_>, _>::from_iter(versions.replace("..", ",").split(',').map(str::parse::<Version>))
+        .map_err(|error| error.to_string())?;
     (given.len() > 1)
         .then(|| Releases { library, given, is_range: versions.contains("..") })
         .ok_or(format!("name two releases, such as {name}:OLD..NEW"))
@@ -117,10 +118,14 @@ impl Search<'_> {
             (releases.name(version), releases.library.map(|library| Client::Library(library, version.to_string())));
         let brokers = if client.is_some() { world.as_deref().filter(|name| *name != "sim") } else { Some(&*name) };
         let brokers = brokers
-            .map(|name| Brokers::named(name, &[""; 0])?.ok_or(format!("{name:.80?} is no world: choose kafka:VERSION")))
+            .map(|name| {
+                Brokers::named(name, &[""; 0])
+                    .map_err(|error| error.to_string())?
+                    .ok_or(format!("{name:.80?} is no world: choose kafka:VERSION"))
+            })
             .transpose()?;
         let (world, request, mut others) = (
-            DeterministicWorld::new(brokers, Default::default())?,
+            DeterministicWorld::new(brokers, Default::default()).map_err(|error| error.to_string())?,
             ClientArgs { client }.applied_to(self.request.clone()),
             BTreeSet::new(),
         );

@@ -160,7 +160,7 @@ impl ProgramArgs {
         let wants_docker = self.containers == Some(Containers::Docker);
         match self.flag_of_real_time().or(wants_docker.then_some("--containers docker")) {
             Some(flag) => Some(format!("{flag} cannot be simulated")),
-            None => DeterministicWorld::check_platform().err(),
+            None => DeterministicWorld::check_platform().err().map(|why| why.to_string()),
         }
     }
 

@@ -170,7 +170,7 @@ async fn check_policy(broker: SocketAddr) -> Result<(), String> {
 
 /// Does what a simulated run asks of its registry, and tells it that the registry is ready.
 async fn join_run(registry: &Running, folder: &std::path::Path) -> Result<(), String> {
-    let orders = tribunal_hosts::RegistryOrders::read(folder)?;
+    let orders = tribunal_hosts::RegistryOrders::read(folder).map_err(|error| error.to_string())?;
     for (subject, id, body) in &orders.schemas {
         let response = registry.register(subject, body).await.unwrap_or_default();
         if !serde_json::from_str::<serde_json::Value>(&response).is_ok_and(|json| json["id"] == *id) {

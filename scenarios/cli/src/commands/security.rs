@@ -6,8 +6,8 @@ use std::sync::Arc;
 use clap::{ArgGroup, Args};
 use tempfile::TempDir;
 use tribunal_contract::StableSort;
+use tribunal_hosts::Environment;
 use tribunal_security::{Acceptor, Identity, Mechanism, ServerTls, TestCa, Users, variables};
-use tribunal_service::commands::Environment;
 
 use super::serve_args::ServeArgs;
 

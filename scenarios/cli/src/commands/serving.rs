@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use tribunal_clusters::processes::{Access, Brokers};
 use tribunal_clusters::serve::{in_children, in_process};
+use tribunal_hosts::Environment;
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::ListGroupsRequest;
 use tribunal_server::admin::{call, create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
 use tribunal_service::broker_reports::Reports;
-use tribunal_service::commands::Environment;
 use tribunal_service::conclusion::Conclusion;
 use tribunal_service::console::Console;
 use tribunal_service::ending::Ending;
@@ -90,10 +90,10 @@ pub(super) async fn run(
     };
     let mut fixture = match Fixture::new(start.scenario().map(LiveScenario::live).cloned().unwrap_or_default()) {
         Ok(fixture) => fixture,
-        Err(why) => return unusable(why, results),
+        Err(why) => return unusable(why.to_string(), results),
     };
     let set_up = tokio::select! {
-        set_up = fixture.set_up() => set_up.map_err(|why| unusable(why, results)),
+        set_up = fixture.set_up() => set_up.map_err(|why| unusable(why.to_string(), results)),
         _ = signals.next() => Err(fail(Exit::Failed, interrupted_start())),
     };
     let exit = match set_up {
@@ -102,7 +102,7 @@ pub(super) async fn run(
     };
     let torn_down = tokio::select! {
         biased;
-        torn_down = fixture.tear_down() => torn_down,
+        torn_down = fixture.tear_down() => torn_down.map_err(|error| error.to_string()),
         () = signals.insists() => Err("stopped before `teardown` had ended".to_owned()),
     };
     match torn_down {
@@ -136,7 +136,9 @@ async fn serve(
         }
         Start::Children(brokers, settings, script) => {
             let access = Access::new(settings, args.listen.port(), security.acceptor.clone());
-            in_children(brokers, access, &script, &bugs, output(args)).map(|run| (Served::Run(run), None))
+            in_children(brokers, access, &script, &bugs, output(args))
+                .map(|run| (Served::Run(run), None))
+                .map_err(|error| error.to_string())
         }
     };
     let (served, reports) = match launched {
@@ -187,7 +189,7 @@ async fn serve(
     invocation.containers = args
         .containers
         .or(invocation.containers)
-        .or_else(|| (has_command && !is_trial).then(tribunal_service::containers::default_choice)?);
+        .or_else(|| (has_command && !is_trial).then(tribunal_docker::default_choice)?);
     invocation.has_plain_brokers = run.is_none() && args.has_plain_brokers() && security.acceptor.is_open();
     // A signal ends a trial at once, and lets any other command end by itself.
     let (of_trial, of_command) = if is_trial { (Some(&mut *signals), None) } else { (None, Some(&mut *signals)) };
@@ -202,7 +204,7 @@ async fn serve(
         _ = next_signal(of_trial) => Ok(Ending::Aborted),
         why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
         why = served.failed() => Err(why),
-        ending = run_program(invocation, pending(), signal, |_| ()) => ending,
+        ending = run_program(invocation, pending(), signal, |_| ()) => ending.map_err(|error| error.to_string()),
     };
     let exit = match &ending {
         // The signal has reached the command too, so its end says nothing about it.
@@ -411,7 +413,7 @@ async fn stop(
     let stopped = async {
         match served {
             Served::Run(run) => {
-                let closed = run.close(ending, keeps_data).await;
+                let closed = run.close(ending, keeps_data).await.map_err(|error| error.to_string());
                 (closed.iter().flat_map(|conclusion| conclusion.verdict.killed.clone()).collect(), Some(closed))
             }
             Served::Plain(cluster) if keeps_data => (cluster.shut_down().await, None),

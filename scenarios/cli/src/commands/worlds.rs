@@ -144,7 +144,7 @@ impl<'w> Worlds<'w> {
         };
         let stored = folder.and_then(|folder| stored(folder));
         if let Some(folder) = folder.filter(|_| args.world.is_none() && args.kafka_home.is_empty()) {
-            args.kafka_home = Brokers::stored_homes(folder)?;
+            args.kafka_home = Brokers::stored_homes(folder).map_err(|error| error.to_string())?;
             // A folder from elsewhere must not choose the code that runs.
             if let Some(home) = args.kafka_home.first().filter(|_| !DeterministicWorld::has_written(folder)) {
                 return Err(format!(
@@ -181,7 +181,7 @@ impl<'w> Worlds<'w> {
             }
             (given, stored) => given.or(stored).unwrap_or(default.to_owned()),
         };
-        if let Some(brokers) = Brokers::named(&name, &args.kafka_home)? {
+        if let Some(brokers) = Brokers::named(&name, &args.kafka_home).map_err(|error| error.to_string())? {
             fit(command, &brokers, false)?;
             args.world = Some(name);
             CommandLine::set_world("tribunal", args.flags().into_iter().chain(of_client).collect());
@@ -252,7 +252,7 @@ fn deterministic<'w>(
         ));
     }
     let name = args.world.as_deref().unwrap_or(SIM);
-    let brokers = Brokers::named(name, &args.kafka_home)?;
+    let brokers = Brokers::named(name, &args.kafka_home).map_err(|error| error.to_string())?;
     let mistakes = [
         (
             brokers.is_none() && name != SIM,
@@ -284,7 +284,7 @@ fn deterministic<'w>(
     }
     options.shares_starts = matches!(command, Command::Replay(args) if args.share_start);
     options.explains = matches!(command, Command::Replay(_) | Command::Run(_) | Command::Serve(_));
-    Ok(Chosen::Deterministic(Box::new(DeterministicWorld::new(brokers, options)?)))
+    Ok(Chosen::Deterministic(Box::new(DeterministicWorld::new(brokers, options).map_err(|error| error.to_string())?)))
 }
 
 /// A file as this process's world reads it.
@@ -389,7 +389,11 @@ impl Chosen<'_> {
             return Ok(());
         }
         self.deterministic()
-            .map_or_else(|| self.brokers().map_or(Ok(()), Brokers::install), DeterministicWorld::install)?;
+            .map_or_else(
+                || self.brokers().map_or(Ok(()), Brokers::install).map_err(Into::into),
+                DeterministicWorld::install,
+            )
+            .map_err(|error| error.to_string())?;
         // Both calls install drivers. The run reports a driver that does not start.
         _ = world.hunt_scope();
         for scenario in scenarios {
@@ -470,9 +474,10 @@ impl Chosen<'_> {
             let plan = run.subject.plan();
             // The run reports a driver that does not start.
             let of_driver = || {
-                let refusal =
-                    self.deterministic().map_or_else(|| RealWorld::driver_refusal(&plan), |world| world.refusal(&plan));
-                Some(ReportError::Corrupt { path: plan.path.clone().into(), why: refusal.ok()?? })
+                let refusal = self
+                    .deterministic()
+                    .map_or_else(|| RealWorld::driver_refusal(&plan).ok(), |world| world.refusal(&plan).ok());
+                Some(ReportError::Corrupt { path: plan.path.clone().into(), why: refusal?? })
             };
             can.error(self.name(), &plan).or_else(of_driver)
         };

@@ -1,6 +1,7 @@
 //! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
 mod checkpoints;
+mod error;
 mod explanation;
 mod images;
 mod known_bugs;
@@ -26,14 +27,14 @@ use tribunal_hosts::{
 };
 use tribunal_language::{Action, Family, PlaceEvent, Plan, StartDate, Stop, Workload};
 use tribunal_model::Property;
-use tribunal_process::{Following, Processes, Resumable, Settings};
+use tribunal_process::{Following, Processes, Resumable, Settings, Unsupported};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::cluster::ServedCluster;
 use tribunal_service::ending::Ending;
 use tribunal_service::fixture::Fixture;
 use tribunal_service::regression::checked;
 use tribunal_service::run::observed::Observed;
-use tribunal_service::run::servers;
+use tribunal_service::run::servers::{self, ServerError};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_service::simulated_time::Conductor;
 use tribunal_service::verdict::Verdict;
@@ -45,8 +46,9 @@ use tribunal_world::run::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, 
 
 use crate::drivers;
 use crate::on_kernel::Simulation;
-use crate::processes::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, local_ports};
+use crate::processes::{Access, Brokers, Cluster, ClusterError, KafkaError, KeptRuns, SPIN_LIMIT, local_ports};
 
+pub use self::error::{InspectionError, SimulationError};
 pub use self::images::ImageFolder;
 pub use self::options::{Options, Replayed, Shown};
 
@@ -79,7 +81,7 @@ pub struct DeterministicWorld {
 /// What the runs of a world share, whatever their options.
 #[derive(Default)]
 struct Shared {
-    installed: OnceLock<Result<(), String>>,
+    installed: OnceLock<Result<(), Arc<KafkaError>>>,
     /// Whether the last run's only failure was that of the program itself.
     has_only_program_failed: AtomicBool,
     /// Runs with a `setup` share what that sets up, so they take turns.
@@ -124,16 +126,16 @@ impl DeterministicWorld {
 
     /// # Errors
     /// If this machine cannot simulate processes.
-    pub fn new(brokers: Option<Brokers>, options: Options) -> Result<DeterministicWorld, String> {
-        DeterministicWorld::check_platform().map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
-        let brokers = brokers.map(Brokers::simulated).transpose()?;
+    pub fn new(brokers: Option<Brokers>, options: Options) -> Result<DeterministicWorld, SimulationError> {
+        DeterministicWorld::check_platform().map_err(SimulationError::Unsupported)?;
+        let brokers = brokers.map(Brokers::simulated).transpose().map_err(Arc::new)?;
         Ok(DeterministicWorld { brokers, options, shared: Arc::default() })
     }
 
     /// # Errors
     /// Why this machine cannot simulate processes.
-    pub fn check_platform() -> Result<(), String> {
-        Processes::check_platform().map_err(|why| why.to_string())
+    pub fn check_platform() -> Result<(), Unsupported> {
+        Processes::check_platform()
     }
 
     /// The same world with other options.
@@ -174,8 +176,8 @@ impl DeterministicWorld {
     ///
     /// # Errors
     /// What is missing, and what to do.
-    pub fn install(&self) -> Result<(), String> {
-        self.shared.installed.get_or_init(|| self.brokers().map_or(Ok(()), Brokers::install)).clone()
+    pub fn install(&self) -> Result<(), Arc<KafkaError>> {
+        self.shared.installed.get_or_init(|| self.brokers().map_or(Ok(()), Brokers::install).map_err(Arc::new)).clone()
     }
 
     /// Names the parent of this process's run folders, so that programs do not see it appear.
@@ -204,7 +206,7 @@ impl DeterministicWorld {
     ///
     /// # Errors
     /// If a driver cannot be installed, a server is missing, or a schema is wrong.
-    pub fn refusal(&self, plan: &Plan) -> Result<Option<String>, String> {
+    pub fn refusal(&self, plan: &Plan) -> Result<Option<String>, SimulationError> {
         if !has_program(plan) && !plan.live.deliveries.is_empty() {
             return Ok(Some("a [[delivery]] needs a program: add an [[app]], or `command` in [serve]".to_owned()));
         }
@@ -236,9 +238,9 @@ impl DeterministicWorld {
                     .to_owned(),
             ));
         }
-        servers::installed(&plan.live)?;
-        external::LoadedSchema::of_plan(plan)?;
-        drivers::refusal(plan, self.capabilities())
+        servers::installed(&plan.live).map_err(ServerError::Missing)?;
+        external::LoadedSchema::of_plan(plan).map_err(|why| SimulationError::Schemas(why.to_string()))?;
+        Ok(drivers::refusal(plan, self.capabilities())?)
     }
 
     /// Runs a hunt's trial, with all output on standard output.
@@ -246,7 +248,7 @@ impl DeterministicWorld {
         let how = How { bugs, ..How::default() };
         let mut ran = match self.once(plan, &how, Echo::OneStream) {
             Ok(ran) => ran,
-            Err(why) => return Observed::unusable(why),
+            Err(why) => return Observed::unusable(why.to_string()),
         };
         record_path::add_to_trial(&mut ran);
         let Ran { trial, observed, .. } = ran;
@@ -261,7 +263,7 @@ impl DeterministicWorld {
     }
 
     /// Runs a plan at its date. If its program fails without faults, a note says whether the default date is the cause.
-    fn once(&self, plan: &Plan, how: &How<'_>, echo: Echo) -> Result<Ran, String> {
+    fn once(&self, plan: &Plan, how: &How<'_>, echo: Echo) -> Result<Ran, SimulationError> {
         let at = |date| {
             let mut plan = plan.clone();
             plan.live.serve.date = date;
@@ -294,7 +296,7 @@ impl DeterministicWorld {
             }
         };
         ran.trial.notes.append(&mut restarts);
-        self.explain(&dated, how, &mut ran, &inspector).map_err(|error| error.to_string())?;
+        self.explain(&dated, how, &mut ran, &inspector)?;
         ran.trial
             .notes
             .extend(of_input.map(|date| format!("the clock started at {date}, the time of the newest input record")));
@@ -332,17 +334,19 @@ impl DeterministicWorld {
         echo: Echo,
         inspection: &Inspection,
         unfit_images: Option<&[u64]>,
-    ) -> Result<Ran, String> {
+    ) -> Result<Ran, SimulationError> {
         let unsupported =
             self.capabilities().refusal(self.brokers().map_or(DeterministicWorld::NAME, Brokers::name), plan);
-        self.refusal(plan)?.or(unsupported.map(|(_, why)| why)).map_or(Ok(()), Err)?;
+        if let Some(why) = self.refusal(plan)?.or(unsupported.map(|(_, why)| why)) {
+            return Err(SimulationError::Refused(why));
+        }
         self.install()?;
         let _turn = plan.live.serve.setup.as_ref().map(|_| lock(&self.shared.set_up));
         tribunal_hosts::secrets::recall_secrets(plan);
         let mut fixture = Fixture::new(plan.live.clone())?;
         let own = fixture.folder().is_none().then(scratch).transpose()?;
         let temporary = fixture.folder().or(own.as_ref().map(|(folder, _)| folder.path())).map(Path::to_owned);
-        let ran = block_on(fixture.set_up()).and_then(|()| {
+        let ran = block_on(fixture.set_up())?.map_err(SimulationError::Fixture).and_then(|()| {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
             (settings.is_unlisted, settings.following) = (is_our_output, inspection.following.clone());
             // Only runs that follow the same programs can share a checkpoint.
@@ -361,18 +365,20 @@ impl DeterministicWorld {
             settings.remote.extend(
                 (plan.live.serve.attach == Some(true)).then_some(tribunal_service::console::attach_on_host::ADDRESS),
             );
-            settings.remote.extend(serve.containers.iter().flat_map(|_| tribunal_service::containers::ADDRESSES));
+            settings.remote.extend(serve.containers.iter().flat_map(|_| tribunal_docker::ADDRESSES));
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
             self.simulate(LiveScenario::of_plan(plan, self.capabilities())?, settings, how, echo, inspection)
         });
         let torn_down = block_on(fixture.tear_down());
-        ran.and_then(|ran| torn_down.map(|()| ran))
+        let ran = ran?;
+        torn_down??;
+        Ok(ran)
     }
 
     /// A run that has the addresses of its brokers, and no process yet.
-    fn hosts(&self, plan: &Plan, how: &How<'_>, mut settings: Settings) -> Result<(Resumable, Hosts), String> {
+    fn hosts(&self, plan: &Plan, how: &How<'_>, mut settings: Settings) -> Result<(Resumable, Hosts), SimulationError> {
         let brokers =
             (1..=if self.brokers.is_some() { plan.cluster.nodes() } else { plan.cluster.brokers }).map(NodeId);
         let ports = |node| {
@@ -387,7 +393,7 @@ impl DeterministicWorld {
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         settings.brokers.extend(brokers.clone().flat_map(|node| [address_of(node), local_address_of(node)]));
         let temporary = settings.temporary.clone();
-        let processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let processes = Processes::new(settings).map_err(SimulationError::Unsupported)?;
         let mut processes = self.following_earlier_runs(processes, plan, how);
         servers::prepare(plan, &temporary, &mut processes)?;
         let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
@@ -415,7 +421,7 @@ impl DeterministicWorld {
         how: &How<'_>,
         echo: Echo,
         inspection: &Inspection,
-    ) -> Result<Ran, String> {
+    ) -> Result<Ran, SimulationError> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
         let (processes, hosts) = self.hosts(&plan, how, settings)?;
         let installed = Programs::install(processes, hosts, temporary, echo, inspection.inspector.clone());
@@ -443,7 +449,7 @@ impl DeterministicWorld {
                     Rc::new(conductor) as Rc<dyn external::Program>
                 });
                 let phases = external::run_phases(external::Attached::OnKernel(cluster), program, &plan, how);
-                Box::pin(async { phases.await.map_err(|error| error.to_string()) })
+                Box::pin(async { phases.await.map_err(ClusterError::Report) })
             }
         };
         let ended = run_loop.block_on(phases);
@@ -458,13 +464,15 @@ impl DeterministicWorld {
             crate::processes::set_library_signatures(&plan, &mut trial);
         }
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
-        explanation::print_log(&lines, &self.options.shown, how).map_err(|error| error.to_string())?;
+        explanation::print_log(&lines, &self.options.shown, how)?;
         trial.answer.versions = known_bugs::versions(&plan, programs);
         trial
             .answer
             .versions
             .extend(self.brokers().and_then(Brokers::java_version).map(|version| (BROKERS_JAVA.to_owned(), version)));
-        outcome.error.map_or(Ok(()), Err)?;
+        if let Some(why) = outcome.error {
+            return Err(SimulationError::Reported(why));
+        }
         trial.limit = trial.limit.or(outcome.untested);
         trial.untested.add_outages(&plan, outcome.registry_requests);
         // A hunt sees the requests of its trials itself.
@@ -501,7 +509,7 @@ impl DeterministicWorld {
         };
         if let Some(folder) = how.folder {
             let written = folder.write_text(WORLD_FILE, &self.stored_name()).and_then(|()| record.write(folder));
-            written.and_then(|()| folder.write_output(&lines)).map_err(|error| error.to_string())?;
+            written.and_then(|()| folder.write_output(&lines))?;
         }
         if is_whole && !self.options.is_probe {
             self.compare(stable_hash(&(plan.to_toml(), format!("{:?}", how.bugs))), record, &mut trial);
@@ -558,7 +566,9 @@ impl DeterministicWorld {
     fn run_shown(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         // Only a hunt asks for coverage. It would run a failure twice more: for its folder, and to begin shrinking.
         if how.coverage && self.starts_brokers() {
-            let run = |own: &RunFolder| Ok(self.once(plan, &How { folder: Some(own), ..*how }, Echo::Nowhere)?.trial);
+            let run = |own: &RunFolder| {
+                self.once(plan, &How { folder: Some(own), ..*how }, Echo::Nowhere).map(|ran| ran.trial)
+            };
             let recorded = self.shared.found.record((plan, how), run, |first| {
                 *lock(&self.shared.signatures).entry(first.signature.clone()).and_modify(|runs| *runs += 1).or_default()
                     < HuntScope::KEPT_FAILURES
@@ -601,8 +611,9 @@ fn is_our_output(entry: &Path) -> bool {
     }
 }
 
-fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
-    |why| ReportError::Corrupt { path: plan.path.clone().into(), why }
+/// Reports an error as one of the plan's file, which is all that [`World::run`] can return.
+fn error_of<E: std::error::Error>(plan: &Plan) -> impl Fn(E) -> ReportError {
+    |error| ReportError::Corrupt { path: plan.path.clone().into(), why: error.to_string() }
 }
 
 fn needs_disk_of_program(action: &Action) -> bool {
@@ -642,8 +653,11 @@ impl World for DeterministicWorld {
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
         let is_upgrade = self.brokers().is_some_and(Brokers::is_upgrade);
-        let mut scope =
-            HuntScope { is_upgrade, ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())? };
+        let mut scope = HuntScope {
+            is_upgrade,
+            ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())
+                .map_err(|error| error.to_string())?
+        };
         // On Kafka the runs without faults alone would take minutes.
         if let Some(add) = self.options.add_single_faults.filter(|_| self.brokers.is_none()) {
             add(&mut scope, self, self.options.survey_within)?;

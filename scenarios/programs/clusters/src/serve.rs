@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use tribunal_common::Bug;
 use tribunal_service::broker_reports::Reports;
-use tribunal_service::real_time::{LiveRun, StartedCluster};
+use tribunal_service::real_time::{LiveRun, LiveRunError, StartedCluster};
 use tribunal_service::run::context::Output;
 use tribunal_service::scenario::LiveScenario;
 
@@ -21,7 +21,7 @@ pub fn in_process(
     scenario: &LiveScenario,
     bugs: &[Bug],
     output: Output,
-) -> Result<LiveRun, String> {
+) -> Result<LiveRun, LiveRunError> {
     let start = |scenario: &LiveScenario| Ok(InProcess::new(cluster, reports, scenario) as Rc<dyn StartedCluster>);
     LiveRun::start(scenario.clone(), bugs.to_vec(), output, start).map(LiveRun::detached)
 }
@@ -36,7 +36,7 @@ pub fn in_children(
     scenario: &LiveScenario,
     bugs: &[Bug],
     output: Output,
-) -> Result<LiveRun, String> {
+) -> Result<LiveRun, LiveRunError> {
     let (brokers, planted) = (brokers.clone(), bugs.to_vec());
     LiveRun::start(scenario.clone(), bugs.to_vec(), output, move |scenario| brokers.serve(scenario, &planted, access))
 }

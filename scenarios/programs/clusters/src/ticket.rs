@@ -119,7 +119,7 @@ pub fn ticket(folder: &RunFolder) -> Result<String, ReportError> {
         world.starts_with(DeterministicWorld::NAME),
         world.lines().rfind(|name| *name != DeterministicWorld::NAME).unwrap_or("sim"),
     );
-    let has_own_build = !Brokers::stored_homes(folder.path()).map_err(wrong)?.is_empty();
+    let has_own_build = !Brokers::stored_homes(folder.path()).map_err(|error| wrong(error.to_string()))?.is_empty();
     let is_simulated = is_deterministic || ["madsim", "sim", "turmoil"].contains(&brokers);
     let mut versions = vec![format!(
         "{}{}",

@@ -12,11 +12,13 @@ use std::{fs, io};
 
 use walkdir::WalkDir;
 
-pub use self::installer::run;
+use crate::files::{cause, copy_tree};
+use crate::process::ScratchError;
+use crate::{FileError, at};
+
+pub use self::installer::{ToolError, run};
 pub use self::limit::version_of;
 pub use self::maven::Maven;
-use crate::at;
-use crate::files::{cause, copy_tree};
 
 /// The file in each entry that lists its other files.
 const MANIFEST: &str = ".manifest.json";
@@ -28,12 +30,40 @@ const ABANDONED: Duration = Duration::from_secs(3600);
 /// For the path of each file: whether it is executable, and the hash of its contents.
 type Manifest = BTreeMap<PathBuf, (bool, u64)>;
 
+/// Why an entry cannot be found in the cache or added to it.
+#[derive(Debug, thiserror::Error)]
+pub enum CacheError {
+    /// No variable of the environment names a folder.
+    #[error("there is no folder for downloads: set TRIBUNAL_CACHE")]
+    NoFolder,
+    /// The limit of the cache's size is no number.
+    #[error("{} must be a whole number, such as {}", limit::VARIABLE, limit::DEFAULT_MIB)]
+    InvalidLimit,
+    /// The cache's folder cannot be written.
+    #[error("cannot write to {path}: {error}; set TRIBUNAL_CACHE to another folder")]
+    Unwritable {
+        /// The path of the file or folder.
+        path: PathBuf,
+        /// The underlying error.
+        error: io::Error,
+    },
+    /// This jar is damaged in Maven's local repository.
+    #[error("{0} has a wrong checksum: delete it, and Maven downloads it again")]
+    WrongChecksum(PathBuf),
+    /// There is no folder in which to make the entry.
+    #[error(transparent)]
+    Scratch(#[from] ScratchError),
+    /// A file of the entry cannot be read or written.
+    #[error(transparent)]
+    File(#[from] FileError),
+}
+
 /// The folder for downloads: `$TRIBUNAL_CACHE`, else `$XDG_CACHE_HOME/tribunal`, else `$HOME/.cache/tribunal`.
-pub fn folder() -> Result<PathBuf, String> {
+pub fn folder() -> Result<PathBuf, CacheError> {
     let places = [("TRIBUNAL_CACHE", ""), ("XDG_CACHE_HOME", "tribunal"), ("HOME", ".cache/tribunal")];
     let found =
         places.iter().find_map(|(name, below)| Some(std::path::absolute(std::env::var_os(name)?).ok()?.join(below)));
-    found.ok_or("there is no folder for downloads: set TRIBUNAL_CACHE".to_owned())
+    found.ok_or(CacheError::NoFolder)
 }
 
 /// Whether an entry still has the files with which it was added. It then stays for as long as this process runs.
@@ -49,25 +79,28 @@ pub fn has_manifest(entry: &Path) -> bool {
 }
 
 /// Copies the files of an entry.
-pub fn copy(entry: &Path, to: &Path) -> Result<(), String> {
+pub fn copy(entry: &Path, to: &Path) -> Result<(), FileError> {
     copy_tree(entry, to).and_then(|()| fs::remove_file(to.join(MANIFEST))).map_err(at(entry))
 }
 
 /// Adds an entry, or replaces a damaged one. `make` gets a scratch folder and the empty folder to fill. Both are outside the
 /// cache, and are removed even if this process is killed. Another process may be first.
-pub fn publish(entry: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), String>) -> Result<(), String> {
-    let (root, most) = (folder()?, limit::most_bytes()?);
-    let unusable = |error| format!("cannot write to {}: {error}; set TRIBUNAL_CACHE to another folder", root.display());
+pub fn publish<E: From<CacheError>>(entry: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), E>) -> Result<(), E> {
+    let root = folder()?;
+    let most_bytes = limit::most_bytes()?;
+    let unwritable = |error| CacheError::Unwritable { path: root.clone(), error };
     // A download can take minutes, so find out first whether it can be kept.
-    fs::create_dir_all(&root).and_then(|()| staging(&root)).map_err(unusable)?;
-    let (scratch, _watchdog) = crate::process::scratch()?;
+    fs::create_dir_all(&root).and_then(|()| staging(&root)).map_err(unwritable)?;
+
+    let (scratch, _watchdog) = crate::process::scratch().map_err(CacheError::Scratch)?;
     let made = scratch.path().join("entry");
-    fs::create_dir(&made).map_err(at(&made))?;
+    fs::create_dir(&made).map_err(at(&made)).map_err(CacheError::File)?;
     make(scratch.path(), &made)?;
-    write_manifest(&made).map_err(at(&made))?;
-    move_in(&made, entry, &root).map_err(unusable)?;
+    write_manifest(&made).map_err(at(&made)).map_err(CacheError::File)?;
+
+    move_in(&made, entry, &root).map_err(unwritable)?;
     limit::mark_as_used(entry);
-    limit::make_space(&root, entry, most);
+    limit::make_space(&root, entry, most_bytes);
     Ok(())
 }
 

@@ -181,10 +181,15 @@ impl Tasks {
     }
 }
 
+/// The runtime for a cluster's tasks cannot be built.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot start: {0}")]
+pub struct RuntimeError(std::io::Error);
+
 /// Runs a cluster's tasks on this thread until `main` ends.
-pub fn block_on<T>(main: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    LocalSet::new().block_on(&runtime.map_err(|error| format!("cannot start: {error}"))?, main)
+pub fn block_on<T>(main: impl Future<Output = T>) -> Result<T, RuntimeError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RuntimeError)?;
+    Ok(LocalSet::new().block_on(&runtime, main))
 }
 
 /// The real time since the Unix epoch. It never goes back.

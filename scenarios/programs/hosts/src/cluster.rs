@@ -6,12 +6,15 @@ use tribunal_language::Plan;
 use tribunal_protocol::{Str, Uuid};
 use tribunal_world::external::{Attachment, News};
 
+/// Why a run has no result. Each kind of cluster, and each of its drivers, has its own type of error.
+pub type ClusterFailure = Box<dyn std::error::Error + Send + Sync>;
+
 /// What drivers and other programs need of their run.
 pub trait DrivenCluster: Attachment {
     /// The plan that the run follows.
     fn plan(&self) -> &Plan;
     /// Ends the run for a reason that says nothing about the brokers' guarantees.
-    fn fail(&self, why: String);
+    fn fail(&self, why: ClusterFailure);
     /// The value of `bootstrap.servers` for the programs' clients.
     fn bootstrap_servers(&self) -> String;
 

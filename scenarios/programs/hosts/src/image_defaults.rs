@@ -3,7 +3,8 @@
 use tribunal_language::{App, ImageKind};
 use tribunal_security::TestCa;
 
-use crate::{at, cache};
+use crate::cache::{self, CacheError};
+use crate::{FileError, at};
 
 /// The first release of PostgreSQL whose databases can sort with ICU. That serves where the image's locale cannot be made.
 pub(crate) const HAS_ICU: u32 = 15;
@@ -100,11 +101,25 @@ pub(crate) fn arguments(app: &App) -> Vec<String> {
     }
 }
 
+/// Why a database gets no certificates.
+#[derive(Debug, thiserror::Error)]
+pub enum CertificateError {
+    /// The cache cannot keep them.
+    #[error(transparent)]
+    Cache(#[from] CacheError),
+    /// One of their files cannot be read.
+    #[error(transparent)]
+    File(#[from] FileError),
+    /// The test CA has not made them, for this reason.
+    #[error("{0}")]
+    NotMade(String),
+}
+
 /// A certificate of a CA, one that this has signed, and its key. MySQL makes such files at its first start, and then offers TLS.
-pub fn certificates() -> Result<[Vec<u8>; 3], String> {
+pub fn certificates() -> Result<[Vec<u8>; 3], CertificateError> {
     let entry = cache::folder()?.join("servers/certificates");
     if !cache::is_intact(&entry) {
-        cache::publish(&entry, |_, made| TestCa::open(made).map(drop))?;
+        cache::publish(&entry, |_, made| TestCa::open(made).map(drop).map_err(CertificateError::NotMade))?;
     }
     let read = |name: &str| std::fs::read(entry.join(name)).map_err(at(&entry));
     Ok([read("ca.pem")?, read("client.pem")?, read("client.key")?])

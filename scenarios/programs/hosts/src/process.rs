@@ -307,21 +307,26 @@ impl Watchdog {
     }
 }
 
+/// A temporary folder cannot be made.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot make a temporary folder: {0}; set TMPDIR")]
+pub struct ScratchError(io::Error);
+
 /// A temporary folder that is also removed if this process dies, once its children have been killed.
-pub fn scratch() -> Result<(TempDir, Watchdog), String> {
+pub fn scratch() -> Result<(TempDir, Watchdog), ScratchError> {
     scratch_in(&std::env::temp_dir())
 }
 
-/// The same in another folder than `TMPDIR`.
+/// A temporary folder below `parent` that is also removed if this process dies.
 ///
 /// # Errors
 /// If it cannot be made.
-pub fn scratch_in(parent: &std::path::Path) -> Result<(TempDir, Watchdog), String> {
+pub fn scratch_in(parent: &std::path::Path) -> Result<(TempDir, Watchdog), ScratchError> {
     let made = tempfile::Builder::new().prefix("tribunal-").tempdir_in(parent).and_then(|folder| {
         let watchdog = Watchdog::spawn("read _; sleep 1; rm -rf -- \"$0\"", &[folder.path().as_os_str()])?;
         Ok((folder, watchdog))
     });
-    made.map_err(|error| format!("cannot make a temporary folder: {error}; set TMPDIR"))
+    made.map_err(ScratchError)
 }
 
 /// Kills every descendant of this process when it is dropped, even a daemon that has left its process group. This needs

@@ -9,7 +9,7 @@ use serde_json::json;
 use tribunal_language::{Live, Plan, Server};
 use tribunal_world::external::LoadedSchema;
 
-use crate::at;
+use crate::{FileError, at};
 
 const ORDERS: &str = "orders.json";
 
@@ -27,8 +27,8 @@ impl RegistryOrders {
     pub const COUNT: &str = "requests";
 
     /// Writes the plan's schemas and registry outages to the folder from which the schema registry reads them.
-    pub fn write(plan: &Plan, folder: &Path) -> Result<(), String> {
-        let schemas = LoadedSchema::of_plan(plan)?.into_iter().filter_map(|one| {
+    pub fn write(plan: &Plan, schemas: Vec<LoadedSchema>, folder: &Path) -> Result<(), FileError> {
+        let schemas = schemas.into_iter().filter_map(|one| {
             Some((
                 format!("{}-value", one.topic),
                 one.id?,
@@ -43,7 +43,7 @@ impl RegistryOrders {
 
     /// # Errors
     /// If the folder has none.
-    pub fn read(folder: &Path) -> Result<RegistryOrders, String> {
+    pub fn read(folder: &Path) -> Result<RegistryOrders, FileError> {
         fs::read(folder.join(ORDERS)).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)).map_err(at(folder))
     }
 }

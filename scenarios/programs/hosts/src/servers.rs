@@ -8,7 +8,7 @@ use tribunal_contract::SortedMap;
 use tribunal_language::{App, Server};
 use tribunal_process::TEMPORARY;
 
-use crate::{Accounts, image_defaults};
+use crate::{Accounts, find_program, image_defaults};
 
 /// Commands are words between spaces, in which `{data}` is the data folder, `{host}` the server's name, and `{superuser}` the first role of PostgreSQL.
 struct Recipe {
@@ -97,6 +97,29 @@ const RECIPES: [Recipe; 4] = [
     },
 ];
 
+/// What this computer lacks to run an app that is a server.
+#[derive(Debug, thiserror::Error)]
+pub enum MissingServer {
+    /// The server is not installed.
+    #[error("app {app} needs `{program}`, which is not in PATH; on Debian and Ubuntu: apt-get install {package}")]
+    Program {
+        /// The name of the app.
+        app: String,
+        /// The name or path of the executable.
+        program: &'static str,
+        /// The name of its package.
+        package: &'static str,
+    },
+    /// A file with its first statements does not exist.
+    #[error("the `init` of app {app} names {path}, which is no file; give a path from the working folder")]
+    InitFile {
+        /// The name of the app.
+        app: String,
+        /// The path of the file or folder.
+        path: String,
+    },
+}
+
 /// The server of an app, as it is installed on this computer.
 #[derive(Clone)]
 pub struct InstalledServer {
@@ -106,26 +129,21 @@ pub struct InstalledServer {
 }
 
 impl InstalledServer {
-    /// `None` for an app that has a command.
-    ///
-    /// # Errors
-    /// If the server or the file of `init` is missing.
-    pub fn of(app: &App) -> Result<Option<InstalledServer>, String> {
+    /// Finds the installed server for an app. `None` for an app that has a command.
+    pub fn of(app: &App) -> Result<Option<InstalledServer>, MissingServer> {
         let Some(recipe) = RECIPES.iter().find(|recipe| Some(recipe.server) == app.server) else { return Ok(None) };
-        let (name, Recipe { program, package, .. }) = (&app.name, recipe);
         let found =
-            if recipe.server == Server::Registry { std::env::current_exe().ok() } else { find_program(program) };
-        let program = found.ok_or_else(|| {
-            format!(
-                "app {name} needs `{program}`, which is not in PATH; on Debian and Ubuntu: apt-get install {package}"
-            )
-        })?;
-        if let Some(file) =
-            app.init.iter().chain(app.init_scripts.iter().flatten()).find(|file| !Path::new(file).is_file())
-        {
-            return Err(format!(
-                "the `init` of app {name} names {file}, which is no file; give a path from the working folder"
-            ));
+            if recipe.server == Server::Registry { std::env::current_exe().ok() } else { find_program(recipe.program) };
+        let Some(program) = found else {
+            return Err(MissingServer::Program {
+                app: app.name.clone(),
+                program: recipe.program,
+                package: recipe.package,
+            });
+        };
+        let mut init_files = app.init.iter().chain(app.init_scripts.iter().flatten());
+        if let Some(file) = init_files.find(|file| !Path::new(file).is_file()) {
+            return Err(MissingServer::InitFile { app: app.name.clone(), path: file.clone() });
         }
         Ok(Some(InstalledServer { recipe, program, app: app.clone() }))
     }
@@ -340,15 +358,4 @@ impl InstalledServer {
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect()
     }
-}
-
-/// Looks in PATH, and then where Debian has servers. Of its versions of PostgreSQL the newest counts.
-pub fn find_program(program: &str) -> Option<PathBuf> {
-    let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let complete = versions.filter(|entry| entry.path().join("bin").join(program).is_file());
-    let newest = complete.max_by_key(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders =
-        std::env::split_paths(&path).chain(newest.map(|entry| entry.path().join("bin"))).chain(["/usr/sbin".into()]);
-    which::which_in_global(program, std::env::join_paths(folders).ok()).ok()?.next()
 }

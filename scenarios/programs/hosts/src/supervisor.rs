@@ -48,6 +48,14 @@ pub struct Supervisor {
     has_had_request: Cell<bool>,
 }
 
+/// A disk fault cannot change the file at which it aims.
+#[derive(Debug, thiserror::Error)]
+#[error("the fault `{fault}` cannot change its file: {error}")]
+struct FaultFileError {
+    fault: String,
+    error: std::io::Error,
+}
+
 /// What has become of the programs.
 #[derive(Default)]
 pub struct Outcome {
@@ -105,7 +113,7 @@ impl Supervisor {
     /// Passes a fault on to the connections and the host of its node.
     pub fn apply(&self, fault: Fault) {
         if let Err(error) = self.change(|hosts, processes| hosts.apply(fault, processes)) {
-            self.cluster().fail(format!("the fault `{}` cannot change its file: {error}", fault.label()));
+            self.cluster().fail(Box::new(FaultFileError { fault: fault.label().to_string(), error }));
         }
     }
 

@@ -115,7 +115,7 @@ impl Template {
         let is_open =
             serve.containers.is_none() && serve.variables.is_none() && (has_command || serve.command.is_some());
         let default = || {
-            if prefers_stand_in { Some(Containers::StandIn) } else { tribunal_service::containers::default_choice() }
+            if prefers_stand_in { Some(Containers::StandIn) } else { tribunal_docker::default_choice() }
         };
         if let Some(chosen) = chosen.or_else(|| is_open.then(default)?) {
             (serve.containers, self.document["serve"]["containers"]) = (Some(chosen), value(chosen.name()));

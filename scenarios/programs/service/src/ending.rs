@@ -21,6 +21,11 @@ pub enum Ending {
 }
 
 impl Ending {
+    /// The ending of a program that an error has kept from starting or from being checked.
+    pub fn not_started(error: impl std::error::Error) -> Ending {
+        Ending::NotStarted(error.to_string())
+    }
+
     /// The ending of a program that has reached its time limit.
     pub(crate) fn after_timeout(timeout: Duration) -> Ending {
         Ending::Hung(format!(

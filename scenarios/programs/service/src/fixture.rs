@@ -4,14 +4,29 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use tribunal_hosts::process::{Watchdog, scratch};
+use tribunal_hosts::process::{ScratchError, Watchdog, scratch};
 use tribunal_hosts::secrets::missing_secret;
+use tribunal_hosts::{Environment, command};
 use tribunal_language::Live;
 
-use crate::commands::{Environment, FIXED, Finished, Prints, command, run};
+use crate::commands::{CommandError, FIXED, Finished, Prints, run};
 
 /// The time that `setup` and `teardown` each have.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
+
+/// Why a run cannot be set up or torn down.
+#[derive(Debug, thiserror::Error)]
+pub enum FixtureError {
+    /// The environment lacks the secret with this name.
+    #[error("the scenario uses ${{secret:{0}}}; set the environment variable {0}")]
+    MissingSecret(String),
+    /// The programs get no temporary folder.
+    #[error(transparent)]
+    Scratch(#[from] ScratchError),
+    /// The `setup` or `teardown` command has failed.
+    #[error(transparent)]
+    Command(#[from] CommandError),
+}
 
 /// The surroundings of one run. Dropping it removes the folder.
 pub struct Fixture {
@@ -24,9 +39,9 @@ pub struct Fixture {
 impl Fixture {
     /// # Errors
     /// If a secret that the scenario names is not set, or the folder cannot be made.
-    pub fn new(live: Live) -> Result<Fixture, String> {
+    pub fn new(live: Live) -> Result<Fixture, FixtureError> {
         if let Some(name) = missing_secret(&live) {
-            return Err(format!("the scenario uses ${{secret:{name}}}; set the environment variable {name}"));
+            return Err(FixtureError::MissingSecret(name.to_string()));
         }
         tribunal_hosts::secrets::learn_secrets(&live);
         Ok(Fixture { folder: live.supervises().then(scratch).transpose()?, set_up: None, live })
@@ -44,18 +59,19 @@ impl Fixture {
 
     /// # Errors
     /// If `setup` fails.
-    pub async fn set_up(&mut self) -> Result<(), String> {
+    pub async fn set_up(&mut self) -> Result<(), FixtureError> {
         self.set_up = self.run("`setup` of [serve]", self.live.serve.setup.as_deref()).await?;
         Ok(())
     }
 
     /// # Errors
     /// If `teardown` fails.
-    pub async fn tear_down(&self) -> Result<(), String> {
-        self.run("`teardown` of [serve]", self.live.serve.teardown.as_deref()).await.map(drop)
+    pub async fn tear_down(&self) -> Result<(), FixtureError> {
+        self.run("`teardown` of [serve]", self.live.serve.teardown.as_deref()).await?;
+        Ok(())
     }
 
-    async fn run(&self, key: &str, words: Option<&[String]>) -> Result<Option<Finished>, String> {
+    async fn run(&self, key: &str, words: Option<&[String]>) -> Result<Option<Finished>, CommandError> {
         let Some(words) = words else { return Ok(None) };
         let command = command(words, &BTreeMap::new(), &self.environment());
         run(key, command, Prints::Messages, (ENDS_WITHIN, FIXED)).await?.successful(key).map(Some)

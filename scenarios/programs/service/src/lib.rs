@@ -15,7 +15,7 @@
 //! | the records of a command, and whose its clients are | `checks/command/mod.rs`, `client_use.rs` |
 //! | the verdict and the folder | `verdict.rs`, `conclusion.rs` |
 //! | saved findings, and their variations | `regression.rs`, `regression/targets.rs` |
-//! | the stand-in for Docker | `containers/mod.rs` |
+//! | what the stand-in for Docker gets of a run | `docker_run.rs` |
 //! | the path of a harmed record | `path/mod.rs` |
 //! | the remedies of a failed run | `remedies.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
@@ -29,9 +29,9 @@ pub mod cluster;
 pub mod commands;
 pub mod conclusion;
 pub mod console;
-pub mod containers;
 pub mod copies;
 pub mod diagnosis;
+mod docker_run;
 pub mod ending;
 pub mod fixture;
 pub mod path;

@@ -3,26 +3,52 @@
 use std::cell::RefCell;
 use std::ffi::OsString;
 use std::future::pending;
+use std::io;
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::rc::Rc;
 use std::time::Duration;
 
-use tribunal_hosts::clock::duration;
+use tribunal_docker::{StandIn, StandInError, follow_embedded_clusters};
+use tribunal_hosts::clock::{self, duration};
 use tribunal_hosts::process::Process;
-use tribunal_hosts::{Launch, Role, clock};
+use tribunal_hosts::{Environment, Launch, Role};
 use tribunal_language::{Containers, Live, PlaceFault};
 
 use crate::checks::verify::Settled;
-use crate::checks::{Service, command};
-use crate::commands;
-use crate::commands::Environment;
-use crate::containers::{StandIn, follow_embedded_clusters};
+use crate::checks::{CheckError, Service, command};
 use crate::ending::Ending;
+use crate::run::apps::AppStartError;
 use crate::run::handle::Handle;
 use crate::run::places::Places;
 
 /// The time that the command has to end after a signal, before it is killed.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Why a user's program has no ending that a verdict could rest on.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    /// The stand-in for Docker cannot be opened.
+    #[error(transparent)]
+    StandIn(#[from] StandInError),
+    /// An app is not started.
+    #[error(transparent)]
+    App(#[from] AppStartError),
+    /// The user's command cannot be run.
+    #[error("cannot run {program}: {error}; check the command after `--`, and PATH")]
+    CommandNotRun {
+        /// The name or path of the executable.
+        program: PathBuf,
+        /// The underlying error.
+        error: io::Error,
+    },
+    /// Its output cannot be checked.
+    #[error(transparent)]
+    Check(#[from] CheckError),
+    /// A signal has come before its checks were done.
+    #[error("stopped before the deliveries were checked")]
+    Interrupted,
+}
 
 /// What to start.
 #[derive(Clone, Copy)]
@@ -79,17 +105,19 @@ pub async fn run_program(
     limit: impl Future<Output = Ending>,
     signal: impl Future<Output = bool>,
     at_end: impl FnOnce(&Ending),
-) -> Result<Ending, String> {
+) -> Result<Ending, ProgramError> {
     let mut environment = invocation.environment.clone();
     let has_stand_in = invocation.containers == Some(Containers::StandIn);
+    let run = invocation.run.map(|(handle, _)| Rc::new(handle.clone()) as Rc<dyn tribunal_docker::Run>);
+    let images = invocation.run.map(|(_, live)| live.serve.images.clone()).unwrap_or_default();
     let mut stand_in = has_stand_in
-        .then(|| StandIn::open(invocation.run, &mut environment, invocation.has_plain_brokers))
+        .then(|| StandIn::open(run.clone(), images, &mut environment, invocation.has_plain_brokers))
         .transpose()?;
     tokio::select! {
         biased;
         ending = run_to_its_end(Invocation { environment: &environment, ..invocation }, limit, signal, at_end) => ending,
         Some(()) = async { stand_in.as_mut()?.serve().await; Some(()) } => Ok(Ending::Aborted),
-        () = follow_embedded_clusters(invocation.run.map(|(run, _)| run), &environment) => Ok(Ending::Aborted),
+        () = follow_embedded_clusters(run.as_deref(), &environment) => Ok(Ending::Aborted),
     }
 }
 
@@ -98,7 +126,7 @@ async fn run_to_its_end(
     limit: impl Future<Output = Ending>,
     signal: impl Future<Output = bool>,
     at_end: impl FnOnce(&Ending),
-) -> Result<Ending, String> {
+) -> Result<Ending, ProgramError> {
     let Invocation { run, one_stream, timeout, places, .. } = invocation;
     let counts_records = run.is_some_and(|(_, live)| live.serve.healthy_records.is_some());
 
@@ -115,9 +143,10 @@ async fn run_to_its_end(
         None => (Ok(None), None),
     };
     let began = clock::now();
-    let mut program = match service.and_then(|service| Program::start(&invocation, service)) {
+    let mut program = match service.map_err(ProgramError::App).and_then(|service| Program::start(&invocation, service))
+    {
         Ok(program) => program,
-        Err(why) => return Ok(Ending::NotStarted(why)),
+        Err(error) => return Ok(Ending::not_started(error)),
     };
     if let Some((places, command)) = places.zip(program.command.as_ref().and_then(Process::simulated)) {
         places.borrow_mut().command_began = Some(clock::now());
@@ -158,7 +187,7 @@ impl Program {
     ///
     /// # Errors
     /// If a command cannot be run.
-    pub fn start(invocation: &Invocation<'_>, service: Option<Service>) -> Result<Program, String> {
+    pub fn start(invocation: &Invocation<'_>, service: Option<Service>) -> Result<Program, ProgramError> {
         let Invocation { command, run, environment, one_stream, .. } = *invocation;
         let command = match command {
             [program, arguments @ ..] => {
@@ -172,17 +201,13 @@ impl Program {
             }
             [] => run
                 .and_then(|(_, live)| live.serve.command.as_ref())
-                .map(|words| commands::command(words, &Default::default(), environment)),
+                .map(|words| tribunal_hosts::command(words, &Default::default(), environment)),
         };
         service.iter().filter(|_| command.is_some()).for_each(Service::note_command);
         let start = |command: Command| {
             let mut launch = Launch::new(Role::Command, command);
-            Process::start_program(&mut launch, one_stream).map_err(|error| {
-                format!(
-                    "cannot run {}: {error}; check the command after `--`, and PATH",
-                    launch.command.get_program().display()
-                )
-            })
+            Process::start_program(&mut launch, one_stream)
+                .map_err(|error| ProgramError::CommandNotRun { program: launch.command.get_program().into(), error })
         };
         Ok(Program { command: command.map(start).transpose()?, service, settled: None })
     }
@@ -191,18 +216,18 @@ impl Program {
     ///
     /// # Errors
     /// If its topics are too large to compare.
-    pub(crate) async fn run_to_end(&mut self, hung: impl Future<Output = Ending>) -> Result<Ending, String> {
+    pub(crate) async fn run_to_end(&mut self, hung: impl Future<Output = Ending>) -> Result<Ending, ProgramError> {
         let ending = tokio::select! {
             biased;
             ending = self.finished() => ending?,
             ending = hung => ending,
         };
         // A slow verifier is no hang of the program.
-        Ok(self.verify().await.map_or_else(Ending::NotStarted, |()| ending))
+        Ok(self.verify().await.map_or_else(Ending::not_started, |()| ending))
     }
 
     /// Completes when the command has ended and the service has settled. Without a program it never does.
-    async fn finished(&mut self) -> Result<Ending, String> {
+    async fn finished(&mut self) -> Result<Ending, ProgramError> {
         let (command, service) = match (&mut self.command, &self.service) {
             (None, None) => return pending().await,
             (Some(command), None) => return Ok(ending(command.ended().await)),
@@ -238,7 +263,7 @@ impl Program {
     }
 
     /// Checks a service that has settled.
-    async fn verify(&mut self) -> Result<(), String> {
+    async fn verify(&mut self) -> Result<(), CheckError> {
         let Some((service, settled)) = self.service.as_ref().zip(self.settled.take()) else { return Ok(()) };
         service.verify(settled).await
     }
@@ -247,9 +272,9 @@ impl Program {
     ///
     /// # Errors
     /// If a service has not been checked yet.
-    pub async fn interrupt(&mut self, pass_on: bool) -> Result<Ending, String> {
+    pub async fn interrupt(&mut self, pass_on: bool) -> Result<Ending, ProgramError> {
         if self.service.as_ref().is_some_and(Service::has_checks) {
-            return Err("stopped before the deliveries were checked".to_owned());
+            return Err(ProgramError::Interrupted);
         }
         let Some(command) = &mut self.command else { return Ok(Ending::Passed) };
         if pass_on {

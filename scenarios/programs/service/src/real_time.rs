@@ -3,6 +3,7 @@
 //! The run has a thread of its own, because it checks what the brokers report as fast as they work. [`LiveRun`] is what other
 //! threads have of it.
 
+use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
 use tribunal_common::Bug;
+use tribunal_hosts::ClusterFailure;
 use tribunal_hosts::clock::block_on;
 use tribunal_hosts::process::scratch;
 use tribunal_language::Plan;
@@ -29,6 +31,17 @@ use crate::scenario::LiveScenario;
 /// The time between two looks at something that ends within moments.
 const POLL: Duration = Duration::from_millis(2);
 
+/// Why a run in real time has no conclusion.
+#[derive(Debug, thiserror::Error)]
+pub enum LiveRunError {
+    /// The run's thread cannot be started.
+    #[error("cannot start a thread: {0}")]
+    NoThread(io::Error),
+    /// The run's thread has ended, and has reported this reason.
+    #[error("{0}")]
+    Failed(String),
+}
+
 /// A running cluster with its faults and checks. Dropping it ends the run without a verdict.
 pub struct LiveRun {
     /// Lets other threads send jobs to the run.
@@ -45,43 +58,34 @@ impl LiveRun {
         scenario: LiveScenario,
         bugs: Vec<Bug>,
         output: Output,
-        cluster: impl FnOnce(&LiveScenario) -> Result<Rc<dyn StartedCluster>, String> + Send + 'static,
-    ) -> Result<LiveRun, String> {
+        cluster: impl FnOnce(&LiveScenario) -> Result<Rc<dyn StartedCluster>, ClusterFailure> + Send + 'static,
+    ) -> Result<LiveRun, LiveRunError> {
         let ((sender, jobs), (fail, failure), (mut conclude, result)) =
             (mpsc::unbounded_channel(), watch::channel(None), oneshot::channel());
         let handle = Handle(sender.clone());
         let main = move || {
             let run = async {
                 let scratch = output.folder.as_ref().map(|_| scratch()).transpose()?;
-                let folder = scratch
-                    .as_ref()
-                    .map(|(folder, _)| RunFolder::create(folder.path()))
-                    .transpose()
-                    .map_err(|error| error.to_string())?;
+                let folder = scratch.as_ref().map(|(folder, _)| RunFolder::create(folder.path())).transpose()?;
                 let cluster = cluster(&scenario)?;
                 let context = Context::start(cluster.clone(), scenario, output, (Handle(sender), jobs), fail.clone());
                 let how = How { bugs: &bugs, folder: folder.as_ref(), ..How::default() };
                 let trial = cluster.run(context.clone(), &context.scenario.plan, &how).await?;
-                Ok(Conclusion::of(&context, trial, &how))
+                Ok::<_, ClusterFailure>(Conclusion::of(&context, trial, &how))
             };
             let ended = block_on(async {
                 tokio::select! {
                     ended = run => ended,
-                    () = conclude.closed() => Err("the run was cancelled".to_owned()),
+                    () = conclude.closed() => Err("the run was cancelled".into()),
                 }
             });
-            match ended {
+            match ended.unwrap_or_else(|error| Err(error.into())) {
                 Ok(conclusion) => drop(conclude.send(conclusion)),
-                Err(why) => drop(fail.send(Some(why))),
+                Err(why) => drop(fail.send(Some(why.to_string()))),
             }
         };
         let thread = std::thread::Builder::new().name("run".into()).stack_size(8 << 20).spawn(main);
-        Ok(LiveRun {
-            handle,
-            failure,
-            result,
-            thread: Some(thread.map_err(|error| format!("cannot start a thread: {error}"))?),
-        })
+        Ok(LiveRun { handle, failure, result, thread: Some(thread.map_err(LiveRunError::NoThread)?) })
     }
 
     /// Lets this process end without waiting for the run's thread, which suits brokers that have no processes.
@@ -138,11 +142,11 @@ impl LiveRun {
     ///
     /// # Errors
     /// If the run could not go on.
-    pub async fn close(mut self, ending: Ending, keeps_data: bool) -> Result<Conclusion, String> {
+    pub async fn close(mut self, ending: Ending, keeps_data: bool) -> Result<Conclusion, LiveRunError> {
         self.handle.send(move |context, run| context.end(run, ending, keeps_data));
         match (&mut self.result).await {
             Ok(conclusion) => Ok(conclusion),
-            Err(_) => Err(self.failed().await),
+            Err(_) => Err(LiveRunError::Failed(self.failed().await)),
         }
     }
 
@@ -171,7 +175,7 @@ impl Drop for LiveRun {
 }
 
 /// A future that yields the result of a run, or why it has none.
-pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Trial, String>> + 'r>>;
+pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Trial, ClusterFailure>> + 'r>>;
 
 /// Real brokers that wait for their run.
 pub trait StartedCluster: ServedCluster {

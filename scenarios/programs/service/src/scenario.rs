@@ -55,6 +55,22 @@ const OF_CLIENTS: [ObsKind; 15] = [
 /// no leader yet.
 const ELECTION_TIMEOUT: Span = Span::from_millis(100);
 
+/// Why the brokers cannot be what a plan's `[serve]` table asks for.
+#[derive(Debug, thiserror::Error)]
+pub enum UnservablePlan {
+    /// A topic cannot be created.
+    #[error("the topic {topic} has more replicas than the {brokers} brokers; ask for fewer")]
+    TooManyReplicas {
+        /// The name of the topic.
+        topic: String,
+        /// The number of brokers at the start.
+        brokers: u32,
+    },
+    /// The brokers reject a setting, for this reason.
+    #[error("{0}")]
+    Setting(String),
+}
+
 /// A scenario for `serve`. It is written as its name and the number of its faults.
 #[derive(Clone, Debug)]
 pub struct LiveScenario {
@@ -125,17 +141,14 @@ impl LiveScenario {
     }
 
     /// The scenario of a simulated run. A plan has everything that follows from the keys of its file.
-    pub fn of_plan(plan: &Plan, can: Capabilities) -> Result<LiveScenario, String> {
+    pub fn of_plan(plan: &Plan, can: Capabilities) -> Result<LiveScenario, UnservablePlan> {
         let serving = Serving { in_sync_within: plan.expect.eventually.in_sync_within, ..serving_of(plan) };
         let mut scenario =
             LiveScenario { plan: plan.clone(), left_out: Vec::new(), serving, reads_requests: true, places: None };
         for topic in scenario.created_in_simulation() {
             let brokers = plan.cluster.first_brokers();
             if i64::from(topic.replication_factor) > i64::from(brokers) {
-                return Err(format!(
-                    "the topic {} has more replicas than the {brokers} brokers; ask for fewer",
-                    topic.name
-                ));
+                return Err(UnservablePlan::TooManyReplicas { topic: topic.name.to_string(), brokers });
             }
         }
         if plan.live.serve.config.is_some() {
@@ -326,10 +339,16 @@ impl LiveScenario {
         }
     }
 
-    fn apply_all_settings(&self, config: &mut ClusterConfig) -> Result<(), String> {
+    fn apply_all_settings(&self, config: &mut ClusterConfig) -> Result<(), UnservablePlan> {
         // A stored plan must give the same run in simulated time.
         self.apply_cluster_settings(config, |name| self.plan.cluster.applies(name));
-        self.live().serve.config.iter().flatten().try_for_each(|setting| settings::set(config, setting))
+        self.live()
+            .serve
+            .config
+            .iter()
+            .flatten()
+            .try_for_each(|setting| settings::set(config, setting))
+            .map_err(UnservablePlan::Setting)
     }
 
     /// The brokers' `connections.max.idle.ms`, unless that is off or longer than any run.

@@ -6,25 +6,24 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 use tribunal_contract::Time;
-use tribunal_hosts::clock::{Tasks, duration};
+use tribunal_hosts::clock::{self, Tasks, duration};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
-use tribunal_hosts::{Mark, Role, Supervisor, clock, registry_requests};
+use tribunal_hosts::{Environment, Mark, Role, Supervisor, registry_requests};
 use tribunal_language::{After, RequestFault};
 use tribunal_process::TEMPORARY;
-use tribunal_world::external;
-use tribunal_world::external::{Control, Serving, Signal};
+use tribunal_world::external::{self, Control, Serving, Signal};
 
 use crate::cluster::ServedCluster;
-use crate::commands::Environment;
 use crate::console::attach_on_host;
 use crate::diagnosis::Absence;
 use crate::ending::Ending;
-use crate::program::{Invocation, run_program};
+use crate::program::{Invocation, ProgramError, run_program};
 use crate::regression::untested;
 use crate::run::context::{Context, Output};
 use crate::run::handle::{Handle, Job};
 use crate::run::observed::Observed;
-use crate::run::{servers, shared_start};
+use crate::run::servers::{self, ServerError};
+use crate::run::shared_start;
 use crate::scenario::LiveScenario;
 use crate::waiting::planned_time;
 
@@ -79,9 +78,12 @@ impl Conductor {
             }
             own.is_telling.set(tells);
             let began = clock::now();
-            let ending = async { run_with_limit(&supervisor, &own, environment?).await }
-                .await
-                .unwrap_or_else(Ending::NotStarted);
+            let ending = match environment {
+                Ok(environment) => {
+                    run_with_limit(&supervisor, &own, environment).await.unwrap_or_else(Ending::not_started)
+                }
+                Err(error) => Ending::not_started(error),
+            };
             own.registry_requests.set(registry_requests(&supervisor.plan.live, &supervisor.programs.temporary));
             let of_run = ending.clone();
             result.replace(Some(handle.with(move |context, run| context.observed(run, began, of_run)).await));
@@ -111,7 +113,7 @@ fn environment(supervisor: &Supervisor) -> Environment {
 }
 
 /// Starts the databases before the times of faults begin. Returns the variables of all programs.
-async fn start_servers(supervisor: &Supervisor, context: &Context) -> Result<Environment, String> {
+async fn start_servers(supervisor: &Supervisor, context: &Context) -> Result<Environment, ServerError> {
     let servers = servers::installed(&supervisor.plan.live)?;
     while !servers.is_empty() && !context.handle.with(|_, run| run.is_up()).await {
         clock::sleep(POLL).await;
@@ -124,7 +126,7 @@ async fn run_with_limit(
     supervisor: &Supervisor,
     context: &Context,
     environment: Environment,
-) -> Result<Ending, String> {
+) -> Result<Ending, ProgramError> {
     let handle = &context.handle;
     let plan = &supervisor.plan;
     // A service that nothing checks has no end of its own.

@@ -15,7 +15,7 @@ use tribunal_reports::{Finding, OutputLine, ReportError};
 use tribunal_world::run::{How, Trial};
 use tribunal_world::{LogLine, LogSource, LoggedBroker, broker_log};
 
-use super::{DeterministicWorld, Inspection, Ran, Shown, date_of_input, known_bugs};
+use super::{DeterministicWorld, Inspection, InspectionError, Ran, Shown, SimulationError, date_of_input, known_bugs};
 
 /// The file of a run's folder with all stacks that were taken.
 const STACKS: &str = "stacks.txt";
@@ -76,7 +76,7 @@ impl DeterministicWorld {
         until: Span,
         wants_stacks: bool,
         files: Option<&Path>,
-    ) -> Result<String, String> {
+    ) -> Result<String, InspectionError> {
         let mut plan = plan.clone();
         plan.live.serve.date = plan.live.serve.date.or(date_of_input(&plan));
         let wants_stacks = wants_stacks.then_some((|_| true) as fn(&Role) -> bool);
@@ -95,15 +95,15 @@ impl DeterministicWorld {
         bugs: &[Bug],
         until: Option<Span>,
         inspector: Inspector,
-    ) -> Result<Stacks, String> {
+    ) -> Result<Stacks, InspectionError> {
         let inspection = Inspection { inspector: Rc::new(inspector), ..Inspection::default() };
         let ran = self.again(plan, bugs, until, &inspection);
-        inspection
-            .inspector
-            .result
-            .get()
-            .cloned()
-            .unwrap_or_else(|| ran.and(Err("the run ends before that time: choose an earlier one".to_owned())))
+        if let Some(result) = inspection.inspector.result.get() {
+            // The replay is cut short at that moment, so its own error does not count.
+            return Ok(result.clone()?);
+        }
+        ran?;
+        Err(InspectionError::EndsEarlier)
     }
 
     /// Makes a run that prints and stores nothing.
@@ -113,7 +113,7 @@ impl DeterministicWorld {
         bugs: &[Bug],
         until: Option<Span>,
         inspection: &Inspection,
-    ) -> Result<Ran, String> {
+    ) -> Result<Ran, SimulationError> {
         let how = How { bugs, until, ..How::default() };
         let run = || self.for_probes().run_as_it_is(plan, &how, Echo::Nowhere, inspection, None);
         match run()? {

@@ -1,12 +1,12 @@
 //! Gives the finding of a service the path of its harmed record. A replay adds the lines of the user's code.
 
 use std::collections::BTreeMap;
+
 use tempfile::TempDir;
 use tribunal_common::Bug;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_hosts::Role;
-use tribunal_hosts::process::Watchdog;
-use tribunal_hosts::process::scratch;
+use tribunal_hosts::process::{ScratchError, Watchdog, scratch};
 use tribunal_language::Plan;
 use tribunal_model::Property;
 use tribunal_process::{Following, ProcessStacks};
@@ -49,7 +49,7 @@ impl DeterministicWorld {
         &self,
         plan: &Plan,
         following: &mut Following,
-    ) -> Result<Option<(TempDir, Watchdog)>, String> {
+    ) -> Result<Option<(TempDir, Watchdog)>, ScratchError> {
         // A hunt asks for counts with an empty table, and fills it in for its later runs.
         let is_before_counts = plan.live.serve.healthy_records.as_ref().is_some_and(BTreeMap::is_empty);
         let is_first_run = is_before_counts && plan.faults.is_empty();

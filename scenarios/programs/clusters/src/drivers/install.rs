@@ -10,14 +10,15 @@ use std::sync::Mutex;
 
 use tribunal_contract::SortedMap;
 use tribunal_host::lock;
-use tribunal_hosts::cache::Maven;
+use tribunal_hosts::at;
+use tribunal_hosts::cache::{self, Maven, ToolError};
 use tribunal_hosts::excerpt::quoted;
-use tribunal_hosts::{at, cache};
 use tribunal_language::{Client, Library};
 
 use super::pipe::Pipe;
 use super::protocol::Hello;
-use super::python::{self, Failure, Installation};
+use super::python::{self, Installation};
+use super::{DriverError, InstallError};
 
 /// A driver that is known to start.
 #[derive(Clone, Debug)]
@@ -50,31 +51,37 @@ impl Installed {
     }
 }
 
-/// Installs a driver if the cache lacks it, and asks it once what it supports.
-pub(crate) fn installed(client: &Client) -> Result<Installed, String> {
-    static KNOWN: Mutex<SortedMap<Client, Result<Installed, String>>> = Mutex::new(SortedMap::new());
-    let first_use = || {
-        let command = match client {
-            Client::Library(library, version) => {
-                install(*library, version, None).map_err(|why| format!("{client} {why}"))?
-            }
-            Client::Local(library, path) => fs::canonicalize(path)
-                .map_err(|error| format!("cannot be read ({error}): give a path from the working folder"))
-                .and_then(|path| install(*library, library.default_version(), Some(&path)))
-                .map_err(|why| format!("{client} {why}"))?,
-            Client::Command(command) => shlex::split(command).expect("the parser has checked it"),
-            Client::Own => unreachable!("it has no driver"),
-        };
-        let scratch = tribunal_hosts::process::scratch()?;
-        let hello = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
-        let mut hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
-        if let Client::Local(library, path) = client {
-            // The version that it reports may be that of the release whose place it takes.
-            hello.library = format!("{} from {path}", library.name());
+/// Installs a client's driver if need be, and asks it what it supports. A process does that once for each client, even if it fails.
+pub(crate) fn installed(client: &Client) -> Result<Installed, DriverError> {
+    static KNOWN: Mutex<SortedMap<Client, Result<Installed, DriverError>>> = Mutex::new(SortedMap::new());
+    lock(&KNOWN).entry(client.clone()).or_insert_with(|| install_and_greet(client)).clone()
+}
+
+/// Installs a client's driver, and starts it once to read its hello.
+fn install_and_greet(client: &Client) -> Result<Installed, DriverError> {
+    let command = driver_command(client)
+        .map_err(|error| DriverError::NotInstalled { client: client.clone(), error: error.into() })?;
+    let scratch = tribunal_hosts::process::scratch().map_err(|error| DriverError::Scratch(error.into()))?;
+    let greeted = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
+    let mut hello =
+        greeted.map_err(|problem| DriverError::FirstStart { client: client.clone(), problem: problem.into() })?;
+    if let Client::Local(library, path) = client {
+        hello.library = format!("{} from {path}", library.name());
+    }
+    Ok(Installed { hello, command, is_built_in: !matches!(client, Client::Command(_)) })
+}
+
+/// The words that start a client's driver. A built-in driver is installed first.
+fn driver_command(client: &Client) -> Result<Vec<String>, InstallError> {
+    match client {
+        Client::Library(library, version) => install(*library, version, None),
+        Client::Local(library, path) => {
+            let build = fs::canonicalize(path).map_err(InstallError::UnreadableBuild)?;
+            install(*library, library.default_version(), Some(&build))
         }
-        Ok(Installed { hello, command, is_built_in: !matches!(client, Client::Command(_)) })
-    };
-    lock(&KNOWN).entry(client.clone()).or_insert_with(first_use).clone()
+        Client::Command(command) => Ok(shlex::split(command).expect("the parser has checked it")),
+        Client::Own => unreachable!("it has no driver"),
+    }
 }
 
 macro_rules! sources {
@@ -108,7 +115,7 @@ fn fingerprint(path: &Path) -> u64 {
 }
 
 /// Returns the command of the driver. A `local` build takes the place of the library in that version.
-fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<String>, String> {
+fn install(library: Library, version: &str, local: Option<&Path>) -> Result<Vec<String>, InstallError> {
     let (toolchain, sources, name) = (Toolchain::find(library)?, sources(library), library.name());
     // Wheels, class files and binaries depend on their runtime and machine, and machines may share a cache.
     let key = tribunal_sim::stable_hash(&(sources, &toolchain.version, std::env::consts::OS, std::env::consts::ARCH));
@@ -156,7 +163,7 @@ struct Toolchain {
 }
 
 impl Toolchain {
-    fn find(library: Library) -> Result<Toolchain, String> {
+    fn find(library: Library) -> Result<Toolchain, InstallError> {
         let (program, probe) = match library {
             Library::Aiokafka | Library::Librdkafka => ("python3".to_owned(), &["-c", python::PROBE][..]),
             Library::FranzGo | Library::Sarama => {
@@ -165,11 +172,15 @@ impl Toolchain {
             Library::Java => (jdk("java"), &["-XshowSettings:properties", "--version"][..]),
             Library::Kafkajs => ("node".to_owned(), &["--print", "`${process.version}\\n${process.execPath}`"][..]),
         };
-        let output = Command::new(&program).args(probe).output().map_err(|error| missing(library, &program, &error))?;
+        let output = Command::new(&program).args(probe).output().map_err(|error| InstallError::ToolNotRun {
+            library,
+            program: program.clone(),
+            error,
+        })?;
         let said = String::from_utf8_lossy(&output.stdout);
         if !output.status.success() {
-            let said = quoted(&(said + String::from_utf8_lossy(&output.stderr)));
-            return Err(format!("needs {}, but {program} is too old or fails: install it{said}", needs(library)));
+            let quote = quoted(&(said + String::from_utf8_lossy(&output.stderr)));
+            return Err(InstallError::ToolTooOld { library, program, quote });
         }
         // A version manager's script in place of the interpreter would need the user's environment.
         let settings = String::from_utf8_lossy(&output.stderr);
@@ -183,7 +194,13 @@ impl Toolchain {
     }
 
     /// Adds the library to a folder with the driver's sources. pip, npm and Go verify checksums by default.
-    fn add_library(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+    fn add_library(
+        &self,
+        version: &str,
+        local: Option<&Path>,
+        scratch: &Path,
+        folder: &Path,
+    ) -> Result<(), InstallError> {
         let name = package(self.library);
         let requirement = |extras: &str, sign: &str| {
             local.map_or(format!("{name}{extras}{sign}{version}"), |path| format!("{}{extras}", path.display()))
@@ -195,7 +212,7 @@ impl Toolchain {
                 let artifacts = [["org.apache.kafka", name, version], ["com.google.code.gson", "gson", "2.15.0"]];
                 let maven = Maven::new(&artifacts, scratch)?;
                 self.run(maven.command(folder), scratch)?;
-                maven.verify().map_err(|why| format!("cannot be installed: {why}"))?;
+                maven.verify().map_err(InstallError::Unverified)?;
                 local.iter().try_for_each(|build| replace_jar(&folder.join(format!("{name}-{version}.jar")), build))?;
                 // The compiler on PATH may be newer than the `java` there.
                 let compile = |files: &[&str]| {
@@ -219,23 +236,26 @@ impl Toolchain {
         }
     }
 
-    fn pip(&self, requirement: &str, is_local: bool, scratch: &Path, folder: &Path) -> Result<(), String> {
+    fn pip(&self, requirement: &str, is_local: bool, scratch: &Path, folder: &Path) -> Result<(), InstallError> {
         // A build of confluent-kafka gets the machine's librdkafka, and so is not the release that the user has named.
         let may_build = self.library != Library::Librdkafka;
-        let installation = Installation { package: package(self.library), requirement, may_build, scratch, folder };
-        let added = if is_local {
+        let installation = Installation {
+            library: self.library,
+            package: package(self.library),
+            requirement,
+            may_build,
+            scratch,
+            folder,
+        };
+        if is_local {
             installation.add_source(&self.program)
         } else {
             installation.add_release(&self.program, &self.version)
-        };
-        added.map_err(|failure| match failure {
-            Failure::Interpreter(why) => why,
-            Failure::Pip(why) => failed(self.library, &why),
-        })
+        }
     }
 
     /// A module's version decides those of its dependencies.
-    fn go(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), String> {
+    fn go(&self, version: &str, local: Option<&Path>, scratch: &Path, folder: &Path) -> Result<(), InstallError> {
         let (module, driver) = (package(self.library), format!("./{}", self.library.name()));
         let steps = [
             ("mod init", Some("driver".to_owned())),
@@ -251,18 +271,21 @@ impl Toolchain {
         })
     }
 
-    fn run(&self, step: Command, scratch: &Path) -> Result<(), String> {
+    fn run(&self, step: Command, scratch: &Path) -> Result<(), InstallError> {
         let (library, program) = (self.library, step.get_program().display().to_string());
-        let ran = cache::run(step, scratch).map_err(|error| missing(library, &program, &error))?;
-        ran.map_err(|why| failed(library, &why))
+        cache::run(step, scratch).map_err(|error| match error {
+            ToolError::NotStarted(error) => InstallError::ToolNotRun { library, program, error },
+            ToolError::Failed { quote } => InstallError::StepFailed { library, quote },
+        })
     }
 }
 
 /// Puts a jar, the one in a folder such as `clients/build/libs`, or a folder's classes in the place of the released jar.
-fn replace_jar(released: &Path, build: &Path) -> Result<(), String> {
+fn replace_jar(released: &Path, build: &Path) -> Result<(), InstallError> {
     // The driver's folder is first on its class path.
     if build.join("org").is_dir() {
-        return tribunal_hosts::files::copy_tree(build, &released.with_file_name("")).map_err(at(build));
+        tribunal_hosts::files::copy_tree(build, &released.with_file_name("")).map_err(at(build))?;
+        return Ok(());
     }
     let is_main = |name: &str| {
         name.starts_with("kafka-clients")
@@ -272,8 +295,8 @@ fn replace_jar(released: &Path, build: &Path) -> Result<(), String> {
     let within =
         fs::read_dir(build).into_iter().flatten().flatten().filter(|one| one.file_name().to_str().is_some_and(is_main));
     match &Vec::from_iter(within.map(|one| one.path()).chain(build.is_file().then(|| build.to_owned())))[..] {
-        [jar] => fs::copy(jar, released).map(drop).map_err(at(jar)),
-        _ => Err("has neither classes nor exactly one kafka-clients jar: give the path of the jar".to_owned()),
+        [jar] => Ok(fs::copy(jar, released).map(drop).map_err(at(jar))?),
+        _ => Err(InstallError::NoJar),
     }
 }
 
@@ -287,24 +310,6 @@ pub(crate) fn package(library: Library) -> &'static str {
         Library::Librdkafka => "confluent-kafka",
         Library::Sarama => "github.com/IBM/sarama",
     }
-}
-
-fn needs(library: Library) -> &'static str {
-    match library {
-        Library::Aiokafka => "Python 3.11 or later",
-        Library::FranzGo | Library::Sarama => "Go",
-        Library::Java => "JDK 17 or later and Maven",
-        Library::Kafkajs => "Node.js 18 or later with npm",
-        Library::Librdkafka => "Python 3.10 or later",
-    }
-}
-
-fn failed(library: Library, quote: &str) -> String {
-    format!("cannot be installed: check the version, the network and {}{quote}", needs(library))
-}
-
-fn missing(library: Library, program: &str, error: &std::io::Error) -> String {
-    format!("needs {}, but {program} cannot be run ({error}): install it", needs(library))
 }
 
 fn jdk(tool: &str) -> String {

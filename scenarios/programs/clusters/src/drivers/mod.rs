@@ -18,10 +18,12 @@
 
 mod auto_commits;
 mod backlog;
+mod driver_error;
 mod errors;
 mod failures;
 mod incidents;
 pub(crate) mod install;
+mod install_error;
 mod leaving;
 mod membership;
 mod own_errors;
@@ -40,13 +42,13 @@ mod workload;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Context;
 
 use rustix::process::Signal;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time, TimerId};
-pub(crate) use tribunal_hosts::DrivenCluster;
 use tribunal_hosts::Role;
 use tribunal_language::{Action, Client, Fault, Plan};
 use tribunal_model::Property;
@@ -60,8 +62,13 @@ use tribunal_world::run::{HuntScope, HuntedLibrary};
 
 use self::install::{Installed, installed};
 use self::pipe::Pipe;
-pub(crate) use self::shares::ShareProxy;
 use self::wire::Wire;
+
+pub(crate) use tribunal_hosts::DrivenCluster;
+
+pub use self::driver_error::{DriverError, DriverProblem};
+pub use self::install_error::InstallError;
+pub(crate) use self::shares::ShareProxy;
 pub(crate) use self::workload::Workload;
 
 /// A client that never opens, and fails so often without a fault, does not fit its driver.
@@ -76,7 +83,7 @@ pub fn library_has_refused() -> bool {
 }
 
 /// What a hunt may draw. It installs the driver of the hunted library.
-pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) -> Result<HuntScope, String> {
+pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) -> Result<HuntScope, DriverError> {
     let library = |client: &Client| {
         installed(client).map(|own| HuntedLibrary {
             client: client.clone(),
@@ -92,7 +99,7 @@ pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) ->
 }
 
 /// Installs the drivers of a plan. Returns what one of them does not support.
-pub(crate) fn refusal(plan: &Plan, can: Capabilities) -> Result<Option<String>, String> {
+pub(crate) fn refusal(plan: &Plan, can: Capabilities) -> Result<Option<String>, DriverError> {
     let all = driven_clients(plan);
     for one in &all {
         let hello = installed(&one.client)?.hello;
@@ -157,8 +164,10 @@ struct Shared {
 
 impl Drivers {
     /// Starts the first process of each, with its log in `folder`.
-    pub(crate) fn start(plan: &Plan, folder: &Path, can: Capabilities) -> Result<Drivers, String> {
-        refusal(plan, can)?.map_or(Ok(()), Err)?;
+    pub(crate) fn start(plan: &Plan, folder: &Path, can: Capabilities) -> Result<Drivers, DriverError> {
+        if let Some(why) = refusal(plan, can)? {
+            return Err(DriverError::Refused(why));
+        }
         let (mut all, mut groups) = (SortedMap::new(), SortedMap::<Str, Rc<Shared>>::new());
         for driven in driven_clients(plan) {
             let (installed, log) = (installed(&driven.client)?, folder.join(format!("driver-{}.log", driven.node.0)));
@@ -186,7 +195,7 @@ impl Drivers {
         }
         // A simulated process starts while the brokers do.
         for driver in all.values().filter(|_| !tribunal_hosts::clock::is_simulated()) {
-            driver.first.borrow_mut().as_mut().map(Pipe::hello).transpose().map_err(|why| driver.error(&why))?;
+            driver.first.borrow_mut().as_mut().map(Pipe::hello).transpose().map_err(|why| driver.error(why))?;
         }
         Ok(Drivers(all))
     }
@@ -264,22 +273,21 @@ impl Drivers {
     }
 
     /// An error for a driver that has never used the brokers. Its run says nothing about a library.
-    pub(crate) fn unconnected(&self) -> Option<String> {
+    pub(crate) fn unconnected(&self) -> Option<DriverError> {
         self.0.values().find_map(|driver| {
-            let why = "never connected to a broker: it must use the `bootstrap.servers` and `client.id` that it gets";
             let (wire, errors) = (driver.wire.borrow(), driver.replaced_after.borrow());
             if wire.is_overdue() {
-                return Some(driver.error(why));
+                return Some(driver.error(DriverProblem::NeverConnected));
             }
             let error = errors.last().filter(|_| !wire.has_opened && wire.undisturbed_open_failures >= FAILED_OPENS)?;
-            Some(driver.error(&format!("cannot open this version of its library, even without a fault: {error:.300}")))
+            Some(driver.error(DriverProblem::CannotOpen(error.to_string())))
         })
     }
 }
 
 impl Driver {
     /// The machine for a start of its node.
-    pub(crate) fn workload(self: &Rc<Self>, incarnation: u32, duty: Option<Rc<Duty>>) -> Result<Workload, String> {
+    pub(crate) fn workload(self: &Rc<Self>, incarnation: u32, duty: Option<Rc<Duty>>) -> Result<Workload, DriverError> {
         let pipe = Rc::new(RefCell::new(self.first.take().map_or_else(|| self.spawn(), Ok)?));
         self.running.replace(Rc::downgrade(&pipe));
         Ok(Workload::new(self.clone(), pipe, duty, incarnation > 0))
@@ -293,13 +301,15 @@ impl Driver {
         self.running.borrow().upgrade().iter().for_each(|pipe| pipe.borrow_mut().process.signal(signal));
     }
 
-    fn spawn(&self) -> Result<Pipe, String> {
+    fn spawn(&self) -> Result<Pipe, DriverError> {
         Pipe::start(Role::Driver(self.driven.node, self.driven.name.clone()), &self.installed, &self.log)
-            .map_err(|why| self.error(&why))
+            .map_err(|why| self.error(why))
     }
 
-    fn error(&self, why: &str) -> String {
-        format!("the driver `{}` of {} {why}", self.driven.client, self.driven.name)
+    /// Adds to a problem which driver has it.
+    fn error(&self, problem: DriverProblem) -> DriverError {
+        let workload = self.driven.name.to_string();
+        DriverError::OfWorkload { client: self.driven.client.clone(), workload, problem: Arc::new(problem) }
     }
 
     fn is_past_faults(&self, now: Time) -> bool {
@@ -327,9 +337,9 @@ impl Driver {
         self.cluster.get().and_then(Weak::upgrade).expect("the cluster outlasts its run")
     }
 
-    fn partition(&self, topic: &str, partition: i32) -> Result<TopicIdPartition, String> {
+    fn partition(&self, topic: &str, partition: i32) -> Result<TopicIdPartition, DriverProblem> {
         let id = self.cluster().facts().borrow().topics.get(topic).copied().filter(|_| partition >= 0);
         id.map(|topic| TopicIdPartition { topic, partition })
-            .ok_or_else(|| format!("names {topic:.80}/{partition}, which does not exist"))
+            .ok_or_else(|| DriverProblem::UnknownPartition { topic: topic.to_owned(), partition })
     }
 }

@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -16,6 +15,7 @@ use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_hosts::{Launch, Role};
 use tribunal_process::Output;
 
+use super::DriverProblem;
 use super::install::Installed;
 use super::protocol::{Hello, Message, VERSION};
 
@@ -29,7 +29,7 @@ pub(super) struct Pipe {
     lines: Lines,
     pub(super) process: Process,
     /// The message that the last poll has received.
-    pub(super) received: Option<Result<Message, String>>,
+    pub(super) received: Option<Result<Message, DriverProblem>>,
     log: PathBuf,
 }
 
@@ -39,7 +39,7 @@ enum Lines {
     Real {
         _watchdog: Watchdog,
         requests: std::sync::mpsc::Sender<String>,
-        messages: mpsc::Receiver<Result<Message, String>>,
+        messages: mpsc::Receiver<Result<Message, DriverProblem>>,
     },
     Simulated {
         unread: VecDeque<u8>,
@@ -48,34 +48,28 @@ enum Lines {
     },
 }
 
-const ENDED: &str = "has ended";
-
-fn parse(line: &[u8], number: u64) -> Result<Message, String> {
+fn parse(line: &[u8], number: u64) -> Result<Message, DriverProblem> {
     Message::parse(line, number == 1).map_err(|error| {
         let start = String::from_utf8_lossy(line[..line.len().min(80)].trim_ascii_end());
-        let help = "logs belong on standard error, see docs/reference/driver-protocol.md";
-        format!("wrote `{start}` as line {number}, which is no message ({:.200}): {help}", error.to_string())
+        DriverProblem::NoMessage { start: start.into_owned(), number, error }
     })
-}
-
-fn cannot_run(error: io::Error) -> String {
-    format!("cannot be run ({error}): check its command")
 }
 
 impl Pipe {
     /// Like [`Pipe::spawn`], but a simulated run gets the process and its standard error.
-    pub(super) fn start(role: Role, driver: &Installed, log: &Path) -> Result<Pipe, String> {
+    pub(super) fn start(role: Role, driver: &Installed, log: &Path) -> Result<Pipe, DriverProblem> {
         if !tribunal_hosts::clock::is_simulated() {
             return Pipe::spawn(&driver.command, log);
         }
-        let process = Process::start(&mut Launch::new(role, driver.simulated_command())).map_err(cannot_run)?;
+        let process =
+            Process::start(&mut Launch::new(role, driver.simulated_command())).map_err(DriverProblem::NotRun)?;
         let lines = Lines::Simulated { unread: VecDeque::new(), count: Some(0) };
         Ok(Pipe { lines, process, received: None, log: log.to_owned() })
     }
 
     /// Starts a driver. Its standard error is appended to `log`, and the lines of both directions to a `.txt` file beside it.
-    pub(super) fn spawn(words: &[String], log: &Path) -> Result<Pipe, String> {
-        Pipe::try_spawn(words, log).map_err(cannot_run)
+    pub(super) fn spawn(words: &[String], log: &Path) -> Result<Pipe, DriverProblem> {
+        Pipe::try_spawn(words, log).map_err(DriverProblem::NotRun)
     }
 
     fn try_spawn(words: &[String], log: &Path) -> io::Result<Pipe> {
@@ -106,7 +100,7 @@ impl Pipe {
                 let mut line = Vec::new();
                 let message = match (&mut output).take(MAX_LINE).read_until(b'\n', &mut line) {
                     Ok(1..) => parse(&line, number),
-                    _ => Err(ENDED.to_owned()),
+                    _ => Err(DriverProblem::Ended),
                 };
                 transcribe('<', &line);
                 let is_last = message.is_err();
@@ -120,19 +114,19 @@ impl Pipe {
     }
 
     /// Blocks until the driver has started.
-    pub(super) fn hello(&mut self) -> Result<Hello, String> {
+    pub(super) fn hello(&mut self) -> Result<Hello, DriverProblem> {
         let started = Instant::now();
         let why = loop {
             self.poll(&mut Context::from_waker(Waker::noop()));
             match self.received.take() {
                 Some(Ok(Message::Hello(hello))) if hello.protocol == VERSION => return Ok(hello),
-                Some(Ok(_)) => break format!("has another version of the protocol than {VERSION}"),
+                Some(Ok(_)) => break DriverProblem::OtherProtocol,
                 Some(Err(why)) => break why,
                 None if started.elapsed() < STARTS_WITHIN => std::thread::sleep(Duration::from_millis(5)),
-                None => break format!("wrote no first line within {STARTS_WITHIN:?}: it must flush each line"),
+                None => break DriverProblem::Silent { limit: STARTS_WITHIN },
             }
         };
-        Err(self.with_last_output(&why))
+        Err(self.with_last_output(why))
     }
 
     /// A driver that has ended shows in its output.
@@ -159,7 +153,7 @@ impl Pipe {
                     (self.received, *count) =
                         (Some(parse(&Vec::from_iter(unread.drain(..=end)), number)), Some(number));
                 } else if process.status().is_some() || unread.len() as u64 > MAX_LINE {
-                    (self.received, *count) = (Some(Err(ENDED.to_owned())), None);
+                    (self.received, *count) = (Some(Err(DriverProblem::Ended)), None);
                 }
             }
             _ => {}
@@ -167,12 +161,15 @@ impl Pipe {
         self.received.is_some()
     }
 
-    /// Adds how the process has ended, if it has, and its last output.
-    pub(super) fn with_last_output(&mut self, why: &str) -> String {
+    /// Adds to a problem how the process has ended, if it has, and its last output.
+    pub(super) fn with_last_output(&mut self, problem: DriverProblem) -> DriverProblem {
         // Its pipe closes just before it has a status.
         std::thread::sleep(Duration::from_millis(100));
-        let status = self.process.status().map(|status| format!(" ({status})")).unwrap_or_default();
-        let of_simulated = self.process.simulated().map(|process| excerpt_of_text(&process.last_output()));
-        format!("{why}{status}{}", quoted(&of_simulated.unwrap_or_else(|| excerpt_of(&self.log).unwrap_or_default())))
+        let status = self.process.status();
+        let excerpt = match self.process.simulated() {
+            Some(process) => excerpt_of_text(&process.last_output()),
+            None => excerpt_of(&self.log).unwrap_or_default(),
+        };
+        DriverProblem::WithLastOutput { problem: Box::new(problem), status, quote: quoted(&excerpt) }
     }
 }

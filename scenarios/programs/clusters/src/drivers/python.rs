@@ -5,7 +5,11 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tribunal_hosts::{at, cache};
+use tribunal_hosts::at;
+use tribunal_hosts::cache::{self, ToolError};
+use tribunal_language::Library;
+
+use super::InstallError;
 
 /// Prints the version and the path of the interpreter, or fails if it is too old for the drivers.
 pub(super) const PROBE: &str =
@@ -25,6 +29,7 @@ const NOT_FOUND: &str = "No matching distribution";
 
 /// An installation into a folder with a driver's sources.
 pub(super) struct Installation<'a> {
+    pub(super) library: Library,
     /// The library's name in the registry.
     pub(super) package: &'a str,
     /// The same with its extras and version, or a path.
@@ -35,19 +40,11 @@ pub(super) struct Installation<'a> {
     pub(super) folder: &'a Path,
 }
 
-/// Why a library is not installed.
-pub(super) enum Failure {
-    /// No suitable Python can be used. The text says which one is needed.
-    Interpreter(String),
-    /// pip has failed. The text quotes it.
-    Pip(String),
-}
-
 impl Installation<'_> {
     /// Installs a release for `python` if that has a wheel, and else for the newest Python that has one.
-    pub(super) fn add_release(&self, python: &str, python_version: &str) -> Result<(), Failure> {
+    pub(super) fn add_release(&self, python: &str, python_version: &str) -> Result<(), InstallError> {
         let not_found = match self.add_wheel(python) {
-            Err(Failure::Pip(why)) if why.contains(NOT_FOUND) => why,
+            Err(error) if finds_no_release(&error) => error,
             done => return done,
         };
         let own = minor_version(python_version).unwrap_or(NEWEST);
@@ -59,7 +56,8 @@ impl Installation<'_> {
             if let Some(other) = find(minor) {
                 self.add_wheel(&other)?;
                 let choice = self.folder.join(CHOICE);
-                return fs::write(&choice, minor.to_string()).map_err(at(&choice)).map_err(Failure::Interpreter);
+                fs::write(&choice, minor.to_string()).map_err(at(&choice))?;
+                return Ok(());
             }
             suitable.push(minor);
         }
@@ -67,22 +65,20 @@ impl Installation<'_> {
             return Ok(());
         }
         if !suitable.is_empty() {
-            return Err(Failure::Interpreter(lacking(&suitable)));
+            return Err(InstallError::NeedsPython(suitable));
         }
         match TOO_OLD.rev().find(|minor| self.has_wheel(python, *minor)) {
-            Some(minor) => Err(Failure::Interpreter(format!(
-                "has wheels only up to Python 3.{minor}, but its driver needs 3.{OLDEST}: choose a later release"
-            ))),
-            None => Err(Failure::Pip(not_found)),
+            Some(newest) => Err(InstallError::OnlyOldWheels { newest, needed: OLDEST }),
+            None => Err(not_found),
         }
     }
 
     /// Builds the library if it has no wheel.
-    pub(super) fn add_source(&self, python: &str) -> Result<(), Failure> {
+    pub(super) fn add_source(&self, python: &str) -> Result<(), InstallError> {
         self.run(self.install_command(python)?)
     }
 
-    fn add_wheel(&self, python: &str) -> Result<(), Failure> {
+    fn add_wheel(&self, python: &str) -> Result<(), InstallError> {
         let mut pip = self.install_command(python)?;
         pip.args(["--only-binary", self.package]);
         self.run(pip)
@@ -96,7 +92,7 @@ impl Installation<'_> {
         self.run(pip).is_ok()
     }
 
-    fn install_command(&self, python: &str) -> Result<Command, Failure> {
+    fn install_command(&self, python: &str) -> Result<Command, InstallError> {
         let mut pip = self.pip(python)?;
         pip.args(["install", "--no-user", "--target"]).arg(self.folder);
         pip.arg("--constraint").arg(self.folder.join("constraints.txt")).arg(self.requirement);
@@ -104,7 +100,7 @@ impl Installation<'_> {
     }
 
     /// The interpreter has a full path, so it can run in `scratch`, where no module of the user's hides one of pip's.
-    fn pip(&self, python: &str) -> Result<Command, Failure> {
+    fn pip(&self, python: &str) -> Result<Command, InstallError> {
         let module = |python: &Path, words: &str| {
             let mut command = Command::new(python);
             command.arg("-m").args(words.split(' ')).current_dir(self.scratch);
@@ -121,20 +117,20 @@ impl Installation<'_> {
         Ok(pip)
     }
 
-    fn run(&self, step: Command) -> Result<(), Failure> {
+    fn run(&self, step: Command) -> Result<(), InstallError> {
         let program = step.get_program().display().to_string();
-        match cache::run(step, self.scratch) {
-            Ok(ran) => ran.map_err(Failure::Pip),
-            Err(error) => Err(Failure::Interpreter(format!("needs {program}, which cannot be run ({error})"))),
-        }
+        cache::run(step, self.scratch).map_err(|error| match error {
+            ToolError::NotStarted(error) => InstallError::PythonNotRun { program, error },
+            ToolError::Failed { quote } => InstallError::StepFailed { library: self.library, quote },
+        })
     }
 }
 
 /// The interpreter for the library in this cache entry. `None` stands for the user's own.
-pub(super) fn chosen_for(entry: &Path) -> Result<Option<String>, String> {
+pub(super) fn chosen_for(entry: &Path) -> Result<Option<String>, InstallError> {
     let choice = fs::read_to_string(entry.join(CHOICE)).ok();
     let Some(minor) = choice.and_then(|text| text.parse().ok()) else { return Ok(None) };
-    find(minor).map(Some).ok_or_else(|| lacking(&[minor]))
+    find(minor).map(Some).ok_or_else(|| InstallError::NeedsPython(vec![minor]))
 }
 
 /// The path of a Python of this minor version, from PATH, pyenv or uv. uv downloads one that it lacks.
@@ -154,17 +150,12 @@ fn find(minor: u32) -> Option<String> {
     })
 }
 
+/// Whether pip has failed because the registry has nothing that fits.
+fn finds_no_release(error: &InstallError) -> bool {
+    matches!(error, InstallError::StepFailed { quote, .. } if quote.contains(NOT_FOUND))
+}
+
 /// Reads 13 from `3.13.0 (main, …)`.
 fn minor_version(version: &str) -> Option<u32> {
     version.split(['.', ' ']).nth(1)?.parse().ok()
-}
-
-/// The error for a library that needs one of these minor versions, the best one first.
-fn lacking(suitable: &[u32]) -> String {
-    let versions = Vec::from_iter(suitable.iter().map(|minor| format!("3.{minor}")));
-    format!(
-        "needs Python {}, for which it has a wheel: put python{} on PATH, or install uv, which downloads it",
-        versions.join(" or "),
-        versions[0]
-    )
 }

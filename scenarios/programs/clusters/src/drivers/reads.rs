@@ -14,7 +14,7 @@ use tribunal_world::external::{ClientCall, Content};
 
 use super::backlog::Backlog;
 use super::protocol::{Change, Latin1, Place, Rebalance, Record};
-use super::{Driver, group_of};
+use super::{Driver, DriverProblem, group_of};
 
 /// A poll can be empty although the library has fetched records, as during a rebalance. It has none left once its polls have
 /// been empty for this long.
@@ -41,7 +41,7 @@ impl Reads {
         Rebalance { event, partitions }: Rebalance,
         driver: &Driver,
         fx: &mut DynFx<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), DriverProblem> {
         self.empty_since.clear();
         if event == Change::Assigned {
             driver.shared.progress.borrow_mut().assigned(driver.driven.node);
@@ -73,7 +73,7 @@ impl Reads {
     }
 
     /// Gives up every partition, because the consumer is replaced.
-    pub(super) fn abandon(&mut self, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
+    pub(super) fn abandon(&mut self, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), DriverProblem> {
         let partitions = Vec::from_iter(std::mem::take(self).owned);
         self.rebalanced(Rebalance { event: Change::Revoked, partitions }, driver, fx)
     }
@@ -99,7 +99,12 @@ impl Reads {
         self.backlog.get_or_insert_with(|| Backlog { at: clock::now(), high_watermarks: wire.exposed.clone() });
     }
 
-    pub(super) fn polled(&mut self, records: Vec<Record>, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
+    pub(super) fn polled(
+        &mut self,
+        records: Vec<Record>,
+        driver: &Driver,
+        fx: &mut DynFx<'_>,
+    ) -> Result<(), DriverProblem> {
         for (&partition, &offset) in self.fetched.iter().filter(|_| records.is_empty()) {
             driver.called(ClientCall::Position { partition, offset });
             if self.empty_since.get(&partition).is_none_or(|(earlier, _)| *earlier != offset) {

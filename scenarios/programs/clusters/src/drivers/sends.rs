@@ -13,8 +13,8 @@ use tribunal_model::libraries::{LIBRARY_ERROR, LibraryError};
 use tribunal_protocol::{Bytes, ErrorCode};
 use tribunal_world::external::{ClientCall, Content};
 
-use super::Driver;
 use super::protocol::{Latin1, Outcome, Response};
+use super::{Driver, DriverProblem};
 
 /// The least default of any library for the size of a record, and what a batch and a request may add to that size.
 const USUAL_MAX_BYTES: usize = 1_000_000;
@@ -61,7 +61,7 @@ impl Sends {
         config: &ProducerConfig,
         driver: &Driver,
         fx: &mut DynFx<'_>,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, DriverProblem> {
         let ProducerRecord { topic, partition, timestamp, key, value, headers } = record;
         let partitions =
             driver.cluster().plan().topics.iter().find(|own| own.name == *topic).map_or(1, |own| own.partitions);

@@ -6,13 +6,12 @@ use serde_json::{Value, json};
 use tribunal_common::{DynFx, TopicIdPartition};
 use tribunal_contract::Effects;
 use tribunal_language::Sharing;
-use tribunal_model::share_groups::Acknowledgement;
-use tribunal_model::share_groups::Acknowledgement::{Accept, Reject, Release};
+use tribunal_model::share_groups::Acknowledgement::{self, Accept, Reject, Release};
 use tribunal_protocol::Str;
 use tribunal_world::apps::MemberAppConfig;
 
-use super::Driver;
 use super::protocol::{Place, Record};
+use super::{Driver, DriverProblem};
 
 /// The proxy that follows the requests of share groups.
 pub(crate) trait ShareProxy {
@@ -47,7 +46,7 @@ impl Acquired {
     }
 
     /// The library has confirmed the acknowledgements in these partitions.
-    pub(super) fn confirmed(&self, partitions: &[Place], group: &Str, driver: &Driver) -> Result<(), String> {
+    pub(super) fn confirmed(&self, partitions: &[Place], group: &Str, driver: &Driver) -> Result<(), DriverProblem> {
         for (record, kind) in self
             .0
             .iter()

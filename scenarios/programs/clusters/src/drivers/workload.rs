@@ -22,7 +22,7 @@ use super::protocol::{Latin1, Message, Outcome, Response};
 use super::reads::Reads;
 use super::sends::Sends;
 use super::shares::Acquired;
-use super::{Driver, settings};
+use super::{Driver, DriverProblem, settings};
 
 pub(super) const RECEIVED: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
 /// When the next record is due, or it is time to look for a stop.
@@ -119,7 +119,8 @@ impl Machine for Workload {
         });
         if let Err(why) = taken.and_then(|()| self.advance(now, &driver.driven.work, fx)) {
             self.stage = Stage::Ended;
-            driver.cluster().fail(driver.error(&self.pipe.borrow_mut().with_last_output(&why)));
+            let problem = self.pipe.borrow_mut().with_last_output(why);
+            driver.cluster().fail(driver.error(problem).into());
         }
     }
 }
@@ -219,13 +220,18 @@ impl Workload {
         self.stage = Stage::Calling(call, self.last_id);
     }
 
-    fn send(&mut self, record: ProducerRecord, config: &ProducerConfig, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn send(
+        &mut self,
+        record: ProducerRecord,
+        config: &ProducerConfig,
+        fx: &mut DynFx<'_>,
+    ) -> Result<(), DriverProblem> {
         let fields = self.sends.begin(self.last_id + 1, record, config, &self.driver, fx)?;
         self.request("send", fields);
         Ok(())
     }
 
-    fn open(&mut self, work: &Work, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn open(&mut self, work: &Work, fx: &mut DynFx<'_>) -> Result<(), DriverProblem> {
         self.driver.called(ClientCall::Opened);
         self.driver.shared.progress.borrow_mut().opened();
         self.sends.abandon(fx);
@@ -269,7 +275,7 @@ impl Workload {
     }
 
     /// Makes the calls that are due.
-    fn advance(&mut self, now: Time, work: &Work, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn advance(&mut self, now: Time, work: &Work, fx: &mut DynFx<'_>) -> Result<(), DriverProblem> {
         if let (Work::Producer(own), None) = (work, self.stopped) {
             self.note_due(now, own);
         }
@@ -324,7 +330,7 @@ impl Workload {
         self.call(if self.is_stopped() { Call::Close } else { Call::Poll });
     }
 
-    fn produce(&mut self, now: Time, own: &ProducerAppConfig, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn produce(&mut self, now: Time, own: &ProducerAppConfig, fx: &mut DynFx<'_>) -> Result<(), DriverProblem> {
         loop {
             let (due, pending) = (self.due(own), self.sends.pending.len());
             match (&mut self.stage, own.transactions) {
@@ -380,12 +386,18 @@ impl Workload {
         self.finish();
     }
 
-    fn responded(&mut self, now: Time, response: Response, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn responded(
+        &mut self,
+        now: Time,
+        response: Response,
+        driver: &Driver,
+        fx: &mut DynFx<'_>,
+    ) -> Result<(), DriverProblem> {
         let mut error = response.library_error();
         let call = match self.stage {
             _ if response.outcome == Outcome::Unsupported => {
                 super::HAS_REFUSED.store(true, Ordering::Relaxed);
-                return Err(format!("refuses the workload: {:.500}; change the workload or its `client`", error.text));
+                return Err(DriverProblem::RefusesWorkload(error.text.to_string()));
             }
             Stage::Calling(call, id) if id == response.id => call,
             _ if self.sends.report(&response, driver, fx) => {
@@ -397,10 +409,7 @@ impl Workload {
             }
             _ if response.id < self.open_id => return Ok(()),
             _ => {
-                return Err(format!(
-                    "responds to id {}, which awaits no response: respond once to each request",
-                    response.id
-                ));
+                return Err(DriverProblem::UnexpectedResponse(response.id));
             }
         };
         let member = if let Work::Member(own) = &driver.driven.work { Some(own) } else { None };

@@ -272,7 +272,7 @@ impl StartedCluster for InProcess {
                 self.await_replicas().await;
             }
             let phases = external::run_phases(external::Attached::Real(self), Some(program), plan, how);
-            tokio::task::unconstrained(phases).await.map_err(|error| error.to_string())
+            Ok(tokio::task::unconstrained(phases).await?)
         })
     }
 }

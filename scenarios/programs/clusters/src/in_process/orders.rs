@@ -254,7 +254,7 @@ impl InProcess {
         }
         self.network.heal();
         self.members.iter().filter_map(|(id, _)| cluster.host(*id)).for_each(|host| host.heal());
-        let killed = self.while_draining(|| block_on(async { Ok(cluster.shut_down().await) }));
+        let killed = self.while_draining(|| block_on(cluster.shut_down()));
         self.killed.replace(killed.unwrap_or_else(|_| self.members.iter().map(|(id, _)| *id).collect()));
     }
 }

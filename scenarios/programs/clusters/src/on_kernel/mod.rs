@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tribunal_common::BrokerConfig;
 use tribunal_contract::{ConnId, NodeId, Time};
-use tribunal_hosts::{MachineBrokers, RunLoop, Supervisor, address_of, clock};
+use tribunal_hosts::{ClusterFailure, MachineBrokers, RunLoop, Supervisor, address_of, clock};
 use tribunal_language::Plan;
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 use tribunal_server::faults::{Logged, RequestLog};
@@ -27,7 +27,7 @@ use tribunal_world::requests::Armed;
 use tribunal_world::{App, Duty};
 
 use self::requests::Requests;
-use crate::drivers::{DrivenCluster, Drivers, Workload};
+use crate::drivers::{DrivenCluster, DriverError, Drivers, Workload};
 
 pub(crate) struct Simulation {
     scenario: LiveScenario,
@@ -43,7 +43,7 @@ pub(crate) struct Simulation {
 }
 
 impl Simulation {
-    pub(crate) fn new(run_loop: Rc<RunLoop>, scenario: LiveScenario) -> Result<Rc<Simulation>, String> {
+    pub(crate) fn new(run_loop: Rc<RunLoop>, scenario: LiveScenario) -> Result<Rc<Simulation>, DriverError> {
         let (supervisor, (facts, armed, handle)) = (run_loop.supervisor.clone(), Default::default());
         let drivers = Drivers::start(&scenario.plan, &supervisor.programs.temporary, Capabilities::DETERMINISTIC)?;
         let (brokers, requests) =
@@ -139,7 +139,7 @@ impl Processes for Simulation {
     }
 
     fn conclude(&self) {
-        self.drivers.unconnected().into_iter().for_each(|why| self.fail(why));
+        self.drivers.unconnected().into_iter().for_each(|why| self.fail(why.into()));
         let mut notes = self.drivers.notes();
         notes.extend(self.brokers.notes());
         let needs_flag = Capabilities::SIMULATOR.admit(&self.scenario.plan).is_err();
@@ -168,7 +168,7 @@ impl Attachment for Simulation {
     }
 
     fn drive(&self, node: NodeId, incarnation: u32, duty: Option<Rc<Duty>>) -> Option<App> {
-        let workload = self.drivers.get(node)?.workload(incarnation, duty).map_err(|why| self.fail(why)).ok();
+        let workload = self.drivers.get(node)?.workload(incarnation, duty).map_err(|why| self.fail(why.into())).ok();
         Some(self.brokers.machine(node, workload))
     }
 
@@ -186,8 +186,8 @@ impl DrivenCluster for Simulation {
         &self.scenario.plan
     }
 
-    fn fail(&self, why: String) {
-        self.supervisor.ending.borrow_mut().error.get_or_insert(why);
+    fn fail(&self, why: ClusterFailure) {
+        self.supervisor.ending.borrow_mut().error.get_or_insert_with(|| why.to_string());
     }
 
     fn bootstrap_servers(&self) -> String {

@@ -12,6 +12,7 @@ use tribunal_world::capabilities::{Capabilities, Feature, OF_KAFKA};
 
 use super::adapter::Adapter;
 use super::cluster::Cluster;
+use super::error::{ChoiceError, KafkaError, StartError};
 use super::kafka::{CLUSTER_ID, Release};
 use super::node::{Listener, Node};
 use super::settings;
@@ -70,7 +71,7 @@ impl Brokers {
     ///
     /// # Errors
     /// If the version, an installation or the adapter file is wrong.
-    pub fn named(name: &str, homes: &[impl AsRef<Path>]) -> Result<Option<Brokers>, String> {
+    pub fn named(name: &str, homes: &[impl AsRef<Path>]) -> Result<Option<Brokers>, ChoiceError> {
         let installed = homes.iter().map(|home| Release::at(home.as_ref())).collect::<Result<Vec<_>, _>>()?;
         let release = |version: &str| match installed.iter().find(|release| release.version == version) {
             Some(release) => Ok(release.clone()),
@@ -79,7 +80,7 @@ impl Brokers {
         let (kind, versions) = match (name, name.split_once(':'), &installed[..]) {
             ("processes", ..) => (Some(Kind::Processes), ""),
             ("kafka", _, [only]) => return Brokers::named(&format!("kafka:{}", only.version), homes),
-            ("kafka", ..) => return Err("name a release, such as --world kafka:4.1.1, or give --kafka-home".to_owned()),
+            ("kafka", ..) => return Err(ChoiceError::NoRelease),
             (_, Some(("kafka", versions)), _) => match versions.split_once("..") {
                 Some((old, new)) => (Some(Kind::Kafka(release(old)?, Some(release(new)?))), versions),
                 None => (Some(Kind::Kafka(release(versions)?, None)), versions),
@@ -88,9 +89,7 @@ impl Brokers {
             _ => (None, ""),
         };
         match installed.iter().find(|release| versions.split("..").all(|version| version != release.version)) {
-            Some(Release { version, .. }) => {
-                Err(format!("--kafka-home has Kafka {version}: give --world kafka:{version}"))
-            }
+            Some(Release { version, .. }) => Err(ChoiceError::UnusedHome { version: version.clone() }),
             None => Ok(kind.map(|kind| Brokers { name: name.to_owned(), kind, is_simulated: false })),
         }
     }
@@ -99,10 +98,9 @@ impl Brokers {
     ///
     /// # Errors
     /// If their file is damaged.
-    pub fn stored_homes(folder: &Path) -> Result<Vec<PathBuf>, String> {
+    pub fn stored_homes(folder: &Path) -> Result<Vec<PathBuf>, ChoiceError> {
         let Ok(text) = std::fs::read(folder.join(HOMES)) else { return Ok(Vec::new()) };
-        serde_json::from_slice(&text)
-            .map_err(|error| format!("{}: {error}; give --kafka-home or --world", folder.join(HOMES).display()))
+        serde_json::from_slice(&text).map_err(|error| ChoiceError::StoredHomes { path: folder.join(HOMES), error })
     }
 
     pub(super) fn write_homes(&self, folder: &RunFolder) -> Result<(), ReportError> {
@@ -116,7 +114,7 @@ impl Brokers {
     }
 
     /// The same as simulated processes.
-    pub(crate) fn simulated(self) -> Result<Brokers, String> {
+    pub(crate) fn simulated(self) -> Result<Brokers, KafkaError> {
         let kind = match self.kind {
             Kind::Kafka(first, second) => Kind::Kafka(first.simulated()?, second.map(Release::simulated).transpose()?),
             other => other,
@@ -151,7 +149,7 @@ impl Brokers {
     ///
     /// # Errors
     /// What is missing, and what to do.
-    pub fn install(&self) -> Result<(), String> {
+    pub fn install(&self) -> Result<(), KafkaError> {
         self.releases().try_for_each(Release::install)
     }
 
@@ -199,9 +197,9 @@ impl Cluster {
     }
 
     /// Writes a broker's configuration, and returns the command that starts it.
-    pub(super) fn command(&self, node: &Node) -> Result<Launch, String> {
+    pub(super) fn command(&self, node: &Node) -> Result<Launch, StartError> {
         if let Some(release) = self.release() {
-            return release.command(self, node);
+            return Ok(release.command(self, node)?);
         }
         if let Kind::Adapter(adapter) = &self.brokers.kind {
             return adapter.command(self, node).map(|command| Launch::new(Role::Broker(node.id), command));
@@ -224,8 +222,7 @@ impl Cluster {
             };
             format!("{}@{address}", peer.id.0)
         });
-        let mut command =
-            Command::new(std::env::current_exe().map_err(|error| format!("this program's path: {error}"))?);
+        let mut command = Command::new(std::env::current_exe().map_err(StartError::OwnPathUnknown)?);
         command.args(["serve", "--log", "info", "--cluster-id", CLUSTER_ID, "--node-id", &node.id.0.to_string()]);
         command.args([
             "--peers",

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::BytesMut;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_hosts::caller::Caller;
-use tribunal_hosts::clock;
+use tribunal_hosts::{FileError, clock};
 use tribunal_language::{Features, Quota, QuotaLimits, VoterChange};
 use tribunal_model::Property;
 use tribunal_protocol::messages::alter_client_quotas_request::{QuotaEntity, QuotaEntry, QuotaOperation};
@@ -90,7 +90,7 @@ impl Cluster {
         Uuid(u128::from(high >> 1) << 64 | u128::from(node.0))
     }
 
-    pub(super) fn change_voter(&self, node: &Node, change: VoterChange) -> Result<(), String> {
+    pub(super) fn change_voter(&self, node: &Node, change: VoterChange) -> Result<(), FileError> {
         if change != VoterChange::Add {
             self.order_change(Change::RemoveVoter(node.id, self.directory_id(node.id)));
         }
@@ -119,8 +119,8 @@ impl Cluster {
         let next = || self.changes.borrow().waiting.front().cloned();
         while let Some((change, ordered)) = next() {
             match (self.make_change(&change).await, &change) {
-                (Err(why), Change::GroupSettings(..)) => self.fail(why),
-                (Err(why), _) => self.facts.borrow_mut().refused_changes.push(why),
+                (Err(why), Change::GroupSettings(..)) => self.fail(why.into()),
+                (Err(why), _) => self.facts.borrow_mut().refused_changes.push(why.to_string()),
                 (Ok(true), Change::AddVoter(_) | Change::Features(_) | Change::RemoveVoter(..)) => {
                     let took = duration(clock::since(ordered).as_secs_f64());
                     self.facts.borrow_mut().notes.push(format!("{} took {took}", self.describe(&change)));
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     /// Returns whether it may have changed anything.
-    async fn make_change(&self, change: &Change) -> Result<bool, String> {
+    async fn make_change(&self, change: &Change) -> Result<bool, RefusedChange> {
         use ErrorCode::{DuplicateVoter, VoterNotFound};
         let (mut refusals, mut attempts) = (0, 0);
         loop {
@@ -158,7 +158,7 @@ impl Cluster {
                 refusals += 1;
             }
             if refusals == MOST_REFUSALS {
-                return Err(format!("Kafka refused {} with {why}", self.describe(change)));
+                return Err(RefusedChange { change: self.describe(change).to_string(), response: why });
             }
             self.changes.borrow_mut().last_error = why;
             clock::sleep(BACKOFF).await;
@@ -305,4 +305,13 @@ async fn call_by_key(
     RequestHeader { request_api_key, request_api_version, correlation_id: 0, client_id }.encode(2, &mut frame).ok()?;
     body(&mut frame).ok()?;
     super::share_messages::response_body(caller.exchange(&frame).await?)
+}
+
+/// The controller keeps rejecting a change.
+#[derive(Debug, thiserror::Error)]
+#[error("Kafka refused {change} with {response}")]
+struct RefusedChange {
+    change: String,
+    /// The name and message of its last error.
+    response: String,
 }

@@ -15,29 +15,29 @@ use tokio::sync::Notify;
 use tribunal_common::{Bug, SaferPath};
 use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_hosts::process::{Process, Watchdog, scratch};
-use tribunal_hosts::{Programs, RunLoop, Supervisor, at, clock};
+use tribunal_hosts::{ClusterFailure, Programs, RunLoop, Supervisor, at, clock};
 use tribunal_language::{Plan, Trigger};
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str};
 use tribunal_reports::REAL_BROKERS;
 use tribunal_sim::{Fault, stable_hash};
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::external::{Facts, News, Order, ProcessControl};
+use tribunal_world::external::{self, Facts, News, Order, ProcessControl};
 use tribunal_world::hosted::{Local, Socket};
 use tribunal_world::requests::Armed;
 use tribunal_world::run::{How, Trial};
-use tribunal_world::{App, Duty, external};
+use tribunal_world::{App, Duty};
 
 use super::brokers::{Brokers, Kind};
 use super::changes::{Change, Changes};
+use super::error::{ClusterError, StartError};
 use super::links::Links;
 use super::monitor::View;
 use super::node::{Listener, Node, Running};
 use super::on_hosts::{FILE_LIST, Hosts};
 use super::shares::Shares;
 use super::{Access, log_dirs};
-use crate::connections;
-use crate::connections::TICK;
+use crate::connections::{self, TICK};
 use crate::drivers::{DrivenCluster, Drivers};
 
 /// The time for a broker's first start.
@@ -67,7 +67,7 @@ pub(crate) struct Cluster {
     pub(super) is_upgrading: Cell<bool>,
     pub(super) last_deletion: Cell<Option<Time>>,
     /// The reason that the run cannot go on. It says nothing about the brokers' guarantees.
-    failure: RefCell<Option<String>>,
+    failure: RefCell<Option<ClusterFailure>>,
     placement: BTreeMap<(Str, i32), Vec<i32>>,
     /// It is removed after the processes have ended.
     _folder: (TempDir, Watchdog),
@@ -80,7 +80,7 @@ impl Cluster {
         plan: &Plan,
         bugs: &[Bug],
         program: Option<Access>,
-    ) -> Result<Rc<Cluster>, String> {
+    ) -> Result<Rc<Cluster>, ClusterError> {
         Cluster::in_run_loop(None, brokers, plan, bugs, program)
     }
 
@@ -91,14 +91,15 @@ impl Cluster {
         plan: &Plan,
         bugs: &[Bug],
         program: Option<Access>,
-    ) -> Result<Rc<Cluster>, String> {
+    ) -> Result<Rc<Cluster>, ClusterError> {
         let (folder, watchdog) = scratch()?;
         let first = program.as_ref().map_or(0, |program| program.port);
         let port =
             |id: u32| if first == 0 || id > plan.cluster.brokers { 0 } else { first.saturating_add(id as u16 - 1) };
         let mounts = || brokers.releases().flat_map(|release| release.mounts()).collect();
         let nodes = (1..=plan.cluster.nodes()).map(|id| match run_loop {
-            Some(_) => Node::simulated(NodeId(id), folder.path(), mounts(), (brokers.are_ours(), brokers.is_adapter())),
+            Some(_) => Node::simulated(NodeId(id), folder.path(), mounts(), (brokers.are_ours(), brokers.is_adapter()))
+                .map_err(StartError::File),
             None => Node::new(id, folder.path(), port(id), brokers.are_ours()),
         });
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
@@ -159,7 +160,7 @@ impl Cluster {
         self: &Rc<Self>,
         program: Option<Rc<dyn external::Program>>,
         how: &How<'_>,
-    ) -> Result<Trial, String> {
+    ) -> Result<Trial, ClusterError> {
         // The run polls every client's sockets, and tokio's budget would starve the last ones.
         let run = tokio::task::unconstrained(external::run_phases(
             external::Attached::Real(self.clone()),
@@ -169,7 +170,7 @@ impl Cluster {
         ));
         let mut trial = tokio::select! {
             biased;
-            ended = run => ended.map_err(|error| error.to_string())?,
+            ended = run => ended?,
             why = self.supervise() => return Err(why),
         };
         if how.coverage {
@@ -178,27 +179,23 @@ impl Cluster {
         if !self.may_have_had_faults() {
             let why = trial.violations.first().map_or("the cluster is not up", |violation| &violation.detail);
             let why = self.view.borrow().refusal.clone().unwrap_or(why.to_owned());
-            return Err(format!("{why}; see broker 1{}", self.nodes[0].last_words()));
+            return Err(ClusterError::NotUp { why, quote: self.nodes[0].last_words() });
         }
         for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {
             let log = fs::read(node.log()).unwrap_or_default();
-            folder.write_bytes(&format!("broker-{}.log", node.id.0), &log).map_err(|error| error.to_string())?;
+            folder.write_bytes(&format!("broker-{}.log", node.id.0), &log)?;
             let settings = fs::read_to_string(node.config()).unwrap_or_default();
             let public = String::from_iter(settings.split_inclusive('\n').filter(|line| {
                 !line.split_once('=').is_some_and(|(name, value)| tribunal_server::settings::may_be_secret(name, value))
             }));
-            folder
-                .write_text(&format!("broker-{}.properties", node.id.0), &public)
-                .map_err(|error| error.to_string())?;
+            folder.write_text(&format!("broker-{}.properties", node.id.0), &public)?;
         }
         if let Some(folder) = how.folder.filter(|_| self.shares.borrow().last_fetch.is_some()) {
-            folder
-                .write_share_deliveries(&self.share_deliveries(self.facts.borrow().zero))
-                .map_err(|error| error.to_string())?;
+            folder.write_share_deliveries(&self.share_deliveries(self.facts.borrow().zero))?;
         }
-        how.folder.iter().try_for_each(|folder| self.brokers.write_homes(folder)).map_err(|error| error.to_string())?;
+        how.folder.iter().try_for_each(|folder| self.brokers.write_homes(folder))?;
         if let Some((folder, hosts)) = how.folder.zip(self.hosts.as_ref()) {
-            folder.write_text(FILE_LIST, &hosts.file_list.borrow()).map_err(|error| error.to_string())?;
+            folder.write_text(FILE_LIST, &hosts.file_list.borrow())?;
         }
         self.drivers.unconnected().map_or(Ok(()), Err)?;
         // The output of simulated drivers is on the run's time line.
@@ -226,7 +223,7 @@ impl Cluster {
     }
 
     /// Notices processes that end or never get ready. Returns the reason if the run cannot go on.
-    async fn supervise(&self) -> String {
+    async fn supervise(&self) -> ClusterError {
         let within = if let Kind::Adapter(adapter) = &self.brokers.kind { adapter.ready_within } else { READY_WITHIN };
         loop {
             clock::sleep(TICK).await;
@@ -234,7 +231,7 @@ impl Cluster {
             if let Some(why) =
                 self.supervisor().and_then(|all| all.limit()).filter(|_| self.facts.borrow().names.is_none())
             {
-                return why;
+                return ClusterError::Limit(why);
             }
             for node in &self.nodes {
                 let (id, mut slot) = (node.id.0, node.running.borrow_mut());
@@ -242,7 +239,7 @@ impl Cluster {
                 let mut unexplained = None;
                 match running.process.status() {
                     Some(status) if !is_open => {
-                        return format!("broker {id} ended before it was ready ({status}){}", node.last_words());
+                        return ClusterError::EndedEarly { broker: id, status, quote: node.last_words() };
                     }
                     // Only a fault with `mid_step` kills a simulated process unasked.
                     Some(status) if node.is_simulated() && status.signal() == Some(Signal::KILL.as_raw()) => {}
@@ -272,7 +269,7 @@ impl Cluster {
                         && clock::since(running.started) > within
                         && !self.facts.borrow().serving.contains(&node.id) =>
                     {
-                        return format!("broker {id} is not ready after {within:?}{}", node.last_words());
+                        return ClusterError::NotReady { broker: id, limit: within, quote: node.last_words() };
                     }
                     None => continue,
                 }
@@ -282,7 +279,7 @@ impl Cluster {
                 self.tell(node.id, News::Exited);
             }
             if let Some(why) = self.failure.take() {
-                return why;
+                return ClusterError::Reported(why);
             }
         }
     }
@@ -325,7 +322,7 @@ impl Cluster {
         self.facts.borrow_mut().checked.entry(property).or_insert((0, what)).0 += cases;
     }
 
-    fn start(&self, node: &Node) -> Result<(), String> {
+    fn start(&self, node: &Node) -> Result<(), StartError> {
         self.kill(node);
         let (mut launch, path) = (self.command(node)?, node.log());
         let log = fs::File::options().create(true).append(true).open(&path).map_err(at(&path))?;
@@ -344,7 +341,7 @@ impl Cluster {
             Process::spawn(&mut launch.command).and_then(|process| Ok((Some(Watchdog::of_process(&process)?), process)))
         };
         let (_watchdog, process) =
-            spawned.map_err(|error| format!("cannot run {}: {error}", launch.command.get_program().display()))?;
+            spawned.map_err(|error| StartError::NotRun { program: launch.command.get_program().into(), error })?;
         let min_segment = match self.release().map(|release| release.number) {
             Some(number) if number >= (4, 1) => None,
             Some((3, _)) => Some(14),
@@ -377,7 +374,7 @@ impl Cluster {
         }
     }
 
-    fn obey(&self, order: Order) -> Result<(), String> {
+    fn obey(&self, order: Order) -> Result<(), ClusterError> {
         match order {
             Order::Start(id) if let Some(node) = self.node(id) => self.start(node)?,
             Order::ShutDown(id) if let Some(node) = self.node(id) => {
@@ -451,7 +448,7 @@ impl DrivenCluster for Cluster {
         &self.plan
     }
 
-    fn fail(&self, why: String) {
+    fn fail(&self, why: ClusterFailure) {
         self.failure.borrow_mut().get_or_insert(why);
     }
 
@@ -479,7 +476,7 @@ impl external::Attachment for Cluster {
     }
 
     fn drive(&self, node: NodeId, incarnation: u32, duty: Option<Rc<Duty>>) -> Option<App> {
-        let workload = self.drivers.get(node)?.workload(incarnation, duty).map_err(|why| self.fail(why)).ok()?;
+        let workload = self.drivers.get(node)?.workload(incarnation, duty).map_err(|why| self.fail(why.into())).ok()?;
         // Record numbers that begin again tell the checks of a new producer.
         Some(App::machine(workload, 0))
     }
@@ -497,7 +494,7 @@ impl external::Attachment for Cluster {
 
 impl external::RealCluster for Cluster {
     fn perform(&self, order: Order) {
-        self.obey(order).unwrap_or_else(|why| self.fail(why));
+        self.obey(order).unwrap_or_else(|why| self.fail(why.into()));
     }
 
     fn safer_paths(&self) -> Vec<SaferPath> {
@@ -517,7 +514,7 @@ impl external::RealCluster for Cluster {
         match node.versions.borrow().as_ref().map_or(Ok(*version), |versions| versions.choose(body.api_key(), *version))
         {
             Ok(chosen) => *version = chosen,
-            Err(why) => self.fail(why),
+            Err(why) => self.fail(why.into()),
         }
         let RequestBody::CreateTopics(request) = body else { return };
         let least = node.running.borrow().as_ref().and_then(|running| running.min_segment);

@@ -11,6 +11,7 @@ use tribunal_records::BatchHeader;
 use tribunal_world::external::{Facts, News, RealCluster};
 
 use super::cluster::Cluster;
+use super::error::UnsuitableBroker;
 use crate::drivers::DrivenCluster;
 
 /// The number of a program's acknowledged batches that are looked for in the logs.
@@ -178,15 +179,13 @@ impl Cluster {
                 let refused = response.topics.iter().find(|topic| topic.error_code != 0);
                 self.view.borrow_mut().refusal = refused.map(|topic| {
                     let error = ErrorCode::from_code(topic.error_code);
-                    let why = format!(
-                        "the brokers refuse topic {}: {}",
-                        topic.name,
-                        topic.error_message.as_deref().unwrap_or(error.name())
-                    );
+                    let reason = topic.error_message.as_deref().unwrap_or(error.name()).to_owned();
+                    let refusal = UnsuitableBroker::RefusedTopic { topic: topic.name.to_string(), reason };
+                    let text = refusal.to_string();
                     if error == ErrorCode::InvalidConfig {
-                        self.fail(why.clone());
+                        self.fail(refusal.into());
                     }
-                    why
+                    text
                 });
             }
             _ => {}

@@ -1,8 +1,8 @@
 //! The `java` command, with the user's options and ours.
 
-use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, io};
 
 use tribunal_hosts::excerpt::quoted;
 
@@ -27,6 +27,26 @@ const DEFAULTS: [&str; 11] = [
     "-Dorg.slf4j.simpleLogger.showDateTime=true",
 ];
 
+/// Why Kafka's JVM cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum JvmError {
+    /// The user's options cannot be split into words.
+    #[error("{VARIABLE} has an open quote: close it")]
+    OpenQuote,
+    /// Java is missing.
+    #[error("Kafka needs Java, which cannot be run ({0}): install Java 17 or later, or set JAVA_HOME")]
+    NotRun(io::Error),
+    /// Java rejects its options.
+    #[error("Java does not start: check {VARIABLE}, {}{quote}", INHERITED.join(", "))]
+    Failed {
+        /// An excerpt of its output, quoted for the end of a message.
+        quote: String,
+    },
+    /// Java's folder is unknown, so a simulated host cannot show it.
+    #[error("Java does not name its folder: set JAVA_HOME to an OpenJDK")]
+    NoHome,
+}
+
 /// Java as the environment describes it. It runs in the current folder, to which the user's paths are relative.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Jvm {
@@ -48,26 +68,26 @@ enum Subject<'o> {
 }
 
 impl Jvm {
-    pub(super) fn from_environment() -> Result<Jvm, String> {
+    pub(super) fn from_environment() -> Result<Jvm, JvmError> {
         let text = |name| env::var(name).unwrap_or_default();
         let inherited = INHERITED.map(text).join(" ").replace(['"', '\''], "");
         Ok(Jvm {
             home: env::var_os("JAVA_HOME").and_then(|home| std::path::absolute(home).ok()),
-            given: shlex::split(&text(VARIABLE)).ok_or(format!("{VARIABLE} has an open quote: close it"))?,
+            given: shlex::split(&text(VARIABLE)).ok_or(JvmError::OpenQuote)?,
             inherited: inherited.split_whitespace().map(String::from).collect(),
         })
     }
 
     /// Starts Java with only the user's options, because ours would hide a misspelt one.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn check(&self) -> Result<(), JvmError> {
         self.run_with("-showversion").map(drop)
     }
 
     /// The same with the folder that Java itself names as its home. The command may be a link or a script.
-    pub(super) fn with_real_home(self) -> Result<Jvm, String> {
+    pub(super) fn with_real_home(self) -> Result<Jvm, JvmError> {
         let said = self.run_with("-XshowSettings:properties")?;
         let home = said.lines().find_map(|line| line.trim_start().strip_prefix("java.home = "));
-        Ok(Jvm { home: Some(home.ok_or("Java does not name its folder: set JAVA_HOME to an OpenJDK")?.into()), ..self })
+        Ok(Jvm { home: Some(home.ok_or(JvmError::NoHome)?.into()), ..self })
     }
 
     /// The same for a process that inherits no variables, and finds its home at this path.
@@ -76,15 +96,13 @@ impl Jvm {
     }
 
     /// Returns what it prints on standard error.
-    fn run_with(&self, option: &str) -> Result<String, String> {
-        let output = self.java().args(&self.given).args([option, "-version"]).output().map_err(|error| {
-            format!("Kafka needs Java, which cannot be run ({error}): install Java 17 or later, or set JAVA_HOME")
-        })?;
+    fn run_with(&self, option: &str) -> Result<String, JvmError> {
+        let output = self.java().args(&self.given).args([option, "-version"]).output().map_err(JvmError::NotRun)?;
         if output.status.success() {
             return Ok(String::from_utf8_lossy(&output.stderr).into_owned());
         }
-        let said = quoted(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
-        Err(format!("Java does not start: check {VARIABLE}, {}{said}", INHERITED.join(", ")))
+        let quote = quoted(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+        Err(JvmError::Failed { quote })
     }
 
     pub(super) fn has_options(&self) -> bool {

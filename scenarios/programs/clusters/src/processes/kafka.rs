@@ -6,18 +6,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tribunal_contract::{NodeId, SortedSet};
-use tribunal_hosts::cache::{Maven, publish};
+use tribunal_hosts::cache::{self, CacheError, Maven, ToolError, publish};
 use tribunal_hosts::files::copy_tree;
-use tribunal_hosts::{Launch, Role, at, cache};
+use tribunal_hosts::{FileError, Launch, Role, at};
 use tribunal_language::{Features, ReleaseChange};
 use tribunal_process::Processes;
 use tribunal_sim::stable_hash;
 
 use super::cluster::Cluster;
+use super::error::KafkaError;
 use super::jvm::Jvm;
 use super::node::{LOG_CONFIG, Listener, Node};
 use super::settings;
-use super::warm_jvm::{WARM_UP, run_tool, save_warm_jvm};
+use super::warm_jvm::{JavaToolError, WARM_UP, run_tool, save_warm_jvm};
 
 /// Every cluster has this id, so that one formatted folder serves them all.
 pub(super) const CLUSTER_ID: &str = "dHJpYnVuYWwtY2x1c3Rlcg";
@@ -50,15 +51,15 @@ pub(super) struct Release {
 }
 
 impl Release {
-    pub(super) fn of(version: &str) -> Result<Release, String> {
+    pub(super) fn of(version: &str) -> Result<Release, KafkaError> {
         let numbers: Result<Vec<u32>, _> =
             version.split('-').next().unwrap_or_default().split('.').map(str::parse).collect();
         let is_plain = version.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
         let (Ok(&[major, minor, _]), true) = (numbers.as_deref(), is_plain) else {
-            return Err(format!("{version:?} is no version of Kafka: write three numbers, such as kafka:4.1.1"));
+            return Err(KafkaError::InvalidVersion(version.to_owned()));
         };
         if (major, minor) < (3, 3) {
-            return Err(format!("Kafka {version} needs ZooKeeper: choose 3.3.0 or later"));
+            return Err(KafkaError::NeedsZooKeeper { version: version.to_owned() });
         }
         let cache = cache::folder()?.join(format!("kafka-{version}"));
         let jvm = Jvm::from_environment()?;
@@ -73,20 +74,18 @@ impl Release {
     }
 
     /// The release of an installation.
-    pub(super) fn at(home: &Path) -> Result<Release, String> {
+    pub(super) fn at(home: &Path) -> Result<Release, KafkaError> {
         let libs = std::path::absolute(home).map_err(at(home))?.join("libs");
         let jars =
             fs::read_dir(&libs).into_iter().flatten().flatten().flat_map(|entry| entry.file_name().into_string());
         let version = jars
             .filter_map(|jar| Some(jar.strip_prefix("kafka_2.")?.strip_suffix(".jar")?.split_once('-')?.1.to_owned()))
             .min();
-        let missing = || {
-            format!("--kafka-home {}: there is no libs/kafka_2.*.jar; give an unpacked binary release", home.display())
-        };
+        let missing = || KafkaError::NoJars { path: home.to_owned() };
         Ok(Release { libs, ..Release::of(&version.ok_or_else(missing)?)? })
     }
 
-    pub(super) fn simulated(self) -> Result<Release, String> {
+    pub(super) fn simulated(self) -> Result<Release, KafkaError> {
         Ok(Release { jvm: self.jvm.with_real_home()?, is_simulated: true, ..self })
     }
 
@@ -97,7 +96,7 @@ impl Release {
         all
     }
 
-    pub(super) fn install(&self) -> Result<(), String> {
+    pub(super) fn install(&self) -> Result<(), KafkaError> {
         self.jvm.check()?;
         if !self.has_jars() {
             self.download()?;
@@ -130,22 +129,18 @@ impl Release {
         }
     }
 
-    fn download(&self) -> Result<(), String> {
+    fn download(&self) -> Result<(), KafkaError> {
         let Release { version, libs, .. } = self;
         let again = if libs.exists() { " again, because its files have changed," } else { "" };
         let place = tribunal_language::text::one_line(libs.display());
         eprintln!("downloading Kafka {version}{again} with Maven into {place}");
         publish(libs, |scratch, part| {
             let maven = Maven::new(&[["org.apache.kafka", "kafka_2.13", version]], scratch)?;
-            let ran = cache::run(maven.command(part), scratch).map_err(|error| {
-                format!("Maven cannot be run ({error}): install it, or unpack Kafka {version} and give --kafka-home")
+            cache::run(maven.command(part), scratch).map_err(|error| match error {
+                ToolError::NotStarted(error) => KafkaError::MavenNotRun { version: version.clone(), error },
+                ToolError::Failed { quote } => KafkaError::NotDownloaded { version: version.clone(), quote },
             })?;
-            ran.map_err(|why| {
-                format!(
-                    "Maven cannot get Kafka {version}: check the version and the network, or give --kafka-home{why}"
-                )
-            })?;
-            maven.verify()
+            Ok(maven.verify()?)
         })
     }
 
@@ -179,7 +174,7 @@ impl Release {
     }
 
     /// Adds the snapshot of a warmed-up JVM to the cache, unless that has a usable one.
-    fn save_jvm(&self) -> Result<(), String> {
+    fn save_jvm(&self) -> Result<(), KafkaError> {
         let Some(home) = self.jvm.home.as_ref().filter(|_| !self.jvm.has_options()) else { return Ok(()) };
         let entry = self.snapshot();
         if !entry.join(NO_SNAPSHOT).exists() && !Processes::can_restore(&entry) {
@@ -187,10 +182,17 @@ impl Release {
         }
         if !cache::is_intact(&entry) {
             eprintln!("warming up a JVM for Kafka {}, so that later runs start faster", self.version);
-            publish(&entry, |scratch, part| {
+            publish(&entry, |scratch, part| -> Result<(), KafkaError> {
                 let node = Node::simulated(NodeId(1), scratch, self.mounts(), (false, false))?;
-                let saved = save_warm_jvm(self.java(&node, Vec::new())?, (home, &self.libs), &node, part)?;
-                saved.or_else(|why| fs::write(part.join(NO_SNAPSHOT), why).map_err(at(part)))
+                let saved = save_warm_jvm(self.java(&node, Vec::new())?, (home, &self.libs), &node, part);
+                match saved {
+                    // Brokers also start without a snapshot. The entry keeps the reason, so that later runs do not try again.
+                    Err(error) if error.is_of_tool() => {
+                        fs::write(part.join(NO_SNAPSHOT), error.to_string()).map_err(at(part))?
+                    }
+                    saved => saved?,
+                }
+                Ok(())
             })?;
         }
         if entry.join(NO_SNAPSHOT).exists() {
@@ -207,7 +209,7 @@ impl Release {
     }
 
     /// The command up to its class.
-    fn main(&self, node: &Node, options: Vec<String>) -> Result<Launch, String> {
+    fn main(&self, node: &Node, options: Vec<String>) -> Result<Launch, FileError> {
         // A saved JVM has the options with which it started.
         let suits = self.is_simulated && options.is_empty() && !self.jvm.has_options();
         let snapshot = suits.then(|| self.snapshot()).filter(|entry| !entry.join(NO_SNAPSHOT).exists());
@@ -218,7 +220,7 @@ impl Release {
         Ok(launch)
     }
 
-    fn java(&self, node: &Node, mut options: Vec<String>) -> Result<Command, String> {
+    fn java(&self, node: &Node, mut options: Vec<String>) -> Result<Command, FileError> {
         let visible = node.visible(&node.folder);
         let folder = visible.display();
         // A killed JVM leaves its unpacked native libraries behind.
@@ -238,15 +240,18 @@ impl Release {
         Ok(command)
     }
 
-    /// Runs one of Kafka's or Java's tools. The inner error has its output if it fails.
-    fn run_tool(&self, tool: Launch, node: &Node) -> Result<Result<(), String>, String> {
-        match self.is_simulated {
-            true => run_tool(tool, node, None),
-            false => cache::run(tool.command, &node.folder).map_err(|error| format!("cannot run Java: {error}")),
+    /// Runs one of Kafka's tools to its end, simulated if the brokers are.
+    fn run_tool(&self, tool: Launch, node: &Node) -> Result<(), JavaToolError> {
+        if self.is_simulated {
+            return run_tool(tool, node, None);
         }
+        cache::run(tool.command, &node.folder).map_err(|error| match error {
+            ToolError::NotStarted(error) => JavaToolError::JavaNotRun(error),
+            ToolError::Failed { quote } => JavaToolError::Failed { quote },
+        })
     }
 
-    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Launch, String> {
+    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Launch, KafkaError> {
         let votes = cluster.plan.cluster.voter_number(node.id.0).is_some();
         let (roles, first) = match votes {
             _ if cluster.is_dedicated(node.id) => ("controller", 2),
@@ -319,13 +324,14 @@ impl Release {
     pub(super) fn archive_classes(&self, node: &Node) {
         let (list, made) = (node.folder.join(CLASS_LIST), node.folder.join(ARCHIVE));
         let Some(classes) = fs::read_to_string(&list).ok().filter(|_| !self.has_archive()) else { return };
-        drop(publish(&self.archive(), |_, part| {
+        drop(publish(&self.archive(), |_, part| -> Result<(), KafkaError> {
             fs::write(&list, sorted(&classes)).map_err(at(&list))?;
             let mut dump = self.main(node, Vec::new())?;
             dump.command.arg("-Xshare:dump").arg(format!("-XX:SharedClassListFile={}", node.visible(&list).display()));
             dump.command.arg(format!("-XX:SharedArchiveFile={}", node.visible(&made).display()));
-            self.run_tool(dump, node)??;
-            copy_tree(&made, &part.join(ARCHIVE)).map_err(at(part))
+            self.run_tool(dump, node)?;
+            copy_tree(&made, &part.join(ARCHIVE)).map_err(at(part))?;
+            Ok(())
         }));
     }
 
@@ -364,7 +370,7 @@ impl Release {
 
     /// Formats a broker's folder. Kafka's tool takes seconds, so its result is cached and given the broker's identity.
     /// Settings decide the feature levels in it, so only runs with the same ones share it.
-    fn format(&self, cluster: &Cluster, node: &Node, config: &Path) -> Result<(), String> {
+    fn format(&self, cluster: &Cluster, node: &Node, config: &Path) -> Result<(), KafkaError> {
         let options = self.format_options(cluster, node);
         let settings = (Vec::from_iter(settings::given(cluster)), cluster.plan.cluster.broker_settings().0);
         let (formatted, data) = (
@@ -377,11 +383,13 @@ impl Release {
                 .args(["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"])
                 .arg(config);
             tool.command.args(&options);
-            self.run_tool(tool, node)?
-                .map_err(|said| format!("Kafka {} cannot format its storage:{said}", self.version))?;
+            self.run_tool(tool, node).map_err(|error| match error {
+                JavaToolError::Failed { quote } => KafkaError::NotFormatted { version: self.version.clone(), quote },
+                other => KafkaError::Tool(other),
+            })?;
             // In real time, the voters have other ports in each run.
             if self.is_simulated || !cluster.plan.cluster.has_dynamic_quorum() {
-                publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)))?;
+                publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)).map_err(CacheError::File))?;
             }
         }
         if formatted.exists() {
@@ -389,7 +397,8 @@ impl Release {
         }
         let directory = cluster.directory_id(node.id);
         let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={}\ndirectory.id={directory}\n", node.id.0);
-        fs::write(data.join("meta.properties"), identity).map_err(at(&data))
+        fs::write(data.join("meta.properties"), identity).map_err(at(&data))?;
+        Ok(())
     }
 }
 

@@ -1,14 +1,14 @@
 //! The log files of brokers whose processes have ended.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::{SortedMap, StableSort, Time};
-use tribunal_hosts::{at, clock};
+use tribunal_hosts::{FileError, at, clock};
 use tribunal_language::Plan;
 use tribunal_model::Property;
 use tribunal_model::final_logs::{Log, difference, lacks};
@@ -176,12 +176,12 @@ impl Cluster {
 
     /// Compares the in-sync replicas on these brokers with their leaders, and with what was acknowledged to a program.
     /// Passes all logs on to the other checks.
-    pub(super) fn compare_logs(&self, running: &[&Node]) -> Result<(), String> {
+    pub(super) fn compare_logs(&self, running: &[&Node]) -> Result<(), FileError> {
         if !self.has_kafka_files() {
             return Ok(());
         }
         let (view, mut checks) = (self.view.borrow(), self.checks.borrow_mut());
-        let read = |node: &Node, folder: &str| -> Result<_, String> {
+        let read = |node: &Node, folder: &str| -> Result<_, FileError> {
             Ok((node.id, read_batches(&log_dirs::find(&node.data(), folder)).map_err(at(&node.data()))?))
         };
         self.count(Property::LogMatching, 0, COMPARED);

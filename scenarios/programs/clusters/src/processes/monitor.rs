@@ -7,8 +7,7 @@ use tribunal_common::{Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_host::Versions;
 use tribunal_hosts::caller::Caller;
-use tribunal_hosts::clock;
-use tribunal_hosts::clock::sleep;
+use tribunal_hosts::clock::{self, sleep};
 use tribunal_language::Action;
 use tribunal_model::Property;
 use tribunal_model::processes::ReplacedLeader;
@@ -22,6 +21,7 @@ use tribunal_world::external::{Offsets, ProcessState, RealCluster};
 
 use super::brokers::Kind;
 use super::cluster::Cluster;
+use super::error::UnsuitableBroker;
 use super::node::{Listener, Node};
 use crate::drivers::DrivenCluster;
 
@@ -116,7 +116,7 @@ impl Cluster {
     async fn poll_broker(&self, node: &Node) -> Option<()> {
         let (started, mut caller) = (node.started()?, Caller::connect(node.own(Listener::Client)).await?);
         let versions = Versions::of(&caller.call(0, ApiVersionsRequest::default().into()).await?)?;
-        let version = versions.choose(ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
+        let version = versions.choose(ApiKey::Metadata, 12).map_err(|why| self.fail(why.into())).ok()?;
         node.versions.replace(Some(versions));
         self.checks.borrow_mut().see_restart(node.id);
         self.view.borrow_mut().leading.retain(|(_, own), (epoch, _)| *own != node.id || *epoch < 0);
@@ -195,10 +195,13 @@ impl Cluster {
         let port = i32::from(node.proxy(Listener::Client).port());
         let wrong = metadata.brokers.iter().find(|one| (one.node_id == broker) != (one.port == port));
         if let Some(wrong) = wrong.filter(|_| !node.is_simulated() && is_ready()) {
-            let (id, at) = (wrong.node_id, wrong.port);
-            return self.fail(format!(
-                "broker {broker} must advertise its id with the proxy's port {port}, and has id {id} with port {at}"
-            ));
+            let error = UnsuitableBroker::WrongAdvertisement {
+                broker,
+                port,
+                advertised_id: wrong.node_id,
+                advertised_port: wrong.port,
+            };
+            return self.fail(error.into());
         }
         if unfenced.contains(&broker) && !self.facts.borrow().serving.contains(&node.id) && is_ready() {
             self.facts.borrow_mut().serving.insert(node.id);

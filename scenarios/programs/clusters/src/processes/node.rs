@@ -11,8 +11,9 @@ use tribunal_common::SaferPath;
 use tribunal_contract::NodeId;
 use tribunal_host::Versions;
 use tribunal_hosts::process::{Process, Watchdog};
-use tribunal_hosts::{Programs, at};
+use tribunal_hosts::{FileError, Programs, at};
 
+use super::error::StartError;
 use super::host_ports::{own_address, proxy_address};
 
 const CONFIG: &str = "config";
@@ -65,7 +66,7 @@ pub(super) struct Running {
 
 impl Node {
     /// Clients reach it at `port`, or at any free one if that is 0. With `one_port` it serves all callers at one port.
-    pub(super) fn new(id: u32, root: &Path, port: u16, one_port: bool) -> Result<Node, String> {
+    pub(super) fn new(id: u32, root: &Path, port: u16, one_port: bool) -> Result<Node, StartError> {
         let mut ports = Vec::<Port>::new();
         for port in [port, 0, 0] {
             let open = || -> io::Result<Port> {
@@ -78,11 +79,9 @@ impl Node {
                     _reservation: cfg!(target_os = "linux").then_some(reservation),
                 })
             };
-            ports.push(open().map_err(|error| {
-                format!("cannot listen on 127.0.0.1:{port}: {error}; choose another port, or 0 for any")
-            })?);
+            ports.push(open().map_err(|error| StartError::PortTaken { port, error })?);
         }
-        Node::with_ports(NodeId(id), root, ports, Vec::new())
+        Ok(Node::with_ports(NodeId(id), root, ports, Vec::new())?)
     }
 
     /// A broker whose processes are simulated, and see these folders besides `root`.
@@ -91,7 +90,7 @@ impl Node {
         root: &Path,
         mut mounts: Vec<(String, PathBuf)>,
         (one_port, is_adapter): (bool, bool),
-    ) -> Result<Node, String> {
+    ) -> Result<Node, FileError> {
         let ports = Listener::ALL.map(|listener| Port {
             own: own_address(id, if one_port { Listener::Client } else { listener }).into(),
             proxy: proxy_address(id, listener, is_adapter).into(),
@@ -102,7 +101,12 @@ impl Node {
         Node::with_ports(id, root, ports.into(), mounts)
     }
 
-    fn with_ports(id: NodeId, root: &Path, ports: Vec<Port>, mounts: Vec<(String, PathBuf)>) -> Result<Node, String> {
+    fn with_ports(
+        id: NodeId,
+        root: &Path,
+        ports: Vec<Port>,
+        mounts: Vec<(String, PathBuf)>,
+    ) -> Result<Node, FileError> {
         let (folder, (running, versions, synced)) = (root.join(format!("broker-{}", id.0)), Default::default());
         let node = Node { id, folder, mounts, ports, running, versions, synced };
         // A file that we made during a simulated run could get the inode of one that a process has deleted.
@@ -202,7 +206,7 @@ impl Node {
     }
 
     /// Returns the path under which its process finds the file.
-    pub(super) fn write_config(&self, text: &str) -> Result<PathBuf, String> {
+    pub(super) fn write_config(&self, text: &str) -> Result<PathBuf, FileError> {
         let path = self.config();
         if fs::read(&path).is_ok_and(|former| former != text.as_bytes()) {
             Programs::before_file_access(self.id);

@@ -8,7 +8,7 @@ use std::io;
 use std::rc::Rc;
 
 use tribunal_contract::{NodeId, StableSort};
-use tribunal_hosts::{Notice, RunLoop, at, clock};
+use tribunal_hosts::{FileError, Notice, RunLoop, at, clock};
 use tribunal_process::{Host, Resumable};
 use tribunal_reports::words::count;
 use tribunal_sim::Config;
@@ -16,6 +16,7 @@ use tribunal_world::external::Program;
 use tribunal_world::run::{How, Trial};
 
 use super::cluster::Cluster;
+use super::error::ClusterError;
 use super::node::Node;
 
 /// The file of a run's folder that lists the brokers' files at the end.
@@ -35,7 +36,7 @@ pub(super) struct Hosts {
 }
 
 impl Hosts {
-    pub(super) fn new(run_loop: Rc<RunLoop>, nodes: &[Node]) -> Result<Hosts, String> {
+    pub(super) fn new(run_loop: Rc<RunLoop>, nodes: &[Node]) -> Result<Hosts, FileError> {
         let (config, programs) =
             (tribunal_world::external::kernel_config(&run_loop.supervisor.plan), &run_loop.supervisor.programs);
         let add = |node: &Node| {
@@ -71,7 +72,7 @@ impl Cluster {
         self: Rc<Self>,
         program: Option<Rc<dyn Program>>,
         how: &How<'_>,
-    ) -> Result<Trial, String> {
+    ) -> Result<Trial, ClusterError> {
         let mut trial = self.run(program, how).await?;
         super::world::set_signatures(&self.plan, &mut trial);
         self.name_exceptions(&mut trial);
@@ -112,7 +113,7 @@ impl Cluster {
     }
 
     /// Takes the result of adding files to a broker's disk, or of removing some.
-    pub(super) fn changed_disk<T>(&self, node: &Node, result: io::Result<T>) -> Result<T, String> {
+    pub(super) fn changed_disk<T>(&self, node: &Node, result: io::Result<T>) -> Result<T, FileError> {
         self.hosts.iter().for_each(|hosts| hosts.with(node, Resumable::note_changed_disk));
         result.map_err(at(&node.data()))
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tribunal_common::Bug;
 use tribunal_contract::SortedMap;
-use tribunal_hosts::clock;
+use tribunal_hosts::{ClusterFailure, clock};
 use tribunal_language::Plan;
 use tribunal_security::Acceptor;
 use tribunal_server::faults::{Logged, RequestLog};
@@ -60,14 +60,14 @@ impl Brokers {
         scenario: &LiveScenario,
         bugs: &[Bug],
         access: Access,
-    ) -> Result<Rc<dyn StartedCluster>, String> {
+    ) -> Result<Rc<dyn StartedCluster>, ClusterFailure> {
         Ok(Cluster::new(self, &scenario.plan, bugs, Some(Access { serving: scenario.serving, ..access }))?)
     }
 }
 
 impl StartedCluster for Cluster {
     fn run<'r>(self: Rc<Self>, program: Rc<Context>, _: &'r Plan, how: &'r How<'r>) -> Running<'r> {
-        Box::pin(async move { Cluster::run(&self, Some(program), how).await })
+        Box::pin(async move { Ok(Cluster::run(&self, Some(program), how).await?) })
     }
 }
 

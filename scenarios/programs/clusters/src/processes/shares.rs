@@ -20,6 +20,7 @@ use tribunal_world::external::{LibraryIncident, RealCluster};
 
 use super::changes::{Change, GROUP_RESOURCE};
 use super::cluster::Cluster;
+use super::error::UnsuitableBroker;
 use super::settings;
 use super::share_messages::{Body, LONGEST_RANGE, ShareRequest, is_forgotten, partitions, response_body};
 use crate::drivers::{DrivenCluster, ShareProxy};
@@ -287,7 +288,7 @@ impl Cluster {
         for (id, one) in partitions!(said.responses, partition_index) {
             let Some(&load) = group.loads.get(&(broker, id)) else {
                 if !one.acquired_records.is_empty() {
-                    self.fail(format!("broker {} delivers to a share group without a ReadShareGroupState that Tribunal can read; use Kafka 4.1 to 4.4 with its default persister", broker.0));
+                    self.fail(UnsuitableBroker::UnreadableShareState { broker: broker.0 }.into());
                 }
                 continue;
             };

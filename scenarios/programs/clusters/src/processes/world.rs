@@ -3,7 +3,7 @@
 //! Hunts and `run` run a failing plan again to record it, and real brokers may not fail again. So every run is recorded, and a
 //! failure is remembered: the same plan gets the same result for the rest of the process.
 
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use tribunal_contract::SortedSet;
 use tribunal_host::lock;
@@ -19,8 +19,9 @@ use tribunal_world::run::{
 };
 
 use super::cluster::Cluster;
+use super::error::{ClusterError, KafkaError};
 use super::{Brokers, KeptRuns};
-use crate::drivers;
+use crate::drivers::{self, DriverError};
 
 /// More kinds of faults than these do not name a failure, because hardly two runs would have the same ones.
 const MOST_KINDS: usize = 4;
@@ -31,7 +32,7 @@ pub struct RealWorld {
     repeats: u32,
     /// The library for which a hunt draws its scenarios.
     client: Option<Client>,
-    installed: OnceLock<Result<(), String>>,
+    installed: OnceLock<Result<(), Arc<KafkaError>>>,
     failures: KeptRuns,
     /// The failures that a hunt has repeated.
     repeated: Mutex<SortedSet<Signature>>,
@@ -56,7 +57,7 @@ impl RealWorld {
     }
 
     /// Installs the drivers of a plan. Returns what one of them does not support.
-    pub fn driver_refusal(plan: &Plan) -> Result<Option<String>, String> {
+    pub fn driver_refusal(plan: &Plan) -> Result<Option<String>, DriverError> {
         drivers::refusal(plan, Capabilities::CHILD_PROCESSES)
     }
 
@@ -65,18 +66,24 @@ impl RealWorld {
         &self.brokers
     }
 
-    fn once(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
-        self.installed.get_or_init(|| self.brokers.install()).clone()?;
-        block_on(async { Cluster::new(&self.brokers, plan, how.bugs, None)?.run(None, how).await })
+    fn once(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ClusterError> {
+        self.installed
+            .get_or_init(|| self.brokers.install().map_err(Arc::new))
+            .clone()
+            .map_err(ClusterError::NotInstalled)?;
+        block_on(async { Cluster::new(&self.brokers, plan, how.bugs, None)?.run(None, how).await })?
     }
 
-    fn recorded(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
+    fn recorded(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ClusterError> {
         let run = |own: &RunFolder| self.with_repeats(plan, how, own);
-        self.failures.get(plan, how).unwrap_or_else(|| self.failures.record((plan, how), run, |_| true))
+        match self.failures.get(plan, how) {
+            Some(kept) => Ok(kept?),
+            None => self.failures.record((plan, how), run, |_| true),
+        }
     }
 
-    fn with_repeats(&self, plan: &Plan, how: &How<'_>, own: &RunFolder) -> Result<Trial, String> {
-        own.write_text(WORLD_FILE, self.brokers.name()).map_err(|error| error.to_string())?;
+    fn with_repeats(&self, plan: &Plan, how: &How<'_>, own: &RunFolder) -> Result<Trial, ClusterError> {
+        own.write_text(WORLD_FILE, self.brokers.name())?;
         let mut trial = self.once(plan, &How { folder: Some(own), ends_at: EndsAt::None, ..*how })?;
         set_signatures(plan, &mut trial);
         let fails = |property: Property, topic: &Option<String>| counts(&plan.expect, property, topic.as_deref());
@@ -107,7 +114,7 @@ impl RealWorld {
             let how_often = format!("; failed in {} of {} runs", again + 1, repeats + 1);
             first.detail += &how_often;
             trial.answer.findings.iter_mut().take(1).for_each(|finding| finding.harm += &how_often);
-            own.write_answer(&trial.answer).map_err(|error| error.to_string())?;
+            own.write_answer(&trial.answer)?;
         }
         Ok(trial)
     }
@@ -190,16 +197,17 @@ fn driven_roles(plan: &Plan) -> Option<Vec<String>> {
 
 impl World for RealWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        let result = self
-            .brokers
-            .capabilities()
-            .refusal(self.brokers.name(), plan)
-            .map_or_else(|| self.recorded(plan, how).map_err(|why| (self.brokers.name().to_owned(), why)), Err);
+        let result = self.brokers.capabilities().refusal(self.brokers.name(), plan).map_or_else(
+            || self.recorded(plan, how).map_err(|why| (self.brokers.name().to_owned(), why.to_string())),
+            Err,
+        );
         result.map_err(|(place, why)| ReportError::Corrupt { path: place.into(), why })
     }
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
-        drivers::hunt_scope(self.client.as_ref(), self.brokers.capabilities()).map(Some)
+        drivers::hunt_scope(self.client.as_ref(), self.brokers.capabilities())
+            .map(Some)
+            .map_err(|error| error.to_string())
     }
 
     fn runs_in_real_time(&self) -> bool {

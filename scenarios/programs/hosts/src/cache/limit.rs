@@ -1,7 +1,6 @@
 //! Keeps the cache within its size. A process holds a shared lock on each entry that it uses, and no such entry is removed.
 
-use std::fs;
-use std::fs::{File, FileTimes};
+use std::fs::{self, File, FileTimes};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -10,20 +9,18 @@ use std::time::SystemTime;
 use tribunal_contract::SortedMap;
 use tribunal_host::lock;
 
-use super::{MANIFEST, Manifest};
+use super::{CacheError, MANIFEST, Manifest};
 
-const VARIABLE: &str = "TRIBUNAL_CACHE_MIB";
-const DEFAULT_MIB: u64 = 4_096;
+pub(super) const VARIABLE: &str = "TRIBUNAL_CACHE_MIB";
+pub(super) const DEFAULT_MIB: u64 = 4_096;
 /// What follows the name that the versions of an entry share.
 const VERSION: &str = "+build-";
 
 static USED: Mutex<SortedMap<PathBuf, File>> = Mutex::new(SortedMap::new());
 
-pub(super) fn most_bytes() -> Result<u64, String> {
+pub(super) fn most_bytes() -> Result<u64, CacheError> {
     let given = std::env::var(VARIABLE).map_or(Ok(DEFAULT_MIB), |text| text.parse());
-    given
-        .map(|mib| mib.saturating_mul(1 << 20))
-        .map_err(|_| format!("{VARIABLE} must be a whole number, such as {DEFAULT_MIB}"))
+    given.map(|mib| mib.saturating_mul(1 << 20)).map_err(|_| CacheError::InvalidLimit)
 }
 
 /// The path of an entry that replaces the other versions of `name`.

@@ -6,7 +6,8 @@ use std::process::Command;
 
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
-use crate::at;
+use super::CacheError;
+use crate::{FileError, at};
 
 /// Without a version, each release of Maven would choose another.
 const PLUGIN: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0";
@@ -20,7 +21,7 @@ pub struct Maven {
 
 impl Maven {
     /// Writes the project file into `scratch`.
-    pub fn new(artifacts: &[[&str; 3]], scratch: &Path) -> Result<Maven, String> {
+    pub fn new(artifacts: &[[&str; 3]], scratch: &Path) -> Result<Maven, FileError> {
         let named = |[group, name, version]: &[&str; 3]| {
             format!("<groupId>{group}</groupId><artifactId>{name}</artifactId><version>{version}</version>")
         };
@@ -59,7 +60,7 @@ impl Maven {
     }
 
     /// Checks the jars after the command has run. Maven itself trusts those that its local repository already had.
-    pub fn verify(&self) -> Result<(), String> {
+    pub fn verify(&self) -> Result<(), CacheError> {
         let classpath = fs::read_to_string(&self.classpath).map_err(at(&self.classpath))?;
         for jar in std::env::split_paths(classpath.trim_end()) {
             // A jar that the user has built and installed has no checksum.
@@ -67,7 +68,7 @@ impl Maven {
             let found = digest(&SHA1_FOR_LEGACY_USE_ONLY, &fs::read(&jar).map_err(at(&jar))?);
             let found = String::from_iter(found.as_ref().iter().map(|byte| format!("{byte:02x}")));
             if !published.to_lowercase().contains(&found) {
-                return Err(format!("{} has a wrong checksum: delete it, and Maven downloads it again", jar.display()));
+                return Err(CacheError::WrongChecksum(jar));
             }
         }
         Ok(())
@@ -85,8 +86,8 @@ mod tests {
         fs::write(&maven.classpath, jar.to_str().unwrap()).unwrap();
         fs::write(folder.path().join("a.jar.sha1"), "a9993e364706816aba3e25717850c26c9cd0d89d  a.jar\n").unwrap();
         fs::write(&jar, "abc").unwrap();
-        assert_eq!(maven.verify(), Ok(()));
+        maven.verify().unwrap();
         fs::write(&jar, "abd").unwrap();
-        assert!(maven.verify().unwrap_err().contains("a.jar has a wrong checksum"));
+        assert!(maven.verify().unwrap_err().to_string().contains("a.jar has a wrong checksum"));
     }
 }

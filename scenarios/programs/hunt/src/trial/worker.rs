@@ -53,7 +53,7 @@ impl Worker {
         add_flags: impl FnOnce(&mut Command),
         order: Order<'_>,
     ) -> Result<Worker, Problem> {
-        let folder = scratch().map_err(Problem::Tool)?;
+        let folder = scratch().map_err(|error| Problem::Tool(error.to_string()))?;
         order.write_to(&folder.0)?;
         let path = |name| folder.0.path().join(name);
         let mut serve = Command::new(&options.tribunal);

@@ -16,6 +16,7 @@ use super::reader::Reader;
 use super::{has_committed_all, topics_of};
 use crate::cluster::ServedCluster;
 use crate::diagnosis::{Absence, Diagnosis};
+use crate::transcript::NoRecordLog;
 use crate::transcript::attempts::{Attempt, RecordLog, Transaction};
 
 /// The most lines about one check, and the most offset ranges and attempts in a line.
@@ -24,7 +25,7 @@ const SHOWN: usize = 6;
 /// What is known once the service has stopped making progress.
 pub(super) struct Evidence<'e> {
     /// An error says why single records cannot be followed.
-    pub(super) log: Result<&'e RecordLog, &'e String>,
+    pub(super) log: Result<&'e RecordLog, &'e NoRecordLog>,
     /// A sentence for each process that has ended for good.
     pub(super) ended: Vec<String>,
     /// Whether a process has replaced an earlier one.

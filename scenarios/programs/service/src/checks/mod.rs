@@ -2,6 +2,7 @@
 
 pub mod command;
 mod delivery;
+mod error;
 mod evidence;
 mod followed;
 mod outputs;
@@ -16,8 +17,8 @@ pub mod verify;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_hosts::Programs;
 use tribunal_hosts::clock::{self, sleep};
+use tribunal_hosts::{Environment, Programs};
 use tribunal_language::{Action, App, Delivery, Guarantee, Workload};
 use tribunal_model::Property;
 use tribunal_model::delivery::Compared;
@@ -30,13 +31,15 @@ use self::reader::Reader;
 use self::relevance::Relevance;
 use self::standstill::StandstillCheck;
 use self::verify::Settled;
-use crate::commands::Environment;
 use crate::run::activity::Subject;
+use crate::run::apps::AppStartError;
 use crate::run::context::Context;
 use crate::run::handle::Handle;
 use crate::run::inputs::CommandInputs;
 use crate::run::{episodes, expiry, further_input, shared_start};
 use crate::waiting::{POLL, is_overdue, waiting, within};
+
+pub use self::error::CheckError;
 
 /// The time without news that ends a run in which everything has arrived and is committed.
 const QUIET: Duration = Duration::from_millis(300);
@@ -73,7 +76,7 @@ impl Context {
         run: &Control<'_, '_>,
         environment: Environment,
         one_stream: bool,
-    ) -> Result<Option<Service>, String> {
+    ) -> Result<Option<Service>, AppStartError> {
         let live = self.scenario.live();
         // Servers run already.
         for app in live.apps.iter().filter(|app| app.server.is_none()) {
@@ -187,7 +190,7 @@ impl Service {
     ///
     /// # Errors
     /// Those of [`Service::settle`] and [`Service::verify`].
-    pub async fn check(&self) -> Result<(), String> {
+    pub async fn check(&self) -> Result<(), CheckError> {
         let Some(settled) = self.settle().await? else { return Ok(()) };
         self.verify(settled).await
     }
@@ -196,7 +199,7 @@ impl Service {
     ///
     /// # Errors
     /// If the topics are too large to compare.
-    pub async fn settle(&self) -> Result<Option<Settled>, String> {
+    pub async fn settle(&self) -> Result<Option<Settled>, CheckError> {
         let Some(within) = self.within else { return Ok(None) };
         let mut outputs = Outputs::new(&self.deliveries, &self.environment);
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
@@ -254,7 +257,7 @@ impl Service {
             let before = reader.records;
             let is_read = reader.read(&self.cluster, &topics, &views, &brokers).await;
             if reader.records > LIMIT.0 || reader.bytes > LIMIT.1 {
-                return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
+                return Err(CheckError::TooManyRecords);
             }
             let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
             let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use tribunal_hosts::clock;
-use tribunal_hosts::clock::duration;
+use tribunal_hosts::clock::{self, duration};
+use tribunal_hosts::{Environment, command};
 use tribunal_language::Delivery;
 use tribunal_model::delivery::Compared;
 use tribunal_records::Record;
 use tribunal_sim::stable_hash;
 
+use super::CheckError;
 use super::delivery::compare;
 use super::reader::{Reader, Topic};
-use crate::commands::{Environment, Prints, command, run};
+use crate::commands::{Prints, run};
 use crate::run::inputs::CommandInputs;
 
 /// The shortest pause between two runs of the commands.
@@ -108,7 +109,7 @@ impl Outputs {
     }
 
     /// Runs the commands.
-    pub(super) async fn query(&mut self) -> Result<(), String> {
+    pub(super) async fn query(&mut self) -> Result<(), CheckError> {
         self.queried = Some(clock::now());
         for (delivery, printed) in &mut self.deliveries {
             let Some(words) = &delivery.to_command else { continue };
@@ -120,7 +121,7 @@ impl Outputs {
                 run(&key, command, Prints::Data, (limit, "`within`, but at least 10s")).await?.successful(&key)?.data;
             let lines = data.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
             if lines.clone().count() > MAX_LINES {
-                return Err(format!("{key} prints more than 1,000,000 lines; empty the table in `setup`"));
+                return Err(CheckError::TooManyLines { key });
             }
             let records = (0..).zip(lines).map(|(offset, line)| Record {
                 offset,

@@ -9,6 +9,8 @@ use tribunal_registry::values::Codec;
 use tribunal_registry::wire::Header;
 use tribunal_world::external::LoadedSchema;
 
+use super::CheckError;
+
 pub(super) struct Schemas {
     of_files: Vec<LoadedSchema>,
     /// What the registry's topic has.
@@ -19,12 +21,12 @@ pub(super) struct Schemas {
 
 impl Schemas {
     /// `None` if no delivery may look at a field.
-    pub(super) fn of(plan: &Plan) -> Result<Option<Schemas>, String> {
+    pub(super) fn of(plan: &Plan) -> Result<Option<Schemas>, CheckError> {
         let uses_fields = plan.live.deliveries.iter().any(|one| {
             one.filter != Default::default()
                 || one.output_matched_by.iter().chain([&one.matched_by]).any(|by| matches!(by, Identity::Json(_)))
         });
-        let of_files = LoadedSchema::of_plan(plan)?;
+        let of_files = LoadedSchema::of_plan(plan).map_err(|why| CheckError::Schemas(why.to_string()))?;
         Ok(uses_fields.then_some(Schemas { of_files, registered: Vec::new(), codecs: SortedMap::new() }))
     }
 

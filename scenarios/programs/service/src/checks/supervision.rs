@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tribunal_contract::SortedSet;
-use tribunal_hosts::clock;
-use tribunal_hosts::clock::{duration, sleep};
+use tribunal_hosts::clock::{self, duration, sleep};
+use tribunal_hosts::command;
 use tribunal_hosts::excerpt::quoted;
 
 use super::Service;
-use crate::commands::{FIXED, Prints, command, run};
+use crate::commands::{FIXED, Prints, run};
 use crate::run::activity::Subject;
-use crate::run::apps::Instance;
+use crate::run::apps::{AppStartError, Instance};
 use crate::run::context::Context;
 use crate::run::{episodes, expiry};
 use crate::waiting::POLL;
@@ -27,6 +27,17 @@ const ENDS_WITHIN: Duration = Duration::from_secs(330);
 
 /// The longest pause after a failed run within an episode.
 const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+
+/// Why supervision gives up on a service. The texts say how an app has ended.
+#[derive(Debug, thiserror::Error)]
+enum ServiceFailure {
+    #[error(transparent)]
+    NotStarted(AppStartError),
+    #[error("{0}, before any fault")]
+    BeforeAnyFault(String),
+    #[error("{0}, {CRASH_LOOP} times without progress")]
+    CrashLoop(String),
+}
 
 impl Service {
     /// Keeps the processes running. Returns only if one fails before any fault, keeps failing, is not ready in time, or accepts no input.
@@ -58,7 +69,7 @@ impl Service {
                 false => sleep(due.map_or(poll, |due| due.min(poll))).await,
             }
             let step = self.cluster.with(|context, run| {
-                let ended = context.apps.borrow_mut().supervise()?;
+                let ended = context.apps.borrow_mut().supervise().map_err(ServiceFailure::NotStarted)?;
                 for exit in ended.iter().filter_map(|ended| ended.exit.as_ref()) {
                     context.say(run, &format!("{exit}; it stays down"));
                 }
@@ -67,17 +78,17 @@ impl Service {
                     let counts = run.is_healed() || !episodes::has_episodes(run.plan());
                     context.app_failures.update(|failures| failures + u32::from(counts));
                     if !context.has_had_fault(run) {
-                        return Err(format!("{failure}, before any fault"));
+                        return Err(ServiceFailure::BeforeAnyFault(failure.clone()));
                     }
                     if context.app_failures.get() >= CRASH_LOOP && run.is_healed() {
-                        return Err(format!("{failure}, {CRASH_LOOP} times without progress"));
+                        return Err(ServiceFailure::CrashLoop(failure.clone()));
                     }
                     context.say(run, &format!("{failure}; it starts again"));
                 }
                 Ok(ended.iter().any(|ended| ended.expires_sessions))
             });
             match step.await {
-                Err(why) => return why,
+                Err(why) => return why.to_string(),
                 Ok(false) => {
                     if let Some(at) = exited
                         && expiry::repeat_if_waiting(&self.cluster, at).await
@@ -116,7 +127,7 @@ impl Service {
             let command = command(&words, &BTreeMap::new(), &environment);
             let ran = match run("`from_command`", command, Prints::Messages, (ENDS_WITHIN, FIXED)).await {
                 Ok(ran) => ran,
-                Err(why) => return why,
+                Err(why) => return why.to_string(),
             };
             let is_accepted = ran.status.success();
             self.cluster.send(move |context, _| context.inputs.borrow_mut().end(words, id, is_accepted));
@@ -177,7 +188,7 @@ impl Service {
                 match run(&format!("`ready` of app {name}"), command, Prints::Messages, (limit, "`starts_within`"))
                     .await
                 {
-                    Err(why) => return why,
+                    Err(why) => return why.to_string(),
                     Ok(probed) if probed.status.success() => self.cluster.send(move |context, _| {
                         let apps = context.apps.borrow();
                         apps.running()

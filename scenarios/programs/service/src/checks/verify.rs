@@ -1,7 +1,6 @@
 //! The checks of a service that has stopped making progress: its deliveries, and the `verify` commands of its apps.
 
-use std::io;
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::time::{Duration, Instant};
 
 use base64::Engine;
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tribunal_contract::SortedSet;
 use tribunal_hosts::excerpt::headline;
-use tribunal_hosts::{Programs, clock};
+use tribunal_hosts::{Programs, clock, command};
 use tribunal_language::{Action, App, Fault, Trigger};
 use tribunal_model::delivery::Compared;
 use tribunal_model::{ProgramCheck, Property};
@@ -23,8 +22,8 @@ use super::evidence::Evidence;
 use super::outputs::Outputs;
 use super::overtime::OVERTIME;
 use super::reader::Reader;
-use super::{QUIET_UNSURE, Service, has_committed_all, topics_of};
-use crate::commands::{FIXED, Finished, Prints, command, run};
+use super::{CheckError, QUIET_UNSURE, Service, has_committed_all, topics_of};
+use crate::commands::{FIXED, Finished, Prints, run};
 use crate::diagnosis::{Absence, DeliveryHarm};
 use crate::run::context::Context;
 use crate::run::further_input::is_odd;
@@ -71,7 +70,7 @@ impl Service {
     ///
     /// # Errors
     /// If a `to_command` fails, or a verifier gives no answer. That says nothing about the service.
-    pub async fn verify(&self, mut settled: Settled) -> Result<(), String> {
+    pub async fn verify(&self, mut settled: Settled) -> Result<(), CheckError> {
         let mut overtime = self.supervised(self.await_missing(&mut settled)).await;
         if let Some(standstill) = settled.standstill.as_ref().filter(|_| overtime.late.is_empty()) {
             (overtime.late, overtime.needed) =
@@ -89,7 +88,8 @@ impl Service {
         if !settled.is_cut_short
             && let Err(why) = outputs.query().await
         {
-            return Err(self.cluster.with(|context, _| context.blame_start(why)).await);
+            let late_starts = self.cluster.with(|context, _| context.late_starts()).await;
+            return Err(why.after_late_starts(late_starts));
         }
         let mut compared = outputs.compare(&settled.reader, &settled.given);
         for (delivery, one) in self.deliveries.iter().zip(&mut compared).filter(|_| settled.is_cut_short) {
@@ -231,16 +231,17 @@ impl Service {
     }
 
     /// Runs an app's verifier. A service may drop odd records, or treat them like any other.
-    async fn ask(&self, app: &App, inputs: &SortedSet<String>, settled: &Settled) -> Result<Finished, String> {
+    async fn ask(&self, app: &App, inputs: &SortedSet<String>, settled: &Settled) -> Result<Finished, CheckError> {
         let (key, words) = (format!("`verify` of app {}", app.name), app.verify.as_deref().unwrap_or_default());
         let has_odd = inputs.iter().any(|topic| records(settled.reader.topic(topic)).any(|(_, record)| is_odd(record)));
         let with_input = async |keeps_odd| {
             let file = write_input(inputs, settled, keeps_odd)
-                .map_err(|error| format!("cannot write the input for {key}: {error}"))?;
+                .map_err(|error| CheckError::InputNotWritten { key: key.clone(), error })?;
             let path =
                 Programs::current().map_or(file.path().display().to_string(), |_| format!("{TEMPORARY}/{INPUT}"));
             let environment = [self.environment.clone(), vec![("TRIBUNAL_INPUT", path)]].concat();
-            run(&key, command(words, &app.env, &environment), Prints::Messages, (ENDS_WITHIN, FIXED)).await
+            let verifier = command(words, &app.env, &environment);
+            run(&key, verifier, Prints::Messages, (ENDS_WITHIN, FIXED)).await.map_err(CheckError::Command)
         };
         match with_input(false).await? {
             rejected if has_odd && !rejected.status.success() => {
@@ -258,14 +259,12 @@ impl Service {
         (inputs, count): (&SortedSet<String>, usize),
         settled: &mut Settled,
         may_be_early: bool,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, CheckError> {
         let key = format!("`verify` of app {}", app.name);
         let only_produces =
             inputs.is_empty() && !self.cluster.with(|context, _| context.written_topics()).await.is_empty();
         if count == 0 && !only_produces {
-            return Err(format!(
-                "{key} has no input records; add a producer [[workload]] for the topic that the app reads"
-            ));
+            return Err(CheckError::NoInput { key });
         }
         let ask = async |settled: &Settled| self.ask(app, inputs, settled).await;
         let mut finished = ask(settled).await?;

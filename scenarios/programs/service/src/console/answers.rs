@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tribunal_language::{Fault as Planned, Source, Trigger};
+use tribunal_language::{Diagnostics, Fault as Planned, Source, Trigger};
 use tribunal_world::external::Control;
 
 use super::state::{Fault, Recorded, Requests};
@@ -12,6 +12,19 @@ use crate::scenario::LiveScenario;
 
 /// The time in which a broker must say what it knows. A paused one does not answer at all.
 const LOOK_WITHIN: Duration = Duration::from_millis(200);
+
+/// Why a fault that was asked for during a run is not injected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InjectError {
+    #[error("{}", first_mistake(.0))]
+    Invalid(Diagnostics),
+    #[error("a fault of the console begins at once: leave out `after`")]
+    Delayed,
+    #[error("one fault at a time, and no `random`")]
+    NotSingle,
+    #[error("{0}")]
+    Refused(String),
+}
 
 impl Context {
     /// Everything that there is to see. The console numbers faults from 1.
@@ -42,7 +55,12 @@ impl Context {
     }
 
     /// Lets a fault begin that is given by the keys of its table.
-    pub(crate) fn inject(&self, run: &mut Control<'_, '_>, keys: &str, origin: &'static str) -> Result<String, String> {
+    pub(crate) fn inject(
+        &self,
+        run: &mut Control<'_, '_>,
+        keys: &str,
+        origin: &'static str,
+    ) -> Result<String, InjectError> {
         let topics = run.topics().into_iter().filter(|(name, _)| !name.starts_with("__"));
         let topics =
             topics.map(|(name, partitions)| format!("[[topic]]\nname = \"{name}\"\npartitions = {partitions}\n"));
@@ -60,19 +78,23 @@ impl Context {
         );
         shape.extend(cluster.controller_racks.iter().map(|racks| format!("controller_racks = {racks:?}\n")));
         let text = format!("name = \"console\"\n[[fault]]\nat = \"0s\"\n{keys}\n[cluster]\n{shape}{tables}");
-        let scenario = LiveScenario::read_for(Source::new("fault", text), self.cluster.capabilities()).map_err(
-            |wrong| match wrong.0.first() {
-                Some(wrong) if wrong.label.is_empty() => wrong.message.clone(),
-                Some(wrong) => format!("{}: {}", wrong.message, wrong.label),
-                None => "this is no fault".to_owned(),
-            },
-        )?;
+        let scenario = LiveScenario::read_for(Source::new("fault", text), self.cluster.capabilities())
+            .map_err(InjectError::Invalid)?;
         match &scenario.plan.faults[..] {
-            [fault] if fault.after.0 > 0 => Err("a fault of the console begins at once: leave out `after`".to_owned()),
-            [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
-                run.inject(Planned { trigger: Trigger::At(run.elapsed()), ..fault.clone() }, origin)
-            }
-            _ => Err("one fault at a time, and no `random`".to_owned()),
+            [fault] if fault.after.0 > 0 => Err(InjectError::Delayed),
+            [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => run
+                .inject(Planned { trigger: Trigger::At(run.elapsed()), ..fault.clone() }, origin)
+                .map_err(|why| InjectError::Refused(why.to_string())),
+            _ => Err(InjectError::NotSingle),
         }
+    }
+}
+
+/// The first mistake in the text of a fault, on one line.
+fn first_mistake(mistakes: &Diagnostics) -> String {
+    match mistakes.0.first() {
+        Some(mistake) if mistake.label.is_empty() => mistake.message.clone(),
+        Some(mistake) => format!("{}: {}", mistake.message, mistake.label),
+        None => "this is no fault".to_owned(),
     }
 }

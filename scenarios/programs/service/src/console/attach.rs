@@ -1,17 +1,49 @@
 //! `POST /attach`: a test helper uses this cluster instead of starting its own.
 
+use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use tribunal_protocol::ErrorCode;
+use tribunal_hosts::LEAVE_OUT;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use tribunal_server::admin::{NewTopic, call, create};
+use tribunal_protocol::{ErrorCode, Str};
+use tribunal_server::admin::{CreateError, NewTopic, call, create};
 use tribunal_world::external::Control;
 
 use crate::run::context::Context;
 
 pub(crate) const WITHIN: Duration = Duration::from_secs(15);
+
+/// Why a test cannot use the running cluster in place of one of its own.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AttachError {
+    #[error("cannot read the request, which may have up to 1 MiB: {0}")]
+    UnreadableRequest(Box<dyn Error + Send + Sync>),
+    #[error("send the flags of `serve` as a JSON array of strings")]
+    NoFlags,
+    #[error("a simulated test can get its topics, but cannot inject faults, wait or look at the cluster; {LEAVE_OUT}")]
+    OnlyTopicsWhenSimulated,
+    #[error("{0}")]
+    InvalidTopic(String),
+    #[error("the test needs `{flag} {value}`: give that flag to `tribunal hunt` too")]
+    UnmetFlag { flag: String, value: String },
+    #[error("no broker runs")]
+    NoBroker,
+    #[error("the broker does not respond")]
+    NoResponse,
+    #[error(transparent)]
+    Connection(io::Error),
+    #[error("{}", .0.sentence())]
+    NotDeleted(ErrorCode),
+    #[error("{0}")]
+    NotCreated(CreateError),
+    #[error("cannot create the topic {topic}: {}", code.sentence())]
+    CreationRefused { topic: Str, code: ErrorCode },
+    #[error("cannot create the topic {topic} within {limit:?}; check that enough brokers run for its replicas")]
+    CreationTimedOut { topic: Str, limit: Duration },
+}
 
 impl Context {
     /// The topics that the test's `serve` flags name, each with whether no earlier test has used it.
@@ -22,7 +54,7 @@ impl Context {
         &self,
         run: &Control<'_, '_>,
         words: &[String],
-    ) -> Result<Vec<(CreatableTopic, bool)>, String> {
+    ) -> Result<Vec<(CreatableTopic, bool)>, AttachError> {
         let (mut words, mut topics) = (words.iter().map(String::as_str).peekable(), Vec::new());
         let brokers = run.plan().cluster.brokers as usize;
         while let Some(word) = words.next() {
@@ -30,7 +62,7 @@ impl Context {
             let (flag, value) = word.split_once('=').unwrap_or_else(next);
             let is_met = match flag {
                 "--create" => {
-                    let topic: NewTopic = value.parse()?;
+                    let topic: NewTopic = value.parse().map_err(AttachError::InvalidTopic)?;
                     topics.push((CreatableTopic::from(&topic), self.attached.borrow_mut().insert(topic.name)));
                     true
                 }
@@ -44,7 +76,7 @@ impl Context {
                 }
             };
             if !is_met {
-                return Err(format!("the test needs `{flag} {value}`: give that flag to `tribunal hunt` too"));
+                return Err(AttachError::UnmetFlag { flag: flag.to_owned(), value: value.to_owned() });
             }
         }
         Ok(topics)
@@ -58,14 +90,15 @@ impl Context {
         &self,
         run: &Control<'_, '_>,
         words: &[String],
-    ) -> Result<impl Future<Output = Result<(), String>> + use<>, String> {
+    ) -> Result<impl Future<Output = Result<(), AttachError>> + use<>, AttachError> {
         let (topics, running) = (self.topics_to_attach(run, words)?, self.running());
         let brokers = run.plan().cluster.brokers as usize;
         Ok(async move {
             for (topic, is_first) in topics {
                 // Leaders and controllers may be moving.
                 let (mut attempts, until) = (running.iter().cycle(), Instant::now() + WITHIN);
-                while let Err(why) = renew(*attempts.next().ok_or("no broker runs")?, &topic, !is_first, brokers).await
+                while let Err(why) =
+                    renew(*attempts.next().ok_or(AttachError::NoBroker)?, &topic, !is_first, brokers).await
                 {
                     if is_first || Instant::now() >= until {
                         return Err(why);
@@ -83,19 +116,22 @@ pub(crate) fn deletion(topic: &CreatableTopic) -> DeleteTopicsRequest {
     DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() }
 }
 
-/// Creates a topic, after deleting it if `deletes`.
-async fn renew(broker: SocketAddr, topic: &CreatableTopic, deletes: bool, brokers: usize) -> Result<(), String> {
+/// Creates a topic. With `deletes`, it first deletes the topic of that name which an earlier test has left.
+async fn renew(broker: SocketAddr, topic: &CreatableTopic, deletes: bool, brokers: usize) -> Result<(), AttachError> {
     if deletes {
-        let response = tokio::time::timeout(WITHIN, call(broker, 6, deletion(topic).into()))
-            .await
-            .map_err(|_| "the broker does not respond")?;
-        let mut error = None;
-        response
-            .map_err(|error| error.to_string())?
-            .for_each_error(&mut |code| error = Some(ErrorCode::from_code(code)));
-        error
-            .filter(|error| *error != ErrorCode::UnknownTopicOrPartition)
-            .map_or(Ok(()), |error| Err(error.sentence()))?;
+        delete(broker, topic).await?;
     }
-    create(broker, std::slice::from_ref(topic), brokers, WITHIN).await.map_err(|error| error.to_string())
+    create(broker, std::slice::from_ref(topic), brokers, WITHIN).await.map_err(AttachError::NotCreated)
+}
+
+/// Deletes a topic, if it exists.
+async fn delete(broker: SocketAddr, topic: &CreatableTopic) -> Result<(), AttachError> {
+    let in_time = tokio::time::timeout(WITHIN, call(broker, 6, deletion(topic).into())).await;
+    let response = in_time.map_err(|_| AttachError::NoResponse)?.map_err(AttachError::Connection)?;
+    let mut last_error = None;
+    response.for_each_error(&mut |code| last_error = Some(ErrorCode::from_code(code)));
+    match last_error {
+        None | Some(ErrorCode::UnknownTopicOrPartition) => Ok(()),
+        Some(code) => Err(AttachError::NotDeleted(code)),
+    }
 }

@@ -12,12 +12,12 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde_json::json;
 use tribunal_contract::NodeId;
-use tribunal_hosts::{LEAVE_OUT, Stream, clock};
+use tribunal_hosts::{Stream, clock};
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use tribunal_protocol::{ErrorCode, RequestBody};
 use tribunal_world::external::Control;
 
-use super::attach::{WITHIN, deletion};
+use super::attach::{AttachError, WITHIN, deletion};
 use crate::run::handle::Handle;
 
 /// The address at which simulated programs reach the console's `POST /attach`.
@@ -38,27 +38,25 @@ async fn respond(request: Request<Incoming>, run: &Handle) -> hyper::http::Resul
     let attached = async { attach(run, flags_in(request).await?).await };
     let (status, body) = match attached.await {
         Ok(()) => (StatusCode::OK, json!({ "done": "attached" })),
-        Err(why) => (StatusCode::BAD_REQUEST, json!({ "error": why })),
+        Err(why) => (StatusCode::BAD_REQUEST, json!({ "error": why.to_string() })),
     };
     let head = Response::builder().status(status).header(CONTENT_TYPE, "application/json").header(CONNECTION, "close");
     head.body(body.to_string())
 }
 
 /// The flags of `serve` that a request has.
-async fn flags_in(request: Request<Incoming>) -> Result<Vec<String>, String> {
+async fn flags_in(request: Request<Incoming>) -> Result<Vec<String>, AttachError> {
     let is_attach = request.method() == Method::POST && request.uri() == "/attach";
     let body = Limited::new(request.into_body(), MAX_REQUEST).collect().await;
-    let body = body.map_err(|error| format!("cannot read the request, which may have up to 1 MiB: {error}"))?;
+    let body = body.map_err(AttachError::UnreadableRequest)?;
     if !is_attach {
-        return Err(format!(
-            "a simulated test can get its topics, but cannot inject faults, wait or look at the cluster; {LEAVE_OUT}"
-        ));
+        return Err(AttachError::OnlyTopicsWhenSimulated);
     }
     let flags = serde_json::from_slice(&body.to_bytes());
-    flags.map_err(|_| "send the flags of `serve` as a JSON array of strings".to_owned())
+    flags.map_err(|_| AttachError::NoFlags)
 }
 
-async fn attach(run: &Handle, flags: Vec<String>) -> Result<(), String> {
+async fn attach(run: &Handle, flags: Vec<String>) -> Result<(), AttachError> {
     for (topic, is_first) in run.with(move |context, run| context.topics_to_attach(run, &flags)).await? {
         if !is_first {
             change(run, &topic, (6, deletion(&topic).into()), false).await?;
@@ -70,7 +68,12 @@ async fn attach(run: &Handle, flags: Vec<String>) -> Result<(), String> {
 }
 
 /// Sends a request to the active controller until every running broker knows that the topic `exists`, or that it does not.
-async fn change(run: &Handle, topic: &CreatableTopic, request: (i16, RequestBody), exists: bool) -> Result<(), String> {
+async fn change(
+    run: &Handle,
+    topic: &CreatableTopic,
+    request: (i16, RequestBody),
+    exists: bool,
+) -> Result<(), AttachError> {
     let began = clock::now();
     while clock::since(began) < WITHIN {
         let (name, (version, body)) = (topic.name.clone(), request.clone());
@@ -88,17 +91,14 @@ async fn change(run: &Handle, topic: &CreatableTopic, request: (i16, RequestBody
                 response.for_each_error(&mut |code| error = ErrorCode::from_code(code));
             }
             match error {
-                ErrorCode::InvalidPartitions | ErrorCode::InvalidTopicException => Err(error.sentence()),
+                ErrorCode::InvalidPartitions | ErrorCode::InvalidTopicException => Err(error),
                 _ => Ok(false),
             }
         };
-        if run.with(attempt).await.map_err(|why| format!("cannot create the topic {}: {why}", topic.name))? {
+        if run.with(attempt).await.map_err(|code| AttachError::CreationRefused { topic: topic.name.clone(), code })? {
             return Ok(());
         }
         clock::sleep(POLL).await;
     }
-    Err(format!(
-        "cannot create the topic {} within {WITHIN:?}; check that enough brokers run for its replicas",
-        topic.name
-    ))
+    Err(AttachError::CreationTimedOut { topic: topic.name.clone(), limit: WITHIN })
 }

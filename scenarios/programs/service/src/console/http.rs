@@ -16,6 +16,7 @@ use tokio::net::TcpListener;
 use tribunal_world::external::Control;
 
 use super::State;
+use super::attach::AttachError;
 use super::guard::Guard;
 use super::metrics::metrics;
 use super::wait::Condition;
@@ -97,24 +98,24 @@ async fn answer(endpoint: &Endpoint, request: Request) -> Result<Response, Refus
         (&Method::POST, "/faults") => {
             let body = to_bytes(body, MAX_BODY).await;
             let body = body.map_err(|_| (StatusCode::PAYLOAD_TOO_LARGE, "a fault is a few lines".to_owned()))?;
-            let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
-            let text = std::str::from_utf8(&body).map_err(|_| wrong("the body is not UTF-8 text".into()))?;
-            let keys = fault_keys(text).map_err(wrong)?;
-            let done =
-                endpoint.ask(move |context, run| context.inject(run, &keys, "by the console")).await?.map_err(wrong)?;
+            let text = std::str::from_utf8(&body).map_err(|_| bad_request("the body is not UTF-8 text"))?;
+            let keys = fault_keys(text).map_err(|error| bad_request(format!("the body is no JSON object: {error}")))?;
+            let done = endpoint
+                .ask(move |context, run| context.inject(run, &keys, "by the console"))
+                .await?
+                .map_err(bad_request)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": done })))
         }
         (&Method::POST, "/attach") => {
-            let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
             let flags: Option<Vec<String>> =
                 to_bytes(body, MAX_BODY).await.ok().and_then(|body| serde_json::from_slice(&body).ok());
-            let flags = flags.ok_or_else(|| wrong("send the flags of `serve` as a JSON array of strings".into()))?;
+            let flags = flags.ok_or_else(|| bad_request(AttachError::NoFlags))?;
             endpoint
                 .ask(move |context, run| context.attach(run, &flags))
                 .await?
-                .map_err(wrong)?
+                .map_err(bad_request)?
                 .await
-                .map_err(wrong)?;
+                .map_err(bad_request)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": "attached" })))
         }
         (&Method::DELETE, "/faults") => {
@@ -150,13 +151,12 @@ impl Endpoint {
 
     /// Answers once a condition holds.
     async fn wait(&self, query: &str) -> Result<Response, Refusal> {
-        let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
         let value =
             |key: &str| query.split('&').find_map(|part| part.strip_prefix(key)?.strip_prefix('=')).map(decoded);
         let until = value("until").unwrap_or_default();
-        let condition: Condition = until.parse().map_err(wrong)?;
+        let condition: Condition = until.parse().map_err(bad_request)?;
         let within = match value("within") {
-            Some(text) => tribunal_hosts::clock::duration(tribunal_language::parse_span(&text).map_err(wrong)?),
+            Some(text) => tribunal_hosts::clock::duration(tribunal_language::parse_span(&text).map_err(bad_request)?),
             None => WAIT,
         };
         let deadline = tokio::time::Instant::now() + within;
@@ -188,12 +188,11 @@ fn decoded(text: &str) -> String {
 }
 
 /// The keys of a fault as TOML. A body that is a JSON object is converted.
-fn fault_keys(body: &str) -> Result<String, String> {
+fn fault_keys(body: &str) -> Result<String, serde_json::Error> {
     if !body.trim_start().starts_with('{') {
         return Ok(body.to_owned());
     }
-    let keys: serde_json::Map<String, serde_json::Value> =
-        serde_json::from_str(body).map_err(|error| format!("the body is no JSON object: {error}"))?;
+    let keys: serde_json::Map<String, serde_json::Value> = serde_json::from_str(body)?;
     Ok(keys.iter().map(|(key, value)| format!("{key} = {}\n", toml(value))).collect())
 }
 
@@ -209,6 +208,11 @@ fn toml(value: &serde_json::Value) -> String {
     }
 }
 
+/// The response to a request that is wrong for this reason.
+fn bad_request(why: impl std::fmt::Display) -> (StatusCode, String) {
+    (StatusCode::BAD_REQUEST, why.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -220,7 +224,7 @@ mod tests {
         let json = r#"{"crash": {"broker": "leader:orders/0", "mid_step": false}, "restart_after": "3s"}"#;
         let keys = "crash = { broker = \"leader:orders/0\", mid_step = false }\nrestart_after = \"3s\"\n";
         assert_eq!(fault_keys(json).unwrap(), keys);
-        assert!(fault_keys("{ broken").unwrap_err().contains("JSON"));
+        assert!(fault_keys("{ broken").is_err());
     }
 
     #[test]

@@ -23,11 +23,16 @@ pub(crate) enum Condition {
 const FORMS: &str =
     "in-sync, quiet, serves BROKER, leader TOPIC/N, high-watermark TOPIC/N OFFSET, or lag GROUP RECORDS";
 
-impl std::str::FromStr for Condition {
-    type Err = String;
+/// A text that names no [`Condition`].
+#[derive(Debug, PartialEq, thiserror::Error)]
+#[error("`{0}` is not a condition to wait for: {FORMS}")]
+pub struct UnknownCondition(String);
 
-    fn from_str(text: &str) -> Result<Condition, String> {
-        let wrong = || format!("`{text}` is not a condition to wait for: {FORMS}");
+impl std::str::FromStr for Condition {
+    type Err = UnknownCondition;
+
+    fn from_str(text: &str) -> Result<Condition, UnknownCondition> {
+        let wrong = || UnknownCondition(text.to_owned());
         let number = |text: &str| text.parse::<i64>().map_err(|_| wrong());
         match text.split_whitespace().collect::<Vec<_>>()[..] {
             ["in-sync"] => Ok(Condition::InSync),
@@ -107,7 +112,10 @@ mod tests {
     #[test]
     fn an_unknown_condition_is_refused_with_the_known_ones() {
         for text in ["", "insync", "serves two", "leader", "lag payments"] {
-            assert!(text.parse::<Condition>().unwrap_err().contains("high-watermark TOPIC/N OFFSET"), "{text}");
+            assert!(
+                text.parse::<Condition>().unwrap_err().to_string().contains("high-watermark TOPIC/N OFFSET"),
+                "{text}"
+            );
         }
     }
 }

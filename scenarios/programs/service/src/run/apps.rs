@@ -1,19 +1,20 @@
 //! The processes of `[[app]]`.
 
 use std::cell::{Cell, RefCell};
+use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tribunal_hosts::process::Process;
-use tribunal_hosts::{Launch, Mark, Programs, Role, clock};
+use tribunal_hosts::{Environment, Launch, Mark, Programs, Role, clock};
 use tribunal_language::App;
 use tribunal_reports::cluster::ProcessState;
 use tribunal_world::external::{self, AppChange};
 
 use super::places::Places;
 use crate::app_faults::means;
-use crate::commands::Environment;
 
 /// The shortest time between the end of a process and its next start.
 const RESTART_AFTER: Duration = Duration::from_millis(200);
@@ -24,6 +25,31 @@ const TERM_WITHIN: Duration = Duration::from_secs(10);
 
 /// The default of an app's `starts_within`.
 pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(60);
+
+/// Why an app is not started.
+#[derive(Debug, thiserror::Error)]
+pub enum AppStartError {
+    /// Its command cannot be run.
+    #[error("cannot run {program} for app {app}: {error}; check its `command`")]
+    NotRun {
+        /// The name of the app.
+        app: String,
+        /// The name or path of the executable.
+        program: PathBuf,
+        /// The underlying error.
+        error: io::Error,
+    },
+    /// It waits for an app that neither ends nor says that it is ready.
+    #[error("app {app} starts after app {other}, which has not ended within {limit:?}; give that a `ready` command")]
+    AwaitsOther {
+        /// The name of the app.
+        app: String,
+        /// The name of the app that it waits for.
+        other: String,
+        /// The time that it had.
+        limit: Duration,
+    },
+}
 
 #[derive(Default)]
 pub(crate) struct Apps {
@@ -66,7 +92,7 @@ impl Instance {
     fn new(app: &App, number: u32, environment: &Environment, one_stream: bool) -> Instance {
         let mut ours = environment.clone();
         ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
-        let command = crate::commands::command(&app.command, &app.env, &ours);
+        let command = tribunal_hosts::command(&app.command, &app.env, &ours);
         let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
         let mut launch = Launch::new(Role::App(name.clone()), command);
         launch.refuses_root = app.server.is_some();
@@ -172,16 +198,13 @@ impl Apps {
     }
 
     /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
-    pub(crate) fn supervise(&mut self) -> Result<Vec<Ended>, String> {
+    pub(crate) fn supervise(&mut self) -> Result<Vec<Ended>, AppStartError> {
         let (now, mut ended) = (clock::now(), Vec::new());
         for index in 0..self.instances.len() {
             if let Some(other) = self.awaited_by(&self.instances[index]) {
                 let (waiting, limit) = (&self.instances[index].name, other.allowance());
                 if other.starts > 0 && other.app.ready.is_none() && !other.is_young() {
-                    return Err(format!(
-                        "app {waiting} starts after app {}, which has not ended within {limit:?}; give that a `ready` command",
-                        other.name
-                    ));
+                    return Err(AppStartError::AwaitsOther { app: waiting.clone(), other: other.name.clone(), limit });
                 }
                 continue;
             }
@@ -215,8 +238,8 @@ impl Apps {
                 (State::Down { until: Some(until) }, _) if until <= now => {
                     let process =
                         Process::start_program(&mut instance.launch, instance.one_stream).map_err(|error| {
-                            let program = instance.launch.command.get_program().display();
-                            format!("cannot run {program} for app {name}: {error}; check its `command`")
+                            let program = instance.launch.command.get_program().into();
+                            AppStartError::NotRun { app: name.clone(), program, error }
                         })?;
                     if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
                         Places::watch(&self.places, simulated, name);

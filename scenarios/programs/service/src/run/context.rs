@@ -25,8 +25,8 @@ use crate::cluster::ServedCluster;
 use crate::diagnosis::Diagnosis;
 use crate::ending::Ending;
 use crate::scenario::LiveScenario;
-use crate::transcript::LiveHistory;
 use crate::transcript::attempts::RecordLog;
+use crate::transcript::{LiveHistory, NoRecordLog};
 
 /// The number of lines that the console shows.
 const EVENTS: usize = 100;
@@ -160,8 +160,8 @@ impl Context {
     }
 
     /// What the requests so far show about single records, or why that is unknown.
-    pub(crate) fn take_records(&self) -> Result<RecordLog, String> {
-        self.history.as_ref().ok_or("the run keeps no history")?.borrow_mut().take_records()
+    pub(crate) fn take_records(&self) -> Result<RecordLog, NoRecordLog> {
+        self.history.as_ref().ok_or(NoRecordLog::NotKept)?.borrow_mut().take_records()
     }
 
     /// The records that brokers have acknowledged at these offsets of a delivery's topic, even if they are deleted by now.

@@ -37,11 +37,6 @@ impl Context {
         late.collect()
     }
 
-    /// The error of a query, after the apps that have not started. Its table may then be missing.
-    pub(crate) fn blame_start(&self, of_query: String) -> String {
-        self.late_starts().into_iter().fold(of_query, |later, start| format!("{start}\nthat may be why {later}"))
-    }
-
     /// The request that would show that a process without `ready` has started, unless it has come.
     fn awaited_request(&self, process: &Instance) -> Option<String> {
         if self.cluster.last_share_fetch() > Some(process.runs_since) {

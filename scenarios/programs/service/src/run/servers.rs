@@ -1,26 +1,60 @@
 //! The servers of a run: their data folders, their variables and their start.
 
+use std::error::Error;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::Duration;
 
-use tribunal_hosts::clock::duration;
+use tribunal_hosts::clock::{self, duration};
 use tribunal_hosts::excerpt::{excerpt_of_text, quoted};
-use tribunal_hosts::{InstalledServer, Launch, RegistryOrders, Role, Supervisor, at, cache, clock, run_alone};
+use tribunal_hosts::{
+    Environment, InstalledServer, MissingServer, RegistryOrders, Role, Supervisor, command, write_data_folder,
+};
 use tribunal_language::{App, Live, Plan, Server};
-use tribunal_process::{BEFORE_RUNS, Processes, Resumable, Settings, TEMPORARY, inherited_variables};
-use tribunal_sim::{Config, Seed, stable_hash};
+use tribunal_process::Resumable;
+use tribunal_world::external::LoadedSchema;
 
-use super::apps::STARTS_WITHIN;
+use super::apps::{AppStartError, STARTS_WITHIN};
 use super::context::Context;
-use crate::commands::{Environment, Prints, command, run};
+use crate::commands::{CommandError, Prints, run};
 
 const POLL: Duration = Duration::from_millis(250);
 
+/// Why a database or the schema registry of a simulated run does not serve.
+#[derive(Debug, thiserror::Error)]
+pub enum ServerError {
+    /// The server or one of its files is not on this computer.
+    #[error(transparent)]
+    Missing(#[from] MissingServer),
+    /// Its data folder cannot be written. The reason is text, because a checkpoint records it.
+    #[error("{0}")]
+    NoDataFolder(String),
+    /// Its process is not started.
+    #[error(transparent)]
+    App(#[from] AppStartError),
+    /// Its `ready` or `init` command has given no result.
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    /// Its process has ended, or is not ready in time.
+    #[error("the server of app {app} does not start; check its `config`{quote}")]
+    NotReady {
+        /// The name of the app.
+        app: String,
+        /// An excerpt of its output, quoted for the end of a message.
+        quote: String,
+    },
+    /// It has rejected its first statements.
+    #[error("the {key} has failed; correct its statements{quote}")]
+    InitFailed {
+        /// Where the scenario gives the command, such as "`verify` of app shop".
+        key: String,
+        /// An excerpt of its output, quoted for the end of a message.
+        quote: String,
+    },
+}
+
 /// The installed servers, such as PostgreSQL, that the scenario's apps ask for.
-pub fn installed(live: &Live) -> Result<Vec<InstalledServer>, String> {
+pub fn installed(live: &Live) -> Result<Vec<InstalledServer>, MissingServer> {
     live.servers().iter().filter_map(|app| InstalledServer::of(app).transpose()).collect()
 }
 
@@ -31,63 +65,25 @@ pub fn published_ports(live: &Live) -> Vec<(u16, u16)> {
 }
 
 /// Gives each server its data folder.
-pub fn prepare(plan: &Plan, temporary: &Path, processes: &mut Resumable) -> Result<(), String> {
+pub fn prepare(plan: &Plan, temporary: &Path, processes: &mut Resumable) -> Result<(), ServerError> {
     if plan.live.servers().is_empty() {
         return Ok(());
     }
     let (key, plan, temporary) =
         (format!("{:?}", (plan.live.servers(), &plan.live.outages)), plan.clone(), temporary.to_owned());
-    processes.write_files(&key, move || write_data_folders(&plan, &temporary))
+    let write = move || write_data_folders(&plan, &temporary).map_err(|error| error.to_string());
+    processes.write_files(&key, write).map_err(ServerError::NoDataFolder)
 }
 
-fn write_data_folders(plan: &Plan, temporary: &Path) -> Result<(), String> {
+fn write_data_folders(plan: &Plan, temporary: &Path) -> Result<(), Box<dyn Error>> {
     for server in installed(&plan.live)? {
         let data = temporary.join(server.name());
         write_data_folder(&server, &data)?;
         if server.app().server == Some(Server::Registry) {
-            RegistryOrders::write(plan, &data)?;
+            RegistryOrders::write(plan, LoadedSchema::of_plan(plan)?, &data)?;
         }
     }
     Ok(())
-}
-
-pub(crate) fn write_data_folder(server: &InstalledServer, data: &Path) -> Result<(), String> {
-    formatted(server)?.map_or_else(|| fs::create_dir(data).map_err(at(data)), |entry| cache::copy(&entry, data))?;
-    let written = server.files().iter().try_for_each(|(name, text)| fs::write(data.join(name), text));
-    written.and_then(|()| fs::set_permissions(data, fs::Permissions::from_mode(0o700))).map_err(at(data))
-}
-
-/// The cache's entry with an empty database of this server, if it needs one.
-fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
-    let (Some(words), program) = (server.format_command("data"), server.program()) else { return Ok(None) };
-    let version = stable_hash(&(fs::read(program).map_err(at(program))?, &words, TEMPORARY));
-    let entry = cache::folder()?.join("servers").join(format!("{version:016x}"));
-    let make = |scratch: &Path, made: &Path| {
-        let processes = Processes::new(Settings::new(Seed(0), scratch.to_owned())).map_err(|why| why.to_string())?;
-        let mut format = Command::new(&words[0]);
-        inherited_variables().for_each(|(name, _)| _ = format.env_remove(name));
-        format
-            .args(&words[1..])
-            .current_dir("/")
-            .env("TMPDIR", TEMPORARY)
-            .env("PATH", format!("{}:/usr/bin:/bin", program.with_file_name("").display()));
-        let mut launch = Launch::new(Role::Check(words[0].clone()), format);
-        launch.refuses_root = true;
-        let ran = run_alone(
-            &mut Resumable::new(processes, None),
-            &launch,
-            Config::new(0).epoch.0 - BEFORE_RUNS.0,
-            |_, _, _| false,
-        )?;
-        ran.map_err(|said| {
-            format!("the data folder of app {} cannot be made{}", server.name(), quoted(&excerpt_of_text(&said)))
-        })?;
-        fs::rename(scratch.join("data"), made).map_err(at(made))
-    };
-    if !cache::is_intact(&entry) {
-        cache::publish(&entry, make)?;
-    }
-    Ok(Some(entry))
 }
 
 /// The variables of all servers, of which the first decides a name that several have.
@@ -118,7 +114,7 @@ pub(crate) async fn start(
     supervisor: &Supervisor,
     context: &Context,
     ours: &Environment,
-) -> Result<(), String> {
+) -> Result<(), ServerError> {
     for server in servers {
         let (app, name, began) = (server.app(), server.name(), clock::now());
         let limit = (app.starts_within.map_or(STARTS_WITHIN, duration), "`starts_within`");
@@ -126,10 +122,7 @@ pub(crate) async fn start(
         loop {
             if !context.apps.borrow_mut().supervise()?.is_empty() || clock::since(began) > limit.0 {
                 let said = supervisor.programs.last_output(|role| *role == Role::App(format!("{name}/0")));
-                return Err(format!(
-                    "the server of app {name} does not start; check its `config`{}",
-                    quoted(&excerpt_of_text(&said))
-                ));
+                return Err(ServerError::NotReady { app: name.to_owned(), quote: quoted(&excerpt_of_text(&said)) });
             }
             clock::sleep(POLL).await;
             let ready = command(app.ready.as_deref().unwrap_or_default(), &app.env, ours);
@@ -147,7 +140,7 @@ pub(crate) async fn start(
             let key = format!("`init` of app {name}");
             let ran = run(&key, command(&words, &app.env, ours), Prints::Messages, limit).await?;
             if !ran.status.success() {
-                return Err(format!("the {key} has failed; correct its statements{}", quoted(&ran.excerpt)));
+                return Err(ServerError::InitFailed { key, quote: quoted(&ran.excerpt) });
             }
         }
     }

@@ -31,6 +31,15 @@ const FOR_OBJECTIVES: u64 = 20;
 /// The time in which polls show a topic that a program has created.
 const TOPIC_KNOWN_WITHIN: Duration = Duration::from_secs(1);
 
+/// Why the fetches and sends of a program's clients are unknown.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoRecordLog {
+    #[error("the run keeps no history")]
+    NotKept,
+    #[error("the history ends after {0}")]
+    OverLimit(String),
+}
+
 pub(crate) struct LiveHistory {
     log: Arc<RequestLog>,
     transcript: Transcript,
@@ -112,8 +121,8 @@ impl LiveHistory {
     }
 
     /// What the requests so far show about single records. An error names the limit that has ended the history.
-    pub(crate) fn take_records(&mut self) -> Result<RecordLog, String> {
-        self.transcript.sends.log.take().ok_or_else(|| format!("the history ends after {}", self.limit_reached()))
+    pub(crate) fn take_records(&mut self) -> Result<RecordLog, NoRecordLog> {
+        self.transcript.sends.log.take().ok_or_else(|| NoRecordLog::OverLimit(self.limit_reached().to_string()))
     }
 
     fn limit_reached(&self) -> String {

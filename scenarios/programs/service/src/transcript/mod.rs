@@ -37,6 +37,7 @@ use batches::{BatchHistory, BatchOp, Contents};
 use clients::Clients;
 pub use folder::Origin;
 pub(crate) use live::LiveHistory;
+pub(crate) use live::NoRecordLog;
 pub(crate) use polls::visible;
 pub use replayed::ReplayChecks;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};

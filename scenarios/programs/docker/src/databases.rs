@@ -7,22 +7,22 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 
 use tribunal_hosts::excerpt::headline;
-use tribunal_hosts::{Accounts, InstalledServer, at, certificates, is_logical};
-use tribunal_language::{App, ImageKind, Server};
+use tribunal_hosts::{
+    Accounts, DataFolderError, InstalledServer, at, certificates, command, is_logical, write_data_folder,
+};
+use tribunal_language::{ImageKind, Server};
 use tribunal_process::TEMPORARY;
 use tribunal_sim::stable_hash;
 
-use super::container::{Container, Kind, State, variables};
-use super::exec::{NOT_FOUND, Script};
-use super::lifecycle::{NotStarted, STOPS_WITHIN};
-use super::{Engine, files};
-use crate::commands::command;
-use crate::run::servers::write_data_folder;
+use crate::container::{Container, Kind, State, variables};
+use crate::engine::Engine;
+use crate::error::{ContainerError, DatabaseError, FilesError};
+use crate::exec::Script;
+use crate::installed::{data_in, data_name, installed};
+use crate::lifecycle::STOPS_WITHIN;
+use crate::started::NOT_FOUND;
 
 const INIT_SCRIPTS: &str = "/docker-entrypoint-initdb.d";
-/// Where the images have their data.
-const DATA_FOLDERS: [&str; 5] =
-    ["/bitnami/mysql", "/bitnami/postgresql", "/var/lib/mysql", "/var/lib/postgresql", "/var/lib/postgresql/data"];
 const SERVERS: [&str; 5] = ["mariadbd", "mysqld", "postgres", "redis-server", "valkey-server"];
 /// What a script has if it starts the server of an image for Kafka, or waits for the file that does.
 const KAFKA_STARTS: [&str; 10] = [
@@ -38,39 +38,14 @@ const KAFKA_STARTS: [&str; 10] = [
     "zkServer",
 ];
 
-/// The name of the folder with a container's data. Containers that mount the same source there have the same data.
-fn data_name(container: &Container) -> String {
-    let given = container.variable(&["PGDATA"]).unwrap_or_default();
-    let has_data = |target: &Path| {
-        DATA_FOLDERS.iter().any(|folder| target == Path::new(folder)) || Path::new(&given).starts_with(target)
-    };
-    let mount = container.mounts().into_iter().find(|mount| has_data(&mount.target));
-    mount.map_or_else(|| container.folder.clone(), |mount| data_in(&mount.source))
-}
-
-/// The name of the data folder for a volume or a folder of the user.
-pub(super) fn data_in(source: &str) -> String {
-    files::volume(source) + "-data"
-}
-
 /// The folder in which PostgreSQL's clients find the server's socket by its mapped port.
 fn socket_folder(container: &Container, mapped: &str) -> String {
     format!("{}-{mapped}", container.folder)
 }
 
-/// The server for a container.
-pub(super) fn installed(container: &Container, kind: ImageKind) -> Result<InstalledServer, String> {
-    let mut app = App::default();
-    (app.name, app.server, app.env) = (data_name(container), kind.server(), variables(&container.config));
-    app.image = Some(container.image().to_owned());
-    InstalledServer::of(&app)
-        .map_err(|why| why.replace(&format!("app {}", app.name), "it"))?
-        .ok_or_else(|| "it has no server".to_owned())
-}
-
 impl Engine {
     /// The variables with which the server's own clients reach it, as they do inside the image.
-    pub(super) fn client_variables(&self, container: &Container) -> Vec<(&'static str, String)> {
+    pub(crate) fn client_variables(&self, container: &Container) -> Vec<(&'static str, String)> {
         let data = format!("{}/{}", self.folder.1, data_name(container));
         let port = container
             .kind()
@@ -104,12 +79,12 @@ impl Engine {
     }
 
     /// Returns the server's name and version.
-    pub(super) async fn start_server(
+    pub(crate) async fn start_server(
         &self,
         container: &Container,
         kind: ImageKind,
         is_first: bool,
-    ) -> Result<String, NotStarted> {
+    ) -> Result<String, ContainerError> {
         let (server, name) = (installed(container, kind)?, data_name(container));
         let data = format!("{}/{name}", self.folder.1);
         let fixed = container.wanted_ports().get(&kind.port()).copied().flatten();
@@ -194,7 +169,7 @@ impl Engine {
 
     /// PostgreSQL names its socket after its own port. Its clients get the mapped port, because at `localhost` the own one may be
     /// that of another server of this computer.
-    fn link_socket(&self, container: &Container, own: u16, mapped: u16) -> Result<(), String> {
+    fn link_socket(&self, container: &Container, own: u16, mapped: u16) -> Result<(), FilesError> {
         let socket = format!("../{}/.s.PGSQL.{own}", data_name(container));
         let made = self.make(&socket_folder(container, &mapped.to_string()), own.into(), move |folder| {
             let link = folder.join(format!(".s.PGSQL.{mapped}"));
@@ -204,24 +179,22 @@ impl Engine {
         made.map(drop)
     }
 
-    fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), NotStarted> {
+    fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), ContainerError> {
         let (mut more, own) = (Vec::new(), variables(&container.config));
         match container.kind() {
-            Kind::Known(ImageKind::Postgres) => {
-                more.push(("pg_hba.conf", access_rules(container).map_err(NotStarted::Exited)?.into_bytes()))
-            }
+            Kind::Known(ImageKind::Postgres) => more.push(("pg_hba.conf", access_rules(container)?.into_bytes())),
             Kind::Known(kind @ (ImageKind::MariaDb | ImageKind::MySql)) => {
                 let is_of_root = |name: &String| name.contains("ROOT_PASSWORD") || name.contains("ALLOW_EMPTY");
                 // Oracle's own image makes a password.
                 if !own.iter().any(|(name, value)| is_of_root(name) && !value.is_empty())
                     && !container.image().contains("mysql-server")
                 {
-                    let why = "Database is uninitialized and password option is not specified. Set MYSQL_ROOT_PASSWORD, \
-                               MYSQL_ALLOW_EMPTY_PASSWORD or MYSQL_RANDOM_ROOT_PASSWORD";
-                    return Err(NotStarted::Exited(why.to_owned()));
+                    return Err(DatabaseError::NoMySqlPassword.into());
                 }
                 if kind == ImageKind::MySql {
-                    more.extend(["ca.pem", "cert.pem", "key.pem"].into_iter().zip(certificates()?));
+                    more.extend(
+                        ["ca.pem", "cert.pem", "key.pem"].into_iter().zip(certificates().map_err(DatabaseError::from)?),
+                    );
                 }
             }
             _ => {}
@@ -238,10 +211,12 @@ impl Engine {
             ));
         }
         let (key, server) = (stable_hash(&(container.image(), own)), server.clone());
-        let write =
-            |folder: &Path, (name, bytes): (&str, Vec<u8>)| fs::write(folder.join(name), bytes).map_err(at(folder));
-        self.make(&data_name(container), key, move |folder| {
-            write_data_folder(&server, folder).and_then(|()| more.into_iter().try_for_each(|file| write(folder, file)))
+        self.make(&data_name(container), key, move |folder| -> Result<(), DataFolderError> {
+            write_data_folder(&server, folder)?;
+            for (name, bytes) in more {
+                fs::write(folder.join(name), bytes).map_err(at(folder))?;
+            }
+            Ok(())
         })?;
         Ok(())
     }
@@ -257,7 +232,7 @@ impl Engine {
             .any(|word| word.as_str().is_some_and(|word| word.ends_with("sh")))
         {
             for (name, value) in variables(&container.config) {
-                script = super::network::replace_word(
+                script = crate::network::replace_word(
                     &script.replace(&format!("${{{name}}}"), &value),
                     &format!("${name}"),
                     &value,
@@ -276,7 +251,7 @@ impl Engine {
     }
 
     /// Whether the container's command starts the server of its image.
-    pub(super) fn starts_server(&self, container: &Container, kind: ImageKind) -> bool {
+    pub(crate) fn starts_server(&self, container: &Container, kind: ImageKind) -> bool {
         if kind.server().is_some_and(|server| server != Server::Registry) {
             return self.server_arguments(container).is_some();
         }
@@ -287,7 +262,7 @@ impl Engine {
     }
 
     /// Adds the container's arguments and files of settings to the server's command.
-    fn add_settings(&self, container: &Container, kind: ImageKind, words: &mut Vec<String>) -> Result<(), String> {
+    fn add_settings(&self, container: &Container, kind: ImageKind, words: &mut Vec<String>) -> Result<(), FilesError> {
         let given = self.server_arguments(container).unwrap_or_default();
         let mut given =
             given.iter().map(|word| self.with_real_files(container, word)).collect::<Result<Vec<_>, _>>()?;
@@ -311,7 +286,7 @@ impl Engine {
         Ok(())
     }
 
-    async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), NotStarted> {
+    async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), ContainerError> {
         let variables = variables(&container.config);
         let accounts = Accounts { image: container.image(), variables: &variables };
         let (statements, set_up, of_file) = match kind.server() {
@@ -336,7 +311,8 @@ impl Engine {
             if name.ends_with(".sql.gz") {
                 flate2::read::GzDecoder::new(&*std::mem::take(&mut bytes))
                     .read_to_end(&mut bytes)
-                    .map_err(at(&path))?;
+                    .map_err(at(&path))
+                    .map_err(FilesError::File)?;
             }
             if name.ends_with(".sh") {
                 steps.push((name, self.of_user(container, &String::from_utf8_lossy(&bytes), &none)?, String::new()));
@@ -357,21 +333,21 @@ impl Engine {
             let ran = self.run_script(container, script).await?;
             container.print(&String::from_utf8_lossy(&ran.output));
             if ran.code != 0 {
-                let why = format!("{name} has failed: {}", headline(&ran.messages).unwrap_or_default());
-                // The image may have the program that is missing here.
-                return Err(if ran.code == NOT_FOUND { why.into() } else { NotStarted::Exited(why) });
+                let headline = headline(&ran.messages).unwrap_or_default().to_owned();
+                if ran.code == NOT_FOUND {
+                    return Err(DatabaseError::InitLacksProgram { step: name, headline }.into());
+                }
+                return Err(DatabaseError::InitFailed { step: name, headline }.into());
             }
         }
         Ok(())
     }
 }
 
-fn access_rules(container: &Container) -> Result<String, String> {
+fn access_rules(container: &Container) -> Result<String, DatabaseError> {
     let has_password = container.variable(&["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"]).is_some();
     let method = container.variable(&["POSTGRES_HOST_AUTH_METHOD"]).or(has_password.then(|| "md5".to_owned()));
-    let method = method.ok_or(
-        "Database is uninitialized and superuser password is not specified. Set POSTGRES_PASSWORD or POSTGRES_HOST_AUTH_METHOD",
-    )?;
+    let method = method.ok_or(DatabaseError::NoPostgresPassword)?;
     Ok(format!("local all all trust\nhost all,replication all all {method}\n"))
 }
 

@@ -10,38 +10,26 @@ use std::time::Duration;
 
 use rustix::process::{Signal, geteuid};
 use tribunal_hosts::excerpt::{excerpt_of_text, headline};
-use tribunal_hosts::{InstalledServer, Launch, Role, at, clock};
+use tribunal_hosts::{InstalledServer, Launch, Role, at, clock, command};
 use tribunal_language::ImageKind;
 use tribunal_process::TEMPORARY;
 
-use super::container::{Container, Kind, State, texts, variables};
-use super::exec::Script;
-use super::started::Started;
-use super::{Engine, files};
-use crate::commands::command;
+use crate::container::{Container, Kind, State, texts, variables};
+use crate::engine::Engine;
+use crate::error::{ContainerError, FilesError, ProcessError};
+use crate::exec::Script;
+use crate::files;
+use crate::started::Started;
 
 const POLL: Duration = Duration::from_millis(100);
 /// Testcontainers gives up after a minute, and Docker kills after ten seconds.
 const STARTS_WITHIN: Duration = Duration::from_secs(50);
-pub(super) const STOPS_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const STOPS_WITHIN: Duration = Duration::from_secs(10);
 const NOBODY: u32 = 65_534;
 
-/// Why a container does not run.
-pub(super) enum NotStarted {
-    /// The stand-in cannot do what the image would. The request fails.
-    Refused(String),
-    /// The image would end too. As with Docker, the request succeeds, and the container's state and log tell it.
-    Exited(String),
-}
-
-impl From<String> for NotStarted {
-    fn from(why: String) -> NotStarted {
-        NotStarted::Refused(why)
-    }
-}
-
 impl Engine {
-    pub(super) async fn start(&self, container: &Rc<Container>) -> Result<(), String> {
+    /// Starts what stands for a container's image. If the real image would fail too, the container ends and this succeeds.
+    pub(crate) async fn start(&self, container: &Rc<Container>) -> Result<(), ContainerError> {
         let is_first = container.state() == State::Created;
         container.close_ports().await;
         container.set_state(State::Created);
@@ -50,42 +38,49 @@ impl Engine {
         {
             container.set_kind(Kind::Script(kind));
         }
-        let started = match container.kind() {
-            Kind::Command(words) => self.start_command(container, &words).await,
-            Kind::Known(ImageKind::Kafka | ImageKind::Redpanda) => self.start_kafka(container, is_first).await,
-            Kind::Known(ImageKind::ZooKeeper) => {
-                let leads = self.lead_to_run(container, 1).map_err(NotStarted::Refused);
-                leads.map(|()| "nothing, because the brokers use KRaft".to_owned())
-            }
-            Kind::Known(kind) => self.start_server(container, kind, is_first).await,
-            Kind::Script(_) => self.start_script(container).map_err(NotStarted::Refused),
+        let replacement = match self.start_replacement(container, is_first).await {
+            Ok(replacement) => replacement,
+            Err(error) => return self.end_failed_start(container, error).await,
         };
-        if let Err(NotStarted::Refused(why) | NotStarted::Exited(why)) = &started {
-            container.print(why);
-            container.started.take();
-            container.close_ports().await;
-            container.set_state(State::Exited(1));
-        }
-        let what = match started {
-            Ok(what) => what,
-            Err(NotStarted::Refused(why)) => return Err(why),
-            Err(NotStarted::Exited(why)) => {
-                self.note(format!("the container of {} has ended with exit code 1: {why}", container.image()));
-                return Ok(());
-            }
-        };
-        self.note(format!("the image {} is replaced by {what}", container.image()));
+        self.note(format!("the image {} is replaced by {replacement}", container.image()));
         if container.state() == State::Created {
             container.set_state(State::Running);
         }
         if let Kind::Known(kind) = container.kind() {
             container.print(kind.ready_lines());
         }
-        self.follow_kafka_containers().await
+        Ok(self.follow_kafka_containers().await?)
+    }
+
+    /// Starts the brokers, server or command that replaces a container's image. Returns its description, for a note.
+    async fn start_replacement(&self, container: &Rc<Container>, is_first: bool) -> Result<String, ContainerError> {
+        match container.kind() {
+            Kind::Command(words) => self.start_command(container, &words).await,
+            Kind::Known(ImageKind::Kafka | ImageKind::Redpanda) => self.start_kafka(container, is_first).await,
+            Kind::Known(ImageKind::ZooKeeper) => {
+                self.lead_to_run(container, 1)?;
+                Ok("nothing, because the brokers use KRaft".to_owned())
+            }
+            Kind::Known(kind) => self.start_server(container, kind, is_first).await,
+            Kind::Script(_) => self.start_script(container),
+        }
+    }
+
+    /// Logs the error in the container and ends it with exit code 1. Passes the error on, unless the real image would fail too.
+    async fn end_failed_start(&self, container: &Container, error: ContainerError) -> Result<(), ContainerError> {
+        container.print(&error.to_string());
+        container.started.take();
+        container.close_ports().await;
+        container.set_state(State::Exited(1));
+        if !error.ends_image_too() {
+            return Err(error);
+        }
+        self.note(format!("the container of {} has ended with exit code 1: {error}", container.image()));
+        Ok(())
     }
 
     /// The program listens at the container's own ports, and reaches other containers at `localhost`.
-    async fn start_command(&self, container: &Container, words: &[String]) -> Result<String, NotStarted> {
+    async fn start_command(&self, container: &Container, words: &[String]) -> Result<String, ContainerError> {
         let mut own = variables(&container.config);
         own.values_mut().for_each(|value| *value = self.with_addresses(value));
         container.ports.replace(container.wanted_ports().into_keys().map(|port| (port, port)).collect());
@@ -102,22 +97,22 @@ impl Engine {
         Ok(format!("`{}`{dropped}", words[0]))
     }
 
-    pub(super) fn launch(container: &Container, command: Command) -> Launch {
+    pub(crate) fn launch(container: &Container, command: Command) -> Launch {
         Launch::new(Role::Check(format!("the container of {}", container.image())), command)
     }
 
-    pub(super) fn run(launch: Launch) -> Result<Started, String> {
+    pub(crate) fn run(launch: Launch) -> Result<Started, ProcessError> {
         let program = launch.command.get_program().display().to_string();
-        Started::new(launch).map_err(|error| format!("cannot run {program}: {error}"))
+        Started::new(launch).map_err(|error| ProcessError::NotRun { program, error })
     }
 
     /// Starts a database in the container's own file system, with only the container's variables.
-    pub(super) fn launch_database(
+    pub(crate) fn launch_database(
         &self,
         container: &Container,
         words: &[String],
         installed: &InstalledServer,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         let (mut server, data) = (Command::new(&words[0]), installed.name());
         // The user's own variables may lead to another database.
         std::env::vars_os()
@@ -137,7 +132,8 @@ impl Engine {
                 let own =
                     [self.folder.0.join(data)].into_iter().chain(launch.command.get_current_dir().map(Path::to_owned));
                 own.filter(|folder| folder.starts_with(&self.folder.0))
-                    .try_for_each(|folder| give_to_nobody(&folder).map_err(at(&folder)))?;
+                    .try_for_each(|folder| give_to_nobody(&folder).map_err(at(&folder)))
+                    .map_err(FilesError::File)?;
                 launch.command.uid(NOBODY).gid(NOBODY);
             }
         }
@@ -146,7 +142,7 @@ impl Engine {
     }
 
     /// Waits until a script succeeds.
-    pub(super) async fn await_ready(&self, container: &Container, script: &str) -> Result<(), NotStarted> {
+    pub(crate) async fn await_ready(&self, container: &Container, script: &str) -> Result<(), ContainerError> {
         let began = clock::now();
         while !matches!(container.state(), State::Exited(_)) && clock::since(began) < STARTS_WITHIN {
             clock::sleep(POLL).await;
@@ -155,16 +151,19 @@ impl Engine {
             }
         }
         let said = excerpt_of_text(&String::from_utf8_lossy(&container.log_from(0)));
-        let why = format!("its server does not start: {}", headline(&said).unwrap_or("it has printed nothing"));
-        Err(if matches!(container.state(), State::Exited(_)) { NotStarted::Exited(why) } else { why.into() })
+        let headline = headline(&said).unwrap_or("it has printed nothing").to_owned();
+        if matches!(container.state(), State::Exited(_)) {
+            return Err(ProcessError::EndedEarly { headline }.into());
+        }
+        Err(ProcessError::NotReady { headline }.into())
     }
 
-    pub(super) fn signal(container: &Container, signal: Signal) {
+    pub(crate) fn signal(container: &Container, signal: Signal) {
         container.started.borrow_mut().iter_mut().for_each(|started| started.process.signal(signal));
     }
 
     /// Asks its process to end, and waits at most `within` for that. With no time, the process is killed.
-    pub(super) async fn end_process(container: &Container, within: Duration) {
+    pub(crate) async fn end_process(container: &Container, within: Duration) {
         // At SIGTERM, PostgreSQL would wait for its clients.
         let polite = if container.kind() == Kind::Known(ImageKind::Postgres) { Signal::INT } else { Signal::TERM };
         [Signal::CONT, if within.is_zero() { Signal::KILL } else { polite }]
@@ -178,7 +177,7 @@ impl Engine {
     }
 
     /// It is killed after `within`.
-    pub(super) async fn stop(&self, container: &Container, within: Duration) -> Result<(), String> {
+    pub(crate) async fn stop(&self, container: &Container, within: Duration) -> Result<(), ContainerError> {
         let kills = within.is_zero();
         if !container.is_running() {
             return Ok(());
@@ -188,20 +187,20 @@ impl Engine {
             container.set_state(State::Exited(if container.started.take().is_some() || kills { 137 } else { 0 }));
         }
         container.close_ports().await;
-        self.follow_kafka_containers().await
+        Ok(self.follow_kafka_containers().await?)
     }
 
-    pub(super) async fn set_paused(&self, container: &Container, is_paused: bool) -> Result<(), String> {
+    pub(crate) async fn set_paused(&self, container: &Container, is_paused: bool) -> Result<(), ContainerError> {
         Engine::signal(container, if is_paused { Signal::STOP } else { Signal::CONT });
         container.set_state(if is_paused { State::Paused } else { State::Running });
         self.note(format!("the suite has paused a container of {}", container.image()));
-        self.follow_kafka_containers().await
+        Ok(self.follow_kafka_containers().await?)
     }
 
-    pub(super) async fn remove(&self, container: &Container) -> Result<(), String> {
+    pub(crate) async fn remove(&self, container: &Container) -> Result<(), ContainerError> {
         self.stop(container, Duration::ZERO).await?;
         container.is_removed.set(true);
-        self.remove_files(container)
+        Ok(self.remove_files(container)?)
     }
 }
 

@@ -16,12 +16,12 @@ const WORD_END: u8 = 2;
 const CALL_END: u8 = 3;
 
 /// The shell's side of that. Descriptors 8 and 9 are its first standard input and error, whatever a script redirects.
-pub(super) const CALL_TOOL: &str = r#"call_tool() {
+pub(crate) const CALL_TOOL: &str = r#"call_tool() {
 local line; { printf '\1'; printf '%s\2' "$@"; printf '\3'; } >&9
 while IFS= read -r -u 8 line && [[ $line != $'\1'* ]]; do printf '%s\n' "$line"; done; return "${line#?}"; }"#;
 
-pub(super) struct Started {
-    pub(super) process: Process,
+pub(crate) struct Started {
+    pub(crate) process: Process,
     /// In real time: the files with its two streams, its input, and what ends it if Tribunal is killed.
     real: Option<([File; 2], Option<ChildStdin>, Watchdog)>,
     /// The calls that it has begun to print.
@@ -31,7 +31,7 @@ pub(super) struct Started {
 
 impl Started {
     /// Output goes to files, because a daemon would keep a pipe open.
-    pub(super) fn new(mut launch: Launch) -> io::Result<Started> {
+    pub(crate) fn new(mut launch: Launch) -> io::Result<Started> {
         let (calls, calls_tools) = (Vec::new(), launch.keeps_input);
         if clock::is_simulated() {
             return Ok(Started { process: Process::start(&mut launch)?, real: None, calls, calls_tools });
@@ -45,7 +45,7 @@ impl Started {
     }
 
     /// What it has printed since the last look, without the calls.
-    pub(super) fn take(&mut self, output: Output) -> Vec<u8> {
+    pub(crate) fn take(&mut self, output: Output) -> Vec<u8> {
         let mut bytes = self.process.simulated().map(|own| own.take_printed(output)).unwrap_or_default();
         self.real.iter_mut().for_each(|(files, ..)| _ = files[output as usize].read_to_end(&mut bytes));
         if self.calls_tools && output == Output::Error {
@@ -59,13 +59,13 @@ impl Started {
     }
 
     /// The words of the call that it waits for.
-    pub(super) fn take_call(&mut self) -> Option<Vec<String>> {
+    pub(crate) fn take_call(&mut self) -> Option<Vec<String>> {
         let end = self.calls.iter().position(|byte| *byte == CALL_END)?;
         let call = Vec::from_iter(self.calls.drain(..=end));
         Some(String::from_utf8_lossy(&call[1..end]).split_terminator(WORD_END as char).map(str::to_owned).collect())
     }
 
-    pub(super) fn reply(&mut self, output: &str, code: i32) {
+    pub(crate) fn reply(&mut self, output: &str, code: i32) {
         let reply =
             String::from_iter(output.lines().flat_map(|line| [line, "\n"])) + &format!("{}{code}\n", CALL as char);
         self.process.simulated().iter().for_each(|own| own.write_input(reply.as_bytes()));
@@ -73,3 +73,6 @@ impl Started {
         self.real.iter_mut().flat_map(|real| &mut real.1).for_each(|input| _ = input.write_all(reply.as_bytes()));
     }
 }
+
+/// The exit code of a shell for a command that it has not found.
+pub(crate) const NOT_FOUND: i32 = 127;

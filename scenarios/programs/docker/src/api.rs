@@ -9,21 +9,21 @@ use serde_json::{Value, json};
 use tribunal_hosts::clock;
 use tribunal_language::ImageKind;
 
-use super::Engine;
-use super::container::{CREATED, Container, Kind, State, identifier, texts};
-use super::databases::data_in;
-use super::exec::Exec;
-use super::files::volume;
-use super::http::{API_VERSION, Connection, Request, Response, error, frames};
-use super::lifecycle::STOPS_WITHIN;
-use super::lists::{image_id, short_name};
+use crate::container::{CREATED, Container, Kind, State, texts};
+use crate::engine::Engine;
+use crate::error::ContainerError;
+use crate::exec_request::Exec;
+use crate::http::{API_VERSION, Connection, Request, Response, error, frames};
+use crate::installed::data_in;
+use crate::lifecycle::STOPS_WITHIN;
+use crate::names::{identifier, image_id, short_name, volume};
 
 const POLL: Duration = Duration::from_millis(200);
 const DONE: Response = (204, Value::Null);
 const STREAM: &str = "Content-Type: application/vnd.docker.multiplexed-stream";
 
 impl Engine {
-    pub(super) async fn serve(&self, mut connection: Connection) -> Option<()> {
+    pub(crate) async fn serve(&self, mut connection: Connection) -> Option<()> {
         while !self.brokers.need_new_start.get() {
             let request = connection.request().await?;
             let path = Vec::from_iter(request.path.iter().map(String::as_str));
@@ -61,7 +61,7 @@ impl Engine {
         None
     }
 
-    pub(super) fn find(&self, name: &str) -> Option<Rc<Container>> {
+    pub(crate) fn find(&self, name: &str) -> Option<Rc<Container>> {
         let all = self.containers.borrow();
         all.iter()
             .find(|one| !one.is_removed.get() && (one.name == name || name.len() >= 10 && one.id.starts_with(name)))
@@ -156,7 +156,7 @@ impl Engine {
                 return self
                     .remove_folders([volume(name), data_in(name)])
                     .map(|()| DONE)
-                    .map_err(|why| error(409, why));
+                    .map_err(|why| error(409, why.to_string()));
             }
             _ => return Err(self.unknown_route(request)),
         };
@@ -183,7 +183,7 @@ impl Engine {
         let number = u16::try_from(self.containers.borrow().len() + 2)
             .map_err(|_| self.refuse("a run can have 65,000 containers".to_owned()))?;
         let container = Container::new(number - 1, name, config, kind);
-        self.make_root(&container).map_err(|why| self.refuse(why))?;
+        self.make_root(&container).map_err(|why| self.refuse(why.to_string()))?;
         let response = (201, json!({ "Id": container.id, "Warnings": [] }));
         self.inventory.borrow_mut().add_parts_of(&container);
         self.containers.borrow_mut().push(Rc::new(container));
@@ -198,7 +198,7 @@ impl Engine {
             ("GET", ["json"]) => return (200, container.describe()),
             ("PUT", ["archive"]) => {
                 let added = self.add_files(container, &request.parameter("path").unwrap_or_default(), &request.body);
-                return added.map_or_else(|why| error(400, why), |()| (200, Value::Null));
+                return added.map_or_else(|why| error(400, why.to_string()), |()| (200, Value::Null));
             }
             ("POST", ["exec" | "kill" | "pause" | "unpause"]) if !container.is_running() => {
                 return error(409, "the container is not running");
@@ -221,7 +221,7 @@ impl Engine {
                     Engine::signal(container, if ["2", "INT"].contains(&name) { Signal::INT } else { Signal::TERM });
                     Ok(())
                 }
-                _ => Err(format!("the signal {signal} is not passed on, only INT, TERM and KILL")),
+                _ => Err(ContainerError::UnknownSignal(signal.clone())),
             },
             ("POST", ["restart"]) => {
                 async { self.stop(container, within).await.and(self.start(container).await) }.await
@@ -242,7 +242,7 @@ impl Engine {
         done.map_or_else(|why| self.refuse(format!("the container of {}: {why}", container.image())), |()| DONE)
     }
 
-    async fn end(&self, container: &Container, within: Duration) -> Result<(), String> {
+    async fn end(&self, container: &Container, within: Duration) -> Result<(), ContainerError> {
         self.stop(container, within).await?;
         if container.config["HostConfig"]["AutoRemove"] == true { self.remove(container).await } else { Ok(()) }
     }

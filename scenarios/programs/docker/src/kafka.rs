@@ -1,22 +1,20 @@
 //! The containers of Kafka. One cluster of them at a time is the run's brokers, which get faults. Each other one is a process.
 
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tribunal_common::settings;
 use tribunal_contract::{NodeId, Span};
-use tribunal_hosts::{BrokerAccess, Programs};
+use tribunal_hosts::{BrokerAccess, Programs, command};
 use tribunal_language::ImageKind;
 use tribunal_language::settings::Scope;
-use tribunal_protocol::Str;
 
-use super::admin::{Admin, bootstrap};
-use super::container::{Container, Kind, State, variables};
-use super::lifecycle::NotStarted;
-use super::{Engine, kafka_tools, redpanda};
-use crate::commands::command;
-use crate::run::handle::Handle;
+use crate::admin::{Admin, bootstrap};
+use crate::container::{Backing, Container, Kind, State, variables};
+use crate::engine::Engine;
+use crate::error::{ContainerError, KafkaError, PortError, ProcessError};
+use crate::run::Run;
+use crate::{kafka_tools, redpanda};
 
 /// The beginnings of the settings with which every Testcontainers module makes a single broker work.
 const OF_ONE_BROKER: [&str; 5] = [
@@ -26,33 +24,6 @@ const OF_ONE_BROKER: [&str; 5] = [
     "share.coordinator.state.",
     "transaction.state.log.",
 ];
-
-type AccessAndFault = (BrokerAccess, Option<usize>);
-
-#[derive(Default)]
-pub(super) struct Brokers {
-    /// Whether the first container has settings that the brokers can get only at their start.
-    pub(super) need_new_start: Cell<bool>,
-    /// Whether the user has asked nothing of the run's brokers, so that no container needs them.
-    pub(super) are_plain: Cell<bool>,
-    /// The settings of the first container that they have stood for.
-    settings: RefCell<Option<Vec<String>>>,
-    /// The topics that the run had before that.
-    own_topics: RefCell<Option<Vec<Str>>>,
-    /// For one broker or with `None` for all: what containers have done to it, and the fault that does that.
-    access: RefCell<BTreeMap<Option<u32>, AccessAndFault>>,
-}
-
-/// What stands for a container of Kafka.
-#[derive(Clone)]
-pub(super) enum Backing {
-    /// The run's brokers, of which its ports lead to this one.
-    Run(u32),
-    /// A process. These are the ports of all members of its cluster, and its own place among them.
-    Own(Vec<u16>, usize),
-    /// The process of another container, or nothing for a controller without a broker.
-    Shared(u16),
-}
 
 fn is_redpanda(container: &Container) -> bool {
     container.kind() == Kind::Known(ImageKind::Redpanda)
@@ -80,25 +51,25 @@ fn listeners(settings: &BTreeMap<String, String>) -> Vec<(&str, bool, u16)> {
 }
 
 /// Whether our brokers use a setting. `None` if it is unknown, or has Kafka's default.
-pub(super) fn takes_effect(name: &str, value: &str) -> Option<bool> {
+pub(crate) fn takes_effect(name: &str, value: &str) -> Option<bool> {
     let is_set = settings::broker(name)?.default != Some(value) || name.ends_with("replication.factor");
     is_set.then(|| Scope::Broker.uses(name, value) == Ok(true))
 }
 
 /// Those of the settings that the run's brokers do not have. `None` if the run must end, to begin again with them.
-pub(super) async fn lacking_settings(
-    run: Option<&Handle>,
+pub(crate) async fn lacking_settings(
+    run: Option<&dyn Run>,
     mut lacking: Vec<String>,
     is_first: bool,
 ) -> Option<Vec<String>> {
     let given = match run {
-        Some(run) => run.with(|context, _| context.scenario.live().serve.config.clone().unwrap_or_default()).await,
+        Some(run) => run.given_settings().await,
         None => Vec::new(),
     };
     lacking.retain(|setting| !given.contains(setting));
     // The delay is short by default, and a new start would gain nothing.
     let delay = match run {
-        Some(run) => run.with(|context, _| context.scenario.plan.cluster.rebalance_delay).await,
+        Some(run) => run.rebalance_delay().await,
         None => Span::ZERO,
     };
     lacking.retain(|setting| setting != "group.initial.rebalance.delay.ms=0" || delay >= Span::from_millis(1_000));
@@ -155,11 +126,11 @@ fn node_ids(container: &Container, brokers: usize) -> Vec<u32> {
 
 impl Engine {
     fn admin(&self) -> Admin<'_> {
-        Admin::OfRun(self.run.as_ref(), &self.environment)
+        Admin::OfRun(self.run.as_deref(), &self.environment)
     }
 
     /// The brokers that a container means by an address: those at that port or name, its own, or those that have started last.
-    pub(super) fn brokers_named(&self, container: &Container, address: &str) -> Admin<'_> {
+    pub(crate) fn brokers_named(&self, container: &Container, address: &str) -> Admin<'_> {
         let all = Vec::from_iter(
             self.containers.borrow().iter().filter(|one| one.has_brokers() && one.is_running()).cloned(),
         );
@@ -176,8 +147,8 @@ impl Engine {
     }
 
     /// Lets each of the container's ports lead to one of the run's brokers.
-    pub(super) fn lead_to_run(&self, container: &Container, broker: u32) -> Result<(), String> {
-        let port = bootstrap(&self.environment).get(broker as usize - 1).ok_or("the run has no broker")?.port();
+    pub(crate) fn lead_to_run(&self, container: &Container, broker: u32) -> Result<(), ContainerError> {
+        let port = bootstrap(&self.environment).get(broker as usize - 1).ok_or(KafkaError::NoBroker)?.port();
         if let Some(programs) = Programs::current() {
             for fixed in container
                 .wanted_ports()
@@ -189,10 +160,10 @@ impl Engine {
                     .change(|all| programs.hosts.borrow_mut().name_broker(NodeId(broker), ("localhost", fixed), all));
             }
         }
-        self.lead_to_broker(container, port)
+        Ok(self.lead_to_broker(container, port)?)
     }
 
-    fn lead_to_broker(&self, container: &Container, port: u16) -> Result<(), String> {
+    fn lead_to_broker(&self, container: &Container, port: u16) -> Result<(), PortError> {
         if !is_redpanda(container) {
             return self.connect(container, |_| port, None);
         }
@@ -206,15 +177,12 @@ impl Engine {
     }
 
     /// Refuses or names what the container asks for and does not get.
-    fn check_kafka(&self, container: &Container) -> Result<(), String> {
+    fn check_kafka(&self, container: &Container) -> Result<(), KafkaError> {
         let (own, image) = (named_settings(container), container.image());
         let has = |name: &str, part: &str| own.get(name).is_some_and(|value| value.to_uppercase().contains(part));
         if has("authorizer.class.name", ".") {
             if !has("allow.everyone.if.no.acl.found", "TRUE") && !has("super.users", "USER:") {
-                return Err(
-                    "it has an authorizer, and Tribunal's brokers have no ACLs; --containers docker uses a real engine"
-                        .to_owned(),
-                );
+                return Err(KafkaError::Authorizer);
             }
             self.note(format!("the authorizer of {image} is not set up: every client may do everything"));
         }
@@ -226,9 +194,7 @@ impl Engine {
             && !plain.iter().any(is_published)
             && (plain.is_empty() || secured.iter().any(is_published))
         {
-            return Err(format!(
-                "its listener {names} needs TLS or SASL, which the stand-in does not set up; --containers docker uses a real engine"
-            ));
+            return Err(KafkaError::SecuredListeners(names));
         } else if !secured.is_empty() {
             self.note(format!(
                 "the listener {names} of {image} has no TLS or SASL: all its ports lead to one plain listener"
@@ -249,7 +215,7 @@ impl Engine {
         Ok(())
     }
 
-    fn choose_backing(&self, container: &Container) -> Result<Backing, String> {
+    fn choose_backing(&self, container: &Container) -> Result<Backing, PortError> {
         let (cluster, brokers) = (cluster_of(container), bootstrap(&self.environment));
         if named_settings(container).get("process.roles").is_some_and(|roles| roles == "controller") {
             return Ok(Backing::Shared(self.free_port()?));
@@ -293,7 +259,7 @@ impl Engine {
         })
     }
 
-    pub(super) async fn start_kafka(&self, container: &Container, is_first: bool) -> Result<String, NotStarted> {
+    pub(crate) async fn start_kafka(&self, container: &Container, is_first: bool) -> Result<String, ContainerError> {
         self.check_kafka(container)?;
         let chosen = container.backing.borrow().clone();
         let backing = chosen.map_or_else(|| self.choose_backing(container), Ok)?;
@@ -314,7 +280,7 @@ impl Engine {
             Backing::Run(_) if is_alone => {
                 self.apply_settings(container).await?;
                 self.follow_kafka_containers().await?;
-                self.admin().empty(&self.brokers.own_topics).await?;
+                self.admin().empty(&self.brokers.own_topics).await.map_err(KafkaError::Admin)?;
             }
             Backing::Run(_) => self.follow_kafka_containers().await?,
             Backing::Own(ports, place) => {
@@ -357,8 +323,8 @@ impl Engine {
         ports: &[u16],
         place: usize,
         has_registry: bool,
-    ) -> Result<(), NotStarted> {
-        let program = std::env::current_exe().map_err(|error| error.to_string())?.display().to_string();
+    ) -> Result<(), ContainerError> {
+        let program = std::env::current_exe().map_err(ProcessError::OwnPathUnknown)?.display().to_string();
         let (port, data) = (ports[place], format!("{}/{}", self.folder.1, container.folder));
         let mut words =
             vec![program, "serve".to_owned(), format!("--listen=127.0.0.1:{port}"), format!("--data={data}")];
@@ -381,12 +347,12 @@ impl Engine {
         self.await_ready(container, &format!(": </dev/tcp/127.0.0.1/{awaited}")).await
     }
 
-    async fn apply_settings(&self, container: &Container) -> Result<(), String> {
+    async fn apply_settings(&self, container: &Container) -> Result<(), KafkaError> {
         let [own, _] = broker_settings(container);
         let is_first = self.brokers.settings.replace(Some(own.clone())).is_none();
-        let Some(lacking) = lacking_settings(self.run.as_ref(), own, is_first).await else {
+        let Some(lacking) = lacking_settings(self.run.as_deref(), own, is_first).await else {
             self.brokers.need_new_start.set(true);
-            return Err("the run begins again with its settings".to_owned());
+            return Err(KafkaError::NeedsNewStart);
         };
         for setting in lacking {
             self.note(format!(
@@ -398,7 +364,7 @@ impl Engine {
     }
 
     /// A broker serves the program while its container runs. A single container stands for all brokers.
-    pub(super) async fn follow_kafka_containers(&self) -> Result<(), String> {
+    pub(crate) async fn follow_kafka_containers(&self) -> Result<(), KafkaError> {
         let own = |one: &Rc<Container>| {
             if let Some(Backing::Run(broker)) = *one.backing.borrow() { Some((broker, one.state())) } else { None }
         };
@@ -419,7 +385,7 @@ impl Engine {
         Ok(())
     }
 
-    async fn set_access(&self, broker: Option<u32>, access: BrokerAccess) -> Result<(), String> {
+    async fn set_access(&self, broker: Option<u32>, access: BrokerAccess) -> Result<(), KafkaError> {
         let (before, last) = self.brokers.access.borrow().get(&broker).copied().unwrap_or_default();
         let mut fault = None;
         match (Programs::current().filter(|_| broker.is_none()), &self.run) {
@@ -427,19 +393,10 @@ impl Engine {
             // The brokers themselves go on, so that the run can empty and check them.
             (Some(programs), _) => programs.change(|all| programs.hosts.borrow_mut().set_broker_access(access, all)),
             (None, Some(run)) => {
-                let action = if access == BrokerAccess::Held { "pause" } else { "crash" };
-                let target = broker.map_or("\"all\"".to_owned(), |id| format!("\"broker {id}\""));
-                let keys =
-                    (access != BrokerAccess::Open).then(|| format!("{action} = {{ broker = {target} }}\nfor = \"1h\""));
-                let changed = run.with(move |context, run| {
-                    last.into_iter().for_each(|fault| _ = run.heal(Some(fault)));
-                    keys.map(|keys| context.inject(run, &keys, "by the suite").map(|_| run.plan().faults.len() - 1))
-                        .transpose()
-                });
-                fault = changed.await?;
+                fault = run.set_access(broker, access, last).await.map_err(KafkaError::FaultRefused)?
             }
             (None, None) if access == BrokerAccess::Held => {
-                return Err("these brokers cannot pause: add --deterministic, or give --scenario".to_owned());
+                return Err(KafkaError::CannotPause);
             }
             (None, None) => self.note(
                 "the brokers run on when their container stops, unless the run has --deterministic or --scenario"

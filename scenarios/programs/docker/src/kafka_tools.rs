@@ -5,16 +5,16 @@ use std::time::Duration;
 use tribunal_hosts::clock;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
-use super::Engine;
-use super::admin::Admin;
-use super::container::Container;
-use super::exec::NOT_FOUND;
+use crate::admin::{Admin, AdminError};
+use crate::container::Container;
+use crate::engine::Engine;
+use crate::started::NOT_FOUND;
 
-pub(super) const TOOLS: [&str; 5] = ["cub", "kafka-broker-api-versions", "kafka-configs", "kafka-topics", "rpk"];
+pub(crate) const TOOLS: [&str; 5] = ["cub", "kafka-broker-api-versions", "kafka-configs", "kafka-topics", "rpk"];
 const READY_WITHIN: Duration = Duration::from_secs(20);
 
 /// The functions by which a shell calls them. A call that the stand-in lacks ends the whole script.
-pub(super) fn functions() -> String {
+pub(crate) fn functions() -> String {
     let function = |name| {
         format!(
             r#"{name}() {{ call_tool {name} "$@" && return; local code=$?; ((code != {NOT_FOUND})) || command_not_found_handle "{name} $*"; return $code; }}; {name}.sh() {{ {name} "$@"; }}"#
@@ -97,7 +97,7 @@ fn parse(words: &[String]) -> Option<Call> {
 
 impl Engine {
     /// Returns the exit code and the output.
-    pub(super) async fn run_kafka_tool(&self, container: &Container, words: &[String]) -> (i32, String) {
+    pub(crate) async fn run_kafka_tool(&self, container: &Container, words: &[String]) -> (i32, String) {
         let Some(call) = parse(words) else { return (NOT_FOUND, String::new()) };
         let (admin, began) = (self.brokers_named(container, &call.brokers), clock::now());
         while admin.topics().await.is_empty() {
@@ -112,7 +112,7 @@ impl Engine {
     }
 }
 
-async fn run(admin: &Admin<'_>, call: Call) -> Result<String, String> {
+async fn run(admin: &Admin<'_>, call: Call) -> Result<String, AdminError> {
     let mut known = admin.topics().await.pop().unwrap_or_default();
     let exists = |name: &str| known.iter().any(|topic| topic.name.as_deref() == Some(name));
     let is_creation = call.verb == Some(Verb::Create);
@@ -120,12 +120,8 @@ async fn run(admin: &Admin<'_>, call: Call) -> Result<String, String> {
     for name in call.names.iter().filter(|_| !matches!(call.verb, Some(Verb::List | Verb::Wait))) {
         match call.verb {
             _ if exists(name) == is_creation && call.is_lenient => {}
-            _ if exists(name) == is_creation => {
-                return Err(format!(
-                    "Topic '{name}' {}.",
-                    if is_creation { "already exists" } else { "does not exist as expected" }
-                ));
-            }
+            _ if exists(name) && is_creation => return Err(AdminError::TopicExists(name.clone())),
+            _ if !exists(name) && !is_creation => return Err(AdminError::UnknownTopic(name.clone())),
             Some(Verb::Create) => {
                 admin.create(CreatableTopic { name: name.as_str().into(), ..call.topic.clone() }).await?;
                 said += &format!("Created topic {name}.\n");

@@ -1,5 +1,7 @@
 //! The commands that a run has started, and what they print.
 
+pub(crate) mod local_streams;
+
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
 use std::fs::File;
@@ -18,7 +20,7 @@ use tribunal_process::{Output, Processes, Resumable, Slowed, TEMPORARY, Tree, WO
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
-use crate::local_streams::Streams;
+use crate::programs::local_streams::Streams;
 use crate::{Hosts, Inspector, Launch, Role, Stacks, Stream};
 
 /// The bytes of output that a run keeps. Beyond them, the oldest lines are dropped.

@@ -1,5 +1,8 @@
 //! The hosts of a run: their addresses, their names and their faults.
 
+pub(crate) mod broker_access;
+pub(crate) mod sockets;
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::task::Waker;
@@ -10,7 +13,7 @@ use tribunal_process::{Host, Resumable, Socket, Tree};
 use tribunal_sim::streams::{NodeAddress, StreamEnd, Streams, TcpTimeouts};
 use tribunal_sim::{Fault, Seed};
 
-use crate::sockets::{Attempt, Carried};
+use crate::hosts::sockets::{Attempt, Carried};
 
 /// Addresses are given out from here on, in the range that RFC 2544 keeps for tests.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 19, 0, 1);

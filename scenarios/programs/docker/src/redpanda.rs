@@ -3,17 +3,17 @@
 use regex_lite::Regex;
 use tribunal_core::CREATE_TOPIC_TIMEOUT;
 
-use super::container::{Container, texts};
-use super::http::{Connection, error};
+use crate::container::{Container, texts};
+use crate::http::{Connection, error};
 
 /// The ports of the HTTP proxy and of the admin API.
-pub(super) const ABSENT_SERVICES: [u16; 2] = [8082, 9644];
+pub(crate) const ABSENT_SERVICES: [u16; 2] = [8082, 9644];
 
 /// Redpanda's default for how long a Metadata request waits for the topic that it creates, in milliseconds.
 const REDPANDA_CREATE_TOPIC_TIMEOUT_MS: &str = "2000";
 
 /// The broker settings, as `NAME=VALUE`, in which this container differs from Kafka's defaults.
-pub(super) fn broker_settings(container: &Container) -> Vec<String> {
+pub(crate) fn broker_settings(container: &Container) -> Vec<String> {
     let configuration = configuration(container);
     let given = |name| value_in(&configuration, name);
     // Kafka has no such setting, so it keeps Redpanda's name and is always given.
@@ -45,7 +45,7 @@ fn value_in<'c>(configuration: &'c str, name: &str) -> Option<&'c str> {
 }
 
 /// Testcontainers for Go takes the admin API's status 404 as the sign that Redpanda is ready.
-pub(super) async fn deny_every_path(mut connection: Connection) -> Option<()> {
+pub(crate) async fn deny_every_path(mut connection: Connection) -> Option<()> {
     loop {
         let request = connection.request().await?;
         connection.respond(&request, error(404, "Tribunal's stand-in has no admin API and no HTTP proxy")).await?;

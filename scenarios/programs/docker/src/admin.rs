@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedSet};
-use tribunal_hosts::{caller, clock, local_address_of};
+use tribunal_hosts::{Environment, caller, clock, local_address_of};
 use tribunal_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use tribunal_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -17,8 +17,7 @@ use tribunal_protocol::messages::{
 };
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 
-use crate::commands::Environment;
-use crate::run::handle::Handle;
+use crate::run::Run;
 
 const POLL: Duration = Duration::from_millis(100);
 const WITHIN: Duration = Duration::from_secs(50);
@@ -26,15 +25,30 @@ const WITHIN: Duration = Duration::from_secs(50);
 const TOPIC: i8 = 2;
 const SET_FOR_TOPIC: i8 = 1;
 
-pub(super) enum Admin<'e> {
-    /// The run's brokers. The handle is `None` for a cluster without faults and checks.
-    OfRun(Option<&'e Handle>, &'e Environment),
+/// Why the brokers have not made a change. The texts of topics are those of Kafka's tools.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AdminError {
+    #[error("the topics of an earlier broker are not gone after {WITHIN:?}; close that broker's clients")]
+    NotDeleted,
+    #[error("{}", .0.sentence())]
+    Refused(ErrorCode),
+    #[error("Topic '{0}' already exists.")]
+    TopicExists(String),
+    #[error("Topic '{0}' does not exist as expected.")]
+    UnknownTopic(String),
+    #[error("Topic '{topic}' has at least {count} partitions already.")]
+    HasPartitions { topic: String, count: i32 },
+}
+
+pub(crate) enum Admin<'e> {
+    /// The run's brokers. The run is `None` for a cluster without faults and checks.
+    OfRun(Option<&'e dyn Run>, &'e Environment),
     /// The process of a container, at this port.
     Own(u16),
 }
 
 /// The addresses of the run's brokers.
-pub(super) fn bootstrap(environment: &Environment) -> Vec<SocketAddr> {
+pub(crate) fn bootstrap(environment: &Environment) -> Vec<SocketAddr> {
     let given = environment.iter().find(|(name, _)| *name == "KAFKA_BOOTSTRAP_SERVERS");
     let address = |(id, address): (u32, &str)| match clock::is_simulated() {
         true => Some(local_address_of(NodeId(id)).into()),
@@ -44,7 +58,7 @@ pub(super) fn bootstrap(environment: &Environment) -> Vec<SocketAddr> {
 }
 
 impl Admin<'_> {
-    pub(super) fn own_port(&self) -> Option<u16> {
+    pub(crate) fn own_port(&self) -> Option<u16> {
         if let Admin::Own(port) = self { Some(*port) } else { None }
     }
 
@@ -53,7 +67,7 @@ impl Admin<'_> {
         let (body, mut responses) = (body.into(), Vec::new());
         match *self {
             Admin::OfRun(Some(run), _) => {
-                for (_, broker, _) in run.with(|context, _| context.cluster.brokers()).await {
+                for broker in run.brokers().await {
                     responses.extend(run.request(broker, version, body.clone()).await);
                 }
             }
@@ -68,7 +82,7 @@ impl Admin<'_> {
     }
 
     /// The topics that each broker knows.
-    pub(super) async fn topics(&self) -> Vec<Vec<MetadataResponseTopic>> {
+    pub(crate) async fn topics(&self) -> Vec<Vec<MetadataResponseTopic>> {
         let responses = self.ask_all(9, MetadataRequest { topics: None, ..Default::default() }).await;
         let known = responses
             .into_iter()
@@ -76,12 +90,12 @@ impl Admin<'_> {
         known.map(|all| all.into_iter().filter(|topic| !topic.is_internal).collect()).collect()
     }
 
-    pub(super) async fn names(&self) -> Vec<Vec<Str>> {
+    pub(crate) async fn names(&self) -> Vec<Vec<Str>> {
         self.topics().await.into_iter().map(|all| all.into_iter().filter_map(|topic| topic.name).collect()).collect()
     }
 
     /// Deletes the topics that `is_meant`, and waits until no broker knows them.
-    pub(super) async fn delete(&self, is_meant: impl Fn(&Str) -> bool) -> Result<(), String> {
+    pub(crate) async fn delete(&self, is_meant: impl Fn(&Str) -> bool) -> Result<(), AdminError> {
         let began = clock::now();
         while clock::since(began) < WITHIN {
             let known = self.names().await;
@@ -100,11 +114,11 @@ impl Admin<'_> {
             .await;
             clock::sleep(POLL).await;
         }
-        Err(format!("the topics of an earlier broker are not gone after {WITHIN:?}; close that broker's clients"))
+        Err(AdminError::NotDeleted)
     }
 
     /// Removes what earlier clients have left. `own_topics` are those that the run had at the first call.
-    pub(super) async fn empty(&self, own_topics: &RefCell<Option<Vec<Str>>>) -> Result<(), String> {
+    pub(crate) async fn empty(&self, own_topics: &RefCell<Option<Vec<Str>>>) -> Result<(), AdminError> {
         let known = self.names().await.concat();
         let own = own_topics.borrow_mut().get_or_insert(known).clone();
         self.delete(|topic| !own.contains(topic)).await?;
@@ -124,7 +138,7 @@ impl Admin<'_> {
         &self,
         (version, request): (i16, RequestBody),
         is_done: impl AsyncFn() -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), AdminError> {
         let (began, mut error, mut is_accepted) = (clock::now(), ErrorCode::RequestTimedOut, false);
         while clock::since(began) < WITHIN && (is_accepted || error.is_retriable()) {
             // Every broker gets the request, so the later ones may refuse what the first has done.
@@ -141,7 +155,7 @@ impl Admin<'_> {
                 return Ok(());
             }
         }
-        Err(if is_accepted { ErrorCode::RequestTimedOut } else { error }.sentence().to_string())
+        Err(AdminError::Refused(if is_accepted { ErrorCode::RequestTimedOut } else { error }))
     }
 
     /// Whether all brokers know a topic with at least so many partitions.
@@ -152,15 +166,15 @@ impl Admin<'_> {
         !known.is_empty() && known.iter().all(|all| all.iter().any(is_meant))
     }
 
-    pub(super) async fn create(&self, topic: CreatableTopic) -> Result<(), String> {
+    pub(crate) async fn create(&self, topic: CreatableTopic) -> Result<(), AdminError> {
         let name = topic.name.clone();
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 5_000, ..Default::default() };
         self.bring_about((7, request.into()), async || self.has_partitions(&name, 0).await).await
     }
 
-    pub(super) async fn add_partitions(&self, name: &str, count: i32) -> Result<(), String> {
+    pub(crate) async fn add_partitions(&self, name: &str, count: i32) -> Result<(), AdminError> {
         if self.has_partitions(name, count).await {
-            return Err(format!("Topic '{name}' has at least {count} partitions already."));
+            return Err(AdminError::HasPartitions { topic: name.to_owned(), count });
         }
         let topics = vec![CreatePartitionsTopic { name: name.into(), count, assignments: None }];
         let request = CreatePartitionsRequest { topics, timeout_ms: 5_000, ..Default::default() };
@@ -168,7 +182,7 @@ impl Admin<'_> {
     }
 
     /// A setting without a value is deleted.
-    pub(super) async fn change_settings(&self, name: &str, changes: &[CreatableTopicConfig]) -> Result<(), String> {
+    pub(crate) async fn change_settings(&self, name: &str, changes: &[CreatableTopicConfig]) -> Result<(), AdminError> {
         let configs = Vec::from_iter(changes.iter().cloned().map(|CreatableTopicConfig { name, value }| {
             AlterableConfig { name, config_operation: value.is_none().into(), value }
         }));
@@ -183,7 +197,7 @@ impl Admin<'_> {
     }
 
     /// A topic's own settings, each with its value.
-    pub(super) async fn settings(&self, name: &str) -> Vec<(Str, Str)> {
+    pub(crate) async fn settings(&self, name: &str) -> Vec<(Str, Str)> {
         let topic =
             DescribeConfigsResource { resource_type: TOPIC, resource_name: name.into(), configuration_keys: None };
         let request = DescribeConfigsRequest { resources: vec![topic], ..Default::default() };

@@ -7,34 +7,34 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// The connection of a longer request is closed.
 const MAX_REQUEST: usize = 64 << 20;
-pub(super) const API_VERSION: &str = "1.44";
+pub(crate) const API_VERSION: &str = "1.44";
 
-pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin {}
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Unpin> Socket for T {}
 
-pub(super) struct Connection {
+pub(crate) struct Connection {
     socket: Box<dyn Socket>,
     unread: Vec<u8>,
 }
 
-pub(super) struct Request {
-    pub(super) method: String,
+pub(crate) struct Request {
+    pub(crate) method: String,
     /// The parts of its path, without the version.
-    pub(super) path: Vec<String>,
+    pub(crate) path: Vec<String>,
     query: String,
-    pub(super) body: Vec<u8>,
-    pub(super) upgrades: bool,
+    pub(crate) body: Vec<u8>,
+    pub(crate) upgrades: bool,
 }
 
 /// A status, and a body that is JSON, a text or nothing.
-pub(super) type Response = (u16, Value);
+pub(crate) type Response = (u16, Value);
 
-pub(super) fn error(status: u16, message: impl AsRef<str>) -> Response {
+pub(crate) fn error(status: u16, message: impl AsRef<str>) -> Response {
     (status, json!({ "message": message.as_ref() }))
 }
 
 /// Output with the number of its stream, one frame for each line.
-pub(super) fn frames(stream: u8, output: &[u8]) -> Vec<u8> {
+pub(crate) fn frames(stream: u8, output: &[u8]) -> Vec<u8> {
     let lines = output.split_inclusive(|byte| *byte == b'\n');
     lines.flat_map(|line| [&[stream, 0, 0, 0], &(line.len() as u32).to_be_bytes(), line].concat()).collect()
 }
@@ -44,27 +44,27 @@ fn decoded(text: &str) -> String {
 }
 
 impl Request {
-    pub(super) fn parameter(&self, name: &str) -> Option<String> {
+    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
         let value = self.query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))?;
         Some(decoded(&value.replace('+', " "))).filter(|value| !value.is_empty())
     }
 
-    pub(super) fn flag(&self, name: &str) -> bool {
+    pub(crate) fn flag(&self, name: &str) -> bool {
         self.parameter(name).is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"))
     }
 
-    pub(super) fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
 }
 
 impl Connection {
-    pub(super) fn new(socket: impl Socket + 'static) -> Connection {
+    pub(crate) fn new(socket: impl Socket + 'static) -> Connection {
         Connection { socket: Box::new(socket), unread: Vec::new() }
     }
 
     /// `None` once the client has closed it.
-    pub(super) async fn read_more(&mut self) -> Option<()> {
+    pub(crate) async fn read_more(&mut self) -> Option<()> {
         self.unread.reserve(8 << 10);
         self.socket
             .read_buf(&mut self.unread)
@@ -81,7 +81,7 @@ impl Connection {
         Some(self.unread.drain(..length).collect())
     }
 
-    pub(super) async fn request(&mut self) -> Option<Request> {
+    pub(crate) async fn request(&mut self) -> Option<Request> {
         let (mut request, head, length, is_chunked) = loop {
             let mut headers = [httparse::EMPTY_HEADER; 64];
             let mut parsed = httparse::Request::new(&mut headers);
@@ -126,11 +126,11 @@ impl Connection {
         }
     }
 
-    pub(super) async fn write(&mut self, bytes: &[u8]) -> Option<()> {
+    pub(crate) async fn write(&mut self, bytes: &[u8]) -> Option<()> {
         self.socket.write_all(bytes).await.ok()
     }
 
-    pub(super) async fn write_head(&mut self, status: u16, headers: &str) -> Option<()> {
+    pub(crate) async fn write_head(&mut self, status: u16, headers: &str) -> Option<()> {
         self.write(
             format!("HTTP/1.1 {status} Status\r\nApi-Version: {API_VERSION}\r\nOstype: linux\r\n{headers}\r\n\r\n")
                 .as_bytes(),
@@ -139,11 +139,11 @@ impl Connection {
     }
 
     /// No bytes end the body.
-    pub(super) async fn write_chunk(&mut self, bytes: &[u8]) -> Option<()> {
+    pub(crate) async fn write_chunk(&mut self, bytes: &[u8]) -> Option<()> {
         self.write(&[format!("{:x}\r\n", bytes.len()).as_bytes(), bytes, b"\r\n"].concat()).await
     }
 
-    pub(super) async fn respond(&mut self, request: &Request, (status, body): Response) -> Option<()> {
+    pub(crate) async fn respond(&mut self, request: &Request, (status, body): Response) -> Option<()> {
         let (kind, body) = match body {
             Value::Null => ("text/plain", String::new()),
             Value::String(text) => ("text/plain", text),

@@ -1,7 +1,6 @@
 //! Runs the commands of a container. They were written for an image, and run on this computer. So they get a shell in which only the
 //! clients of the container's server and some common programs exist.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -9,24 +8,24 @@ use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tribunal_hosts::{Launch, at, clock, find_program};
 use tribunal_language::ImageKind;
 use tribunal_process::Output;
 
-use super::container::{Container, State, identifier, texts, variables};
-use super::databases::installed;
-use super::network::replace_word;
-use super::started::{CALL_TOOL, Started};
-use super::{Engine, files, kafka_tools};
+use crate::container::{Container, State, texts, variables};
+use crate::engine::Engine;
+use crate::error::{ContainerError, FilesError, ProcessError};
+use crate::exec_request::Exec;
+use crate::installed::installed;
+use crate::network::replace_word;
+use crate::started::{CALL_TOOL, NOT_FOUND, Started};
+use crate::{files, kafka_tools};
 
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(5);
 const SIMULATED_POLL: Duration = Duration::from_millis(50);
 /// The most bytes that a command may print.
 const MAX_OUTPUT: usize = 256 << 20;
-/// The exit code of a shell for a command that it has not found.
-pub(super) const NOT_FOUND: i32 = 127;
 /// Programs that only filter their input or wait, and those that need a private file system.
 const FILTERS: &str = "grep sleep tr";
 const OF_FILES: &str = "awk base64 basename cat chmod cp cut date dirname find gunzip gzip head ls md5sum mkdir mktemp mv printenv rm rmdir sed \
@@ -40,33 +39,26 @@ const REDIS_CLIENTS: &str =
 const OF_IMAGES: [&str; 6] =
     ["/opt/bitnami/kafka/bin/", "/opt/kafka/bin/", "/usr/local/bin/", "/usr/bin/", "/usr/sbin/", "/bin/"];
 
-pub(super) struct Script<'s> {
+pub(crate) struct Script<'s> {
     text: String,
-    pub(super) arguments: Vec<String>,
+    pub(crate) arguments: Vec<String>,
     variables: &'s BTreeMap<String, String>,
     /// Whether it runs in the container's file system, and in which folder.
-    pub(super) is_inside: bool,
+    pub(crate) is_inside: bool,
     folder: Option<&'s str>,
 }
 
 impl<'s> Script<'s> {
     /// A script of the stand-in itself.
-    pub(super) fn own(text: &str, variables: &'s BTreeMap<String, String>) -> Script<'s> {
+    pub(crate) fn own(text: &str, variables: &'s BTreeMap<String, String>) -> Script<'s> {
         Script { text: text.to_owned(), arguments: Vec::new(), variables, is_inside: false, folder: None }
     }
 }
 
-pub(super) struct Exec {
-    pub(super) id: String,
-    container: Rc<Container>,
-    asked: Value,
-    code: Cell<Option<i32>>,
-}
-
-pub(super) struct Ran {
-    pub(super) code: i32,
-    pub(super) output: Vec<u8>,
-    pub(super) messages: String,
+pub(crate) struct Ran {
+    pub(crate) code: i32,
+    pub(crate) output: Vec<u8>,
+    pub(crate) messages: String,
 }
 
 impl Ran {
@@ -75,23 +67,13 @@ impl Ran {
     }
 }
 
-impl Exec {
-    pub(super) fn new(number: usize, container: Rc<Container>, asked: Value) -> Exec {
-        Exec { id: identifier(&number), container, asked, code: Cell::new(None) }
-    }
-
-    pub(super) fn describe(&self) -> Value {
-        json!({ "ID": self.id, "ContainerID": self.container.id, "ExitCode": self.code.get(), "Running": self.code.get().is_none() })
-    }
-}
-
 impl Engine {
     /// Returns its standard output and its standard error.
-    pub(super) async fn execute(&self, command: &Exec) -> [Vec<u8>; 2] {
+    pub(crate) async fn execute(&self, command: &Exec) -> [Vec<u8>; 2] {
         let (container, words) = (&*command.container, texts(&command.asked["Cmd"]));
         let (script, arguments) = as_script(&words);
         let ran = match () {
-            () if command.asked["AttachStdin"] == true => Err("its standard input is not passed on".to_owned()),
+            () if command.asked["AttachStdin"] == true => Err(ProcessError::WantsInput.into()),
             () if let Some(port) = probed_port(&script) => {
                 let listens = container.state() == State::Running && container.ports.borrow().contains_key(&port);
                 Ok(Ran::with(i32::from(!listens), String::new()))
@@ -113,7 +95,7 @@ impl Engine {
                 .await
             }
         };
-        let ran = ran.unwrap_or_else(|why| Ran::with(NOT_FOUND, why));
+        let ran = ran.unwrap_or_else(|why| Ran::with(NOT_FOUND, why.to_string()));
         self.note_missing(container, ran.code, &ran.messages);
         command.code.set(Some(ran.code));
         [ran.output, ran.messages.into_bytes()]
@@ -130,12 +112,12 @@ impl Engine {
     }
 
     /// A user's script, with the real files and ports. The image's port may be that of another server of this computer.
-    pub(super) fn of_user<'s>(
+    pub(crate) fn of_user<'s>(
         &self,
         container: &Container,
         script: &str,
         variables: &'s BTreeMap<String, String>,
-    ) -> Result<Script<'s>, String> {
+    ) -> Result<Script<'s>, FilesError> {
         let mut script = self.with_addresses(&self.with_real_files(container, script)?);
         for (own, local) in container.ports.borrow().iter() {
             for before in ["-p ", "-p", "-P ", "-P", "port ", "port=", "localhost:", "127.0.0.1:"] {
@@ -155,7 +137,7 @@ impl Engine {
         Ok(Script { is_inside: true, ..Script::own(&script, variables) })
     }
 
-    fn shell(&self, container: &Container, script: &Script<'_>) -> Result<Launch, String> {
+    fn shell(&self, container: &Container, script: &Script<'_>) -> Result<Launch, ContainerError> {
         let (clients, functions) = match container.image_kind() {
             Some(ImageKind::Kafka | ImageKind::Redpanda) => ("", kafka_tools::functions()),
             Some(ImageKind::MariaDb | ImageKind::MySql) => {
@@ -196,7 +178,7 @@ command_not_found_handle() {{ echo "the stand-in for Docker has no $1" >&9; buil
 kill() {{ command_not_found_handle kill; }}; chown() {{ :; }}; env() {{ printenv "$@"; }}; sh() {{ bash "$@"; }}
 bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {{ text=$2; shift 2; shift; eval "$text"; exit; }}; shift; done; . "$@" )"#
         );
-        let mut shell = Command::new(find_program("bash").ok_or("the commands of a container need bash")?);
+        let mut shell = Command::new(find_program("bash").ok_or(ProcessError::NoBash)?);
         shell
             .args(["-c", &format!("{CALL_TOOL}\n{functions}\n{prelude}\n{}\nexit", script.text), "sh"])
             .args(&script.arguments);
@@ -222,7 +204,7 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
         Ok(launch)
     }
 
-    pub(super) async fn run_script(&self, container: &Container, script: Script<'_>) -> Result<Ran, String> {
+    pub(crate) async fn run_script(&self, container: &Container, script: Script<'_>) -> Result<Ran, ContainerError> {
         let (mut shell, began) = (Engine::run(self.shell(container, &script)?)?, clock::now());
         let [mut output, mut messages] = [Vec::new(), Vec::new()];
         while clock::since(began) < ENDS_WITHIN && output.len() + messages.len() < MAX_OUTPUT {
@@ -245,11 +227,11 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
                 (None, None) => clock::sleep(POLL).await,
             }
         }
-        Err(format!("the command has not ended within {ENDS_WITHIN:?}, or prints more than {} MiB", MAX_OUTPUT >> 20))
+        Err(ProcessError::Unfinished { limit: ENDS_WITHIN, most_mib: MAX_OUTPUT >> 20 }.into())
     }
 
     /// The container's own command, or the text of the file that this names.
-    pub(super) fn script_of(&self, container: &Container) -> (String, Vec<String>) {
+    pub(crate) fn script_of(&self, container: &Container) -> (String, Vec<String>) {
         let words = [&container.config["Entrypoint"], &container.config["Cmd"]]
             .map(|given| given.as_str().map_or_else(|| texts(given), |one| vec![one.to_owned()]))
             .concat();
@@ -267,7 +249,7 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
     }
 
     /// Starts a command in place of the image's server. The container ends with it.
-    pub(super) fn start_script(&self, container: &Rc<Container>) -> Result<String, String> {
+    pub(crate) fn start_script(&self, container: &Rc<Container>) -> Result<String, ContainerError> {
         let ((text, arguments), none) = (self.script_of(container), BTreeMap::new());
         let shell = self.shell(container, &Script { arguments, ..self.of_user(container, &text, &none)? })?;
         container.started.replace(Some(Engine::run(shell)?));
@@ -276,7 +258,7 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
     }
 
     /// Runs the tools that a container's own command calls, until that ends.
-    pub(super) async fn attend(&self, container: Rc<Container>) -> Option<()> {
+    pub(crate) async fn attend(&self, container: Rc<Container>) -> Option<()> {
         let mut changed = clock::now();
         while container.is_running() {
             let call = container.started.borrow_mut().as_mut().and_then(Started::take_call);

@@ -3,6 +3,7 @@
 //! Its processes see this computer's programs and libraries, and can change only that folder and the mounts.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::{self, Read};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
@@ -15,9 +16,11 @@ use tribunal_language::ImageKind;
 use tribunal_process::{PrivateRoot, TEMPORARY};
 use tribunal_sim::stable_hash;
 
-use super::Engine;
-use super::container::{Container, identifier, texts};
-use super::databases::installed;
+use crate::container::{Container, texts};
+use crate::engine::Engine;
+use crate::error::FilesError;
+use crate::installed::installed;
+use crate::names::{identifier, volume};
 
 /// The most bytes that an archive may unpack to.
 const MAX_FILES: u64 = 256 << 20;
@@ -53,7 +56,7 @@ fn in_namespace(
     command
 }
 
-pub(super) fn are_private() -> bool {
+pub(crate) fn are_private() -> bool {
     clock::is_simulated() || NAMESPACES.is_some()
 }
 
@@ -73,15 +76,15 @@ fn below(root: &Path, path: &Path) -> PathBuf {
     root.join(path.strip_prefix("/").unwrap_or(path)).components().collect()
 }
 
-pub(super) struct Mount {
+pub(crate) struct Mount {
     /// A path of the client, or the name of a volume.
-    pub(super) source: String,
-    pub(super) target: PathBuf,
+    pub(crate) source: String,
+    pub(crate) target: PathBuf,
     is_read_only: bool,
 }
 
 impl Container {
-    pub(super) fn mounts(&self) -> Vec<Mount> {
+    pub(crate) fn mounts(&self) -> Vec<Mount> {
         let mount = |source: &str, target: &str, is_read_only| Mount {
             source: source.to_owned(),
             target: from_root(target.as_ref()),
@@ -102,7 +105,7 @@ impl Container {
         of_binds.chain(of_mounts).collect()
     }
 
-    pub(super) fn working_folder(&self) -> PathBuf {
+    pub(crate) fn working_folder(&self) -> PathBuf {
         let of_image = if self.image_kind() == Some(ImageKind::Redis) { "/data" } else { "/" };
         from_root(self.config["WorkingDir"].as_str().filter(|given| !given.is_empty()).unwrap_or(of_image).as_ref())
     }
@@ -132,17 +135,19 @@ impl Container {
 
 impl Engine {
     /// Lets `write` make a file or a folder with this name. `key` stands for what it writes. Returns the path at which programs see it.
-    pub(super) fn make(
+    pub(crate) fn make<E: Display>(
         &self,
         name: &str,
         key: u64,
-        write: impl FnOnce(&Path) -> Result<(), String> + 'static,
-    ) -> Result<String, String> {
+        write: impl FnOnce(&Path) -> Result<(), E> + 'static,
+    ) -> Result<String, FilesError> {
         let path = self.folder.0.join(name);
-        match Programs::current() {
-            Some(programs) => programs.processes.borrow_mut().write_file(stable_hash(&(name, key)), path, write)?,
-            None => write(&path)?,
-        }
+        let write = move |path: &Path| write(path).map_err(|error| error.to_string());
+        let written = match Programs::current() {
+            Some(programs) => programs.processes.borrow_mut().write_file(stable_hash(&(name, key)), path, write),
+            None => write(&path),
+        };
+        written.map_err(FilesError::NotWritten)?;
         Ok(format!("{}/{name}", self.folder.1))
     }
 
@@ -170,7 +175,7 @@ impl Engine {
     }
 
     /// Makes its root folder, with the places for its mounts.
-    pub(super) fn make_root(&self, container: &Container) -> Result<(), String> {
+    pub(crate) fn make_root(&self, container: &Container) -> Result<(), FilesError> {
         let mut places = Vec::from_iter(
             OWN.map(PathBuf::from).into_iter().chain([container.working_folder()]).map(|folder| (folder, false)),
         );
@@ -213,7 +218,7 @@ impl Engine {
     }
 
     /// Lets a process run in the container's root folder, if this computer can. `folder` replaces its working folder.
-    pub(super) fn confine(&self, container: &Container, launch: &mut Launch, folder: Option<&str>) {
+    pub(crate) fn confine(&self, container: &Container, launch: &mut Launch, folder: Option<&str>) {
         let (root, mut shared) = (Path::new(&self.folder.1).join(container.root_name()), container.shared());
         let working = folder.map_or_else(|| container.working_folder(), |folder| from_root(folder.as_ref()));
         if clock::is_simulated() {
@@ -260,8 +265,8 @@ impl Engine {
     }
 
     /// Unpacks a tar archive into a folder of the container.
-    pub(super) fn add_files(&self, container: &Container, folder: &str, archive: &[u8]) -> Result<(), String> {
-        for (name, mode, bytes) in unpacked(archive).map_err(|why| format!("the archive cannot be read: {why}"))? {
+    pub(crate) fn add_files(&self, container: &Container, folder: &str, archive: &[u8]) -> Result<(), FilesError> {
+        for (name, mode, bytes) in unpacked(archive).map_err(FilesError::UnreadableArchive)? {
             let path = from_root(&Path::new(folder).join(name.strip_prefix("/").unwrap_or(&name)));
             container.copied.borrow_mut().extend(bytes.clone().map(|bytes| (path.clone(), bytes)));
             // The user's own folder gets no copy.
@@ -285,7 +290,7 @@ impl Engine {
     }
 
     /// A file or folder of the container as a tar archive, with its name and its metadata.
-    pub(super) fn archive_of(&self, container: &Container, path: &str) -> Option<(String, fs::Metadata, Vec<u8>)> {
+    pub(crate) fn archive_of(&self, container: &Container, path: &str) -> Option<(String, fs::Metadata, Vec<u8>)> {
         let path = from_root(path.as_ref());
         let (real, name) = (self.real(&self.outer_path(container, &path)), path.file_name()?);
         let (metadata, mut archive) = (real.symlink_metadata().ok()?, tar::Builder::new(Vec::new()));
@@ -302,7 +307,7 @@ impl Engine {
     }
 
     /// The copied or mounted file with this path, or the files directly in this folder.
-    pub(super) fn files_at(&self, container: &Container, path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    pub(crate) fn files_at(&self, container: &Container, path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let is_wanted = |file: &Path| file == path || file.parent() == Some(path);
         let mut all = BTreeMap::new();
         for mount in
@@ -331,7 +336,7 @@ impl Engine {
     }
 
     /// The text with a copy in place of each of the container's files that its processes cannot find under its own path.
-    pub(super) fn with_real_files(&self, container: &Container, text: &str) -> Result<String, String> {
+    pub(crate) fn with_real_files(&self, container: &Container, text: &str) -> Result<String, FilesError> {
         let is_separator = |one: char| one.is_whitespace() || "\"';<=".contains(one);
         let is_hidden = |word: &Path| {
             !are_private() || !clock::is_simulated() && SHARED.iter().any(|folder| word.starts_with(folder))
@@ -353,20 +358,15 @@ impl Engine {
     }
 
     /// Removes folders of the stand-in, if they exist.
-    pub(super) fn remove_folders(&self, names: impl IntoIterator<Item = String>) -> Result<(), String> {
+    pub(crate) fn remove_folders(&self, names: impl IntoIterator<Item = String>) -> Result<(), FilesError> {
         let remove =
             |folder: &Path| if folder.exists() { fs::remove_dir_all(folder).map_err(at(folder)) } else { Ok(()) };
         names.into_iter().try_for_each(|name| self.make(&name, 1, remove).map(drop))
     }
 
-    pub(super) fn remove_files(&self, container: &Container) -> Result<(), String> {
+    pub(crate) fn remove_files(&self, container: &Container) -> Result<(), FilesError> {
         self.remove_folders([container.folder.clone(), container.root_name()])
     }
-}
-
-/// The name of a volume's folder.
-pub(super) fn volume(name: &str) -> String {
-    format!("volume-{:.12}", identifier(&name))
 }
 
 /// The name and the mode of each file and folder, and the bytes of a file.

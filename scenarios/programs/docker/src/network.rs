@@ -8,17 +8,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tribunal_hosts::{Programs, clock};
 use tribunal_sim::stable_hash;
 
-use super::Engine;
-use super::container::Container;
+use crate::container::{Container, gateway};
+use crate::engine::Engine;
+use crate::error::PortError;
 
 /// Simulated containers get the ports after this one.
 const FIRST_PORT: u16 = 24_000;
-
-/// The gateway of every network. All mapped ports, and the servers of the test itself, answer there.
-pub(super) fn gateway() -> Ipv4Addr {
-    // A client that finds the host of `DOCKER_HOST` here takes the unmapped ports. In real time that variable names no host.
-    if clock::is_simulated() { Ipv4Addr::new(127, 17, 0, 1) } else { Ipv4Addr::LOCALHOST }
-}
 
 fn local(port: u16) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)
@@ -45,12 +40,12 @@ fn lead(container: &Container, from: SocketAddrV4, to: SocketAddrV4) -> io::Resu
 }
 
 impl Engine {
-    pub(super) fn free_port(&self) -> Result<u16, String> {
+    pub(crate) fn free_port(&self) -> Result<u16, PortError> {
         if clock::is_simulated() {
             return Ok(FIRST_PORT + self.ports.replace((self.ports.get() + 1) % 7_000));
         }
         let bound = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|listener| listener.local_addr());
-        bound.map(|address| address.port()).map_err(|error| format!("there is no free port: {error}"))
+        bound.map(|address| address.port()).map_err(PortError::NoneFree)
     }
 
     fn address_of(&self, container: &Container) -> Ipv4Addr {
@@ -65,7 +60,7 @@ impl Engine {
 
     /// Where a database must listen to report the port `own`, as it does in its image. If another server of this computer has that
     /// port at all addresses, it is the `mapped` port of `localhost`.
-    pub(super) fn listening_address(&self, container: &Container, own: u16, mapped: u16) -> SocketAddrV4 {
+    pub(crate) fn listening_address(&self, container: &Container, own: u16, mapped: u16) -> SocketAddrV4 {
         let inner = SocketAddrV4::new(self.address_of(container), own);
         let is_open = match clock::is_simulated() {
             true => lead(container, inner, local(mapped)).is_ok(),
@@ -75,34 +70,32 @@ impl Engine {
     }
 
     /// Lets all ports of the container lead to its database, which listens at `server`.
-    pub(super) fn connect_database(
+    pub(crate) fn connect_database(
         &self,
         container: &Container,
         server: SocketAddrV4,
         mapped: u16,
-    ) -> Result<(), String> {
+    ) -> Result<(), PortError> {
         if server != local(mapped) && !clock::is_simulated() {
-            lead(container, local(mapped), server)
-                .map_err(|error| format!("its port {mapped} cannot be opened: {error}"))?;
+            lead(container, local(mapped), server).map_err(|error| PortError::Mapped { port: mapped, error })?;
         }
         self.connect(container, |_| mapped, Some(server))
     }
 
     /// Gives the container its own address, and opens the ports that its client insists on. `server` says to which port of `localhost`
     /// each port leads, and `open` is an address at which the container listens already.
-    pub(super) fn connect(
+    pub(crate) fn connect(
         &self,
         container: &Container,
         server: impl Fn(u16) -> u16,
         open: Option<SocketAddrV4>,
-    ) -> Result<(), String> {
+    ) -> Result<(), PortError> {
         let address = self.address_of(container);
         container.address.set(Some(address));
         for (own, fixed) in container.wanted_ports() {
             let (from, to) = (SocketAddrV4::new(address, own), server(own));
             if let Some(fixed) = fixed.filter(|fixed| *fixed != to) {
-                lead(container, local(fixed), local(to))
-                    .map_err(|error| format!("its fixed port {fixed} cannot be opened: {error}"))?;
+                lead(container, local(fixed), local(to)).map_err(|error| PortError::Fixed { port: fixed, error })?;
             }
             let mapped = fixed.unwrap_or(to);
             container.ports.borrow_mut().insert(own, mapped);
@@ -121,7 +114,7 @@ impl Engine {
     }
 
     /// The running container whose name a text has as a host.
-    pub(super) fn named_in(&self, text: &str) -> Option<Rc<Container>> {
+    pub(crate) fn named_in(&self, text: &str) -> Option<Rc<Container>> {
         let hosts = Vec::from_iter(text.split([',', '/', ':', '=', '@']));
         let is_named = |one: &&Rc<Container>| {
             one.is_running() && one.aliases.borrow().iter().any(|alias| hosts.contains(&alias.as_str()))
@@ -130,7 +123,7 @@ impl Engine {
     }
 
     /// The text with the address of each running container in place of its name, where that can only be a host.
-    pub(super) fn with_addresses(&self, text: &str) -> String {
+    pub(crate) fn with_addresses(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for other in self.containers.borrow().iter().filter(|other| other.is_running()) {
             for alias in other.aliases.borrow().iter() {
@@ -150,7 +143,7 @@ impl Engine {
 }
 
 /// Replaces `old` where no further letter or digit of a name follows it.
-pub(super) fn replace_word(text: &str, old: &str, new: &str) -> String {
+pub(crate) fn replace_word(text: &str, old: &str, new: &str) -> String {
     let mut parts = text.split(old);
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |whole, rest| {

@@ -2,27 +2,24 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::hash::Hash;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
+use tribunal_hosts::clock;
 use tribunal_language::ImageKind;
 use tribunal_process::Output;
-use tribunal_sim::stable_hash;
 
-use super::kafka::Backing;
-use super::lists::image_id;
-use super::network::gateway;
-use super::started::Started;
+use crate::names::{identifier, image_id};
+use crate::started::Started;
 
 /// The time of everything. It lies before every run, so that no client waits for a container to grow old.
-pub(super) const CREATED: &str = "2020-01-01T00:00:00Z";
-pub(super) const CREATED_SECONDS: u64 = 1_577_836_800;
+pub(crate) const CREATED: &str = "2020-01-01T00:00:00Z";
+pub(crate) const CREATED_SECONDS: u64 = 1_577_836_800;
 
 #[derive(Clone, PartialEq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Command(Vec<String>),
     Known(ImageKind),
     /// A known image whose command is not its server, but for example creates topics and ends.
@@ -30,51 +27,47 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
+pub(crate) enum State {
     Created,
     Running,
     Paused,
     Exited(i32),
 }
 
-pub(super) struct Container {
-    pub(super) id: String,
-    pub(super) name: String,
+pub(crate) struct Container {
+    pub(crate) id: String,
+    pub(crate) name: String,
     /// The name of its folder.
-    pub(super) folder: String,
+    pub(crate) folder: String,
     /// The body of the request that has created it.
-    pub(super) config: Value,
-    pub(super) number: u16,
+    pub(crate) config: Value,
+    pub(crate) number: u16,
     kind: RefCell<Kind>,
-    pub(super) aliases: RefCell<Vec<String>>,
+    pub(crate) aliases: RefCell<Vec<String>>,
     /// The names of the networks that it has joined.
-    pub(super) networks: RefCell<Vec<String>>,
+    pub(crate) networks: RefCell<Vec<String>>,
     /// The port of `localhost` for each of its own.
-    pub(super) ports: RefCell<BTreeMap<u16, u16>>,
-    pub(super) started: RefCell<Option<Started>>,
-    pub(super) is_removed: Cell<bool>,
+    pub(crate) ports: RefCell<BTreeMap<u16, u16>>,
+    pub(crate) started: RefCell<Option<Started>>,
+    pub(crate) is_removed: Cell<bool>,
     /// The address at which it has its own ports.
-    pub(super) address: Cell<Option<Ipv4Addr>>,
+    pub(crate) address: Cell<Option<Ipv4Addr>>,
     /// In real time: the tasks that pass connections on to its server.
-    pub(super) relays: RefCell<JoinSet<()>>,
-    pub(super) backing: RefCell<Option<Backing>>,
+    pub(crate) relays: RefCell<JoinSet<()>>,
+    pub(crate) backing: RefCell<Option<Backing>>,
     /// The files that the client has put into it.
-    pub(super) copied: RefCell<BTreeMap<PathBuf, Vec<u8>>>,
+    pub(crate) copied: RefCell<BTreeMap<PathBuf, Vec<u8>>>,
     state: Cell<State>,
     log: RefCell<Vec<u8>>,
 }
 
-pub(super) fn identifier(of: &impl Hash) -> String {
-    (0..4_u8).map(|part| format!("{:016x}", stable_hash(&(of, part)))).collect()
-}
-
 /// The strings of an array, or the keys of an object.
-pub(super) fn texts(value: &Value) -> Vec<String> {
+pub(crate) fn texts(value: &Value) -> Vec<String> {
     let items = value.as_array().into_iter().flatten().filter_map(|one| Some(one.as_str()?.to_owned()));
     items.chain(value.as_object().into_iter().flat_map(|all| all.keys().cloned())).collect()
 }
 
-pub(super) fn variables(config: &Value) -> BTreeMap<String, String> {
+pub(crate) fn variables(config: &Value) -> BTreeMap<String, String> {
     texts(&config["Env"])
         .iter()
         .filter_map(|one| one.split_once('='))
@@ -93,13 +86,13 @@ fn first_network(config: &Value) -> String {
 }
 
 impl Kind {
-    pub(super) fn port(&self) -> Option<u16> {
+    pub(crate) fn port(&self) -> Option<u16> {
         if let Kind::Known(kind) = self { Some(kind.port()) } else { None }
     }
 }
 
 impl Container {
-    pub(super) fn new(number: u16, name: Option<String>, config: Value, kind: Kind) -> Container {
+    pub(crate) fn new(number: u16, name: Option<String>, config: Value, kind: Kind) -> Container {
         let (folder, (ports, started, is_removed, copied, log)) = (format!("container-{number}"), Default::default());
         let networks = config["NetworkingConfig"]["EndpointsConfig"].as_object().into_iter().flat_map(Map::values);
         let host = config["Hostname"].as_str().filter(|name| !name.is_empty()).map(str::to_owned);
@@ -130,34 +123,34 @@ impl Container {
         }
     }
 
-    pub(super) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> Kind {
         self.kind.borrow().clone()
     }
 
-    pub(super) fn set_kind(&self, kind: Kind) {
+    pub(crate) fn set_kind(&self, kind: Kind) {
         self.kind.replace(kind);
     }
 
     /// The known image whose clients it has.
-    pub(super) fn image_kind(&self) -> Option<ImageKind> {
+    pub(crate) fn image_kind(&self) -> Option<ImageKind> {
         if let Kind::Known(kind) | Kind::Script(kind) = self.kind() { Some(kind) } else { None }
     }
 
-    pub(super) fn image(&self) -> &str {
+    pub(crate) fn image(&self) -> &str {
         self.config["Image"].as_str().unwrap_or_default()
     }
 
-    pub(super) fn has_brokers(&self) -> bool {
+    pub(crate) fn has_brokers(&self) -> bool {
         matches!(self.kind(), Kind::Known(ImageKind::Kafka | ImageKind::Redpanda))
     }
 
     /// The value of the first of these variables that is not empty.
-    pub(super) fn variable(&self, names: &[&str]) -> Option<String> {
+    pub(crate) fn variable(&self, names: &[&str]) -> Option<String> {
         names.iter().find_map(|name| variables(&self.config).remove(*name).filter(|value| !value.is_empty()))
     }
 
     /// Each of its ports, with the port of `localhost` that the client insists on.
-    pub(super) fn wanted_ports(&self) -> BTreeMap<u16, Option<u16>> {
+    pub(crate) fn wanted_ports(&self) -> BTreeMap<u16, Option<u16>> {
         let exposed =
             texts(&self.config["ExposedPorts"]).into_iter().filter_map(|name| port_in(&name)).chain(self.kind().port());
         let bound = self.config["HostConfig"]["PortBindings"].as_object().into_iter().flatten();
@@ -165,17 +158,17 @@ impl Container {
         exposed.map(|port| (port, None)).chain(bound).collect()
     }
 
-    pub(super) fn set_state(&self, state: State) {
+    pub(crate) fn set_state(&self, state: State) {
         self.state.set(state);
     }
 
     /// Returns when the ports are free, so that a new start can open them.
-    pub(super) async fn close_ports(&self) {
+    pub(crate) async fn close_ports(&self) {
         self.relays.take().shutdown().await;
     }
 
     /// Its state follows its process.
-    pub(super) fn state(&self) -> State {
+    pub(crate) fn state(&self) -> State {
         let mut started = self.started.borrow_mut();
         if let Some(own) = &mut *started {
             let status = own.process.status();
@@ -191,21 +184,21 @@ impl Container {
         self.state.get()
     }
 
-    pub(super) fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         matches!(self.state(), State::Paused | State::Running)
     }
 
-    pub(super) fn log_from(&self, position: usize) -> Vec<u8> {
+    pub(crate) fn log_from(&self, position: usize) -> Vec<u8> {
         self.state();
         self.log.borrow()[position..].to_vec()
     }
 
-    pub(super) fn print(&self, text: &str) {
+    pub(crate) fn print(&self, text: &str) {
         self.state();
         self.log.borrow_mut().extend(text.lines().flat_map(|line| line.bytes().chain(*b"\n")));
     }
 
-    pub(super) fn status(&self) -> &'static str {
+    pub(crate) fn status(&self) -> &'static str {
         match self.state() {
             State::Created => "created",
             State::Running => "running",
@@ -214,7 +207,7 @@ impl Container {
         }
     }
 
-    pub(super) fn summary(&self) -> Value {
+    pub(crate) fn summary(&self) -> Value {
         let whole = self.describe();
         let ports = Vec::from_iter(
             self.ports
@@ -229,7 +222,7 @@ impl Container {
         })
     }
 
-    pub(super) fn describe(&self) -> Value {
+    pub(crate) fn describe(&self) -> Value {
         let (state, mut config) = (self.state(), self.config.clone());
         let mut host = Value::Object(config["HostConfig"].take().as_object().cloned().unwrap_or_default());
         // Clients ask for the logs only if this driver keeps them.
@@ -264,4 +257,21 @@ impl Container {
             },
         })
     }
+}
+
+/// What stands for a container of Kafka.
+#[derive(Clone)]
+pub(crate) enum Backing {
+    /// The run's brokers, of which its ports lead to this one.
+    Run(u32),
+    /// A process. These are the ports of all members of its cluster, and its own place among them.
+    Own(Vec<u16>, usize),
+    /// The process of another container, or nothing for a controller without a broker.
+    Shared(u16),
+}
+
+/// The gateway of every network. All mapped ports, and the servers of the test itself, answer there.
+pub(crate) fn gateway() -> Ipv4Addr {
+    // A client that finds the host of `DOCKER_HOST` here takes the unmapped ports. In real time that variable names no host.
+    if clock::is_simulated() { Ipv4Addr::new(127, 17, 0, 1) } else { Ipv4Addr::LOCALHOST }
 }

@@ -3,15 +3,14 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use tribunal_hosts::{BrokerAccess, Programs, caller, clock};
+use tribunal_hosts::{BrokerAccess, Environment, Programs, caller, clock};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use tribunal_protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 
-use super::admin::Admin;
-use super::kafka::{lacking_settings, takes_effect};
-use crate::commands::Environment;
-use crate::run::handle::Handle;
+use crate::admin::Admin;
+use crate::kafka::{lacking_settings, takes_effect};
+use crate::run::Run;
 
 /// The type of a broker's settings, and the source of those that it has started with.
 const OF_BROKER: i8 = 4;
@@ -33,24 +32,25 @@ const NOTICED: [&str; 10] = [
 const TRIES: (usize, Duration) = (200, Duration::from_millis(50));
 
 /// Empties the run's brokers for each embedded cluster. It ends only if the run must begin again with the first one's settings.
-pub(crate) async fn follow_embedded_clusters(run: Option<&Handle>, environment: &Environment) {
+pub async fn follow_embedded_clusters(run: Option<&dyn Run>, environment: &Environment) {
     let Some((programs, run)) = Programs::current().zip(run) else { return std::future::pending().await };
     let (mut cluster, own_topics) = (programs.embedded_cluster.subscribe(), RefCell::new(None));
     let set_access = |access| programs.change(|all| programs.hosts.borrow_mut().set_broker_access(access, all));
-    let note = |note: String| run.send(move |context, _| context.diagnosis.borrow_mut().of_containers.push(note));
     while cluster.changed().await.is_ok() {
         set_access(BrokerAccess::Held);
         let is_first = own_topics.borrow().is_none();
         match settings_of(&programs).await {
             Some(settings) => {
                 let Some(lacking) = lacking_settings(Some(run), settings, is_first).await else { return };
-                lacking
-                    .iter()
-                    .for_each(|one| note(format!("an embedded Kafka broker has {one}, which needs --config {one}")));
+                lacking.iter().for_each(|one| {
+                    run.note(format!("an embedded Kafka broker has {one}, which needs --config {one}"))
+                });
             }
-            None => note("an embedded Kafka broker has not told its settings; give them with --config".to_owned()),
+            None => run.note("an embedded Kafka broker has not told its settings; give them with --config".to_owned()),
         }
-        Admin::OfRun(Some(run), environment).empty(&own_topics).await.err().into_iter().for_each(note);
+        if let Err(error) = Admin::OfRun(Some(run), environment).empty(&own_topics).await {
+            run.note(error.to_string());
+        }
         set_access(BrokerAccess::Open);
     }
     std::future::pending().await

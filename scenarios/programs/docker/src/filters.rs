@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use regex_lite::Regex;
 use serde_json::Value;
 
-use super::container::texts;
-use super::http::{Request, Response, error};
+use crate::container::texts;
+use crate::http::{Request, Response, error};
 
 /// The values of each filter.
-pub(super) struct Filters(BTreeMap<String, Vec<String>>);
+pub(crate) struct Filters(BTreeMap<String, Vec<String>>);
 
 impl Filters {
     /// As with Docker, a filter that is not among the `known` words of the call is an error.
-    pub(super) fn of(request: &Request, known: &str) -> Result<Filters, Response> {
+    pub(crate) fn of(request: &Request, known: &str) -> Result<Filters, Response> {
         let text = request.parameter("filters").unwrap_or("{}".to_owned());
         let given: Option<BTreeMap<String, Value>> =
             serde_json::from_str(&text).map_err(|_| error(400, "invalid filter"))?;
@@ -30,12 +30,12 @@ impl Filters {
         Ok(Filters(all))
     }
 
-    pub(super) fn values(&self, name: &str) -> &[String] {
+    pub(crate) fn values(&self, name: &str) -> &[String] {
         self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// An item must have every wanted label, and one value of each other filter. `has` gets the name of a filter and a value.
-    pub(super) fn admit(&self, labels: &Value, has: impl Fn(&str, &str) -> bool) -> bool {
+    pub(crate) fn admit(&self, labels: &Value, has: impl Fn(&str, &str) -> bool) -> bool {
         self.0.iter().all(|(name, values)| match name.as_str() {
             "label" => values.iter().all(|wanted| has_label(labels, wanted)),
             _ => values.iter().any(|value| has(name, value)),
@@ -51,17 +51,17 @@ fn has_label(labels: &Value, wanted: &str) -> bool {
 }
 
 /// Docker takes a wanted name as a regular expression, which may match any part of a name.
-pub(super) fn is_match(wanted: &str, name: &str) -> bool {
+pub(crate) fn is_match(wanted: &str, name: &str) -> bool {
     wanted == name || Regex::new(wanted).is_ok_and(|pattern| pattern.is_match(name))
 }
 
 /// Whether the value of a filter such as `dangling` says yes.
-pub(super) fn is_true(value: &str) -> bool {
+pub(crate) fn is_true(value: &str) -> bool {
     ["1", "true"].contains(&value)
 }
 
 /// Whether a port is within `PORT[-PORT][/PROTOCOL]`. Containers have only ports of TCP.
-pub(super) fn has_port(wanted: &str, port: u16) -> bool {
+pub(crate) fn has_port(wanted: &str, port: u16) -> bool {
     let range = wanted.strip_suffix("/tcp").unwrap_or(wanted);
     let (first, last) = range.split_once('-').unwrap_or((range, range));
     let (Ok(first), Ok(last)) = (first.parse::<u16>(), last.parse::<u16>()) else { return false };
@@ -69,7 +69,7 @@ pub(super) fn has_port(wanted: &str, port: u16) -> bool {
 }
 
 /// Whether a whole name fits a pattern in which `*` and `?` stand for any characters but the slash.
-pub(super) fn fits_wildcards(wanted: &str, name: &str) -> bool {
+pub(crate) fn fits_wildcards(wanted: &str, name: &str) -> bool {
     let pattern = regex_lite::escape(wanted).replace(r"\*", "[^/]*").replace(r"\?", "[^/]");
     is_match(&format!("^{pattern}$"), name)
 }
