@@ -29,7 +29,7 @@ features! {
     MetadataLoss = "A broker's `crash` with `metadata`",
     OldDisk = "A broker's `crash` with `disk = \"old\"`",
     Zombie = "`crash` with `zombie`",
-    MachineFaults = "A broker's `clock`, `disk`, `full_disk`, `slow_cpu`, `slow_disk` and `stall_disk`",
+    MachineFaults = "A broker's `clock` and `slow_cpu`, and the faults of its disk except `corrupt`",
     Corruption = "A broker's `corrupt`",
     DedicatedControllers = "`dedicated_controllers`",
     Join = "`join` and `join_later`",

@@ -210,9 +210,9 @@ mod tests {
             let drawn = of_brokers(&scenario, &mut Draws::new(seed, "test"));
             if let Action::Request(RequestFault { api, error: Some(_), .. }) = drawn.action
                 && refused.insert(api)
-                && let ScenarioFault::Once(Fault { action, .. }) = &mut scenario.faults[0]
+                && let ScenarioFault::Once(first) = &mut scenario.faults[0]
             {
-                *action = drawn.action;
+                *first = Fault { trigger: first.trigger.clone(), ..drawn };
                 written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}"));
             }
         }

@@ -1,7 +1,7 @@
 //! Faults that are injected and find nothing to disturb. Their runs say nothing about such a failure.
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Action, Election, Family, Partition, Plan, Target};
+use tribunal_language::{Action, DiskOperation, Election, Family, Partition, Plan, Symptom, Target};
 use tribunal_reports::words::list;
 use tribunal_sim::Mode;
 
@@ -131,6 +131,11 @@ fn why_unmet(kernel: &SimKernel, action: &Action, nodes: &[NodeId]) -> Option<&'
         Action::FullDisk(_) => {
             let was_met = disks.any(|disk| disk.has_been_full());
             (!was_met).then_some("changed nothing: all writes fitted into the free space")
+        }
+        _ if action.family() == Family::Disk && action.symptom() == Symptom::Errors => {
+            let was_met =
+                disks.any(|disk| DiskOperation::ALL.into_iter().any(|one| disk.has_failed(kernel_operation(one))));
+            (!was_met).then_some("changed nothing: its disk was not used while it lasted")
         }
         _ => None,
     }

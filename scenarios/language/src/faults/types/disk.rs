@@ -72,6 +72,14 @@ word_value! {
     };
 }
 
+impl DiskOperation {
+    /// Every operation.
+    pub const ALL: [DiskOperation; 8] = {
+        use DiskOperation::{Append, Create, Open, Read, Remove, Rename, Sync, Truncate};
+        [Append, Create, Open, Read, Remove, Rename, Sync, Truncate]
+    };
+}
+
 impl Default for DiskFault {
     fn default() -> DiskFault {
         DiskFault { broker: Target::Any, fail: DiskOperation::Append, error: DiskErrorKind::Io, once: true }
@@ -158,8 +166,7 @@ impl FaultKind {
 }
 
 fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
-    use DiskOperation::{Append, Create, Open, Read, Remove, Rename, Sync, Truncate};
-    let fail = *draw.stream.pick(&[Append, Create, Open, Read, Remove, Rename, Sync, Truncate]);
+    let fail = *draw.stream.pick(&DiskOperation::ALL);
     let error = if draw.stream.percent(70) { DiskErrorKind::Io } else { DiskErrorKind::NoSpace };
     Some(Fault::new(DiskFault { broker: draw.broker(), fail, error, once: draw.stream.percent(80) }))
 }
