@@ -226,6 +226,7 @@ fn disk_rows() -> Vec<Row> {
             .given(8.1, restart)
             .given(10.1, restart)
             .refused(&[Processes]),
+        Row::lasting("detach_disk", "for", ["{ broker = 'broker 1' }"; 2]).cluster(SHORT_SESSION).refused(&[Processes]),
         Row::new("disk", [(1.0, append), (6.0, append), (6.0, append)])
             .cluster(SHORT_SESSION)
             .given(3.0, restart)

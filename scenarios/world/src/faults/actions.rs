@@ -82,6 +82,7 @@ impl Faults {
             Action::Crash(crash) => self.crash_processes(kernel, injection, crash),
             Action::Decommission(leaving) => self.decommission(kernel, injection, leaving),
             Action::DeleteRecords(delete) => self.delete_records(kernel, delete),
+            Action::DetachDisk(detach) => self.detach_disks(kernel, injection, detach),
             Action::Disk(disk) => self.fail_disks(kernel, injection, disk),
             Action::Elect(elect) => self.request_election(kernel, injection, elect),
             Action::FailLogDir(fail) => self.fail_log_dir(kernel, injection, fail),

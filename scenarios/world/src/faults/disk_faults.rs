@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tribunal_contract::{DiskError, NodeId, Span};
 use tribunal_language::{
-    Corrupt, Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, Power,
+    Corrupt, Corruption, Crash, DetachDisk, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, Power,
 };
 use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
@@ -46,6 +46,22 @@ impl Faults {
                 self.impose(kernel, [KernelFault::DiskCapacity { node, bytes: Some(capacity) }], injection.end());
             } else {
                 self.pause_instead(kernel, node, injection.fault.lasts.unwrap_or_default());
+            }
+        }
+    }
+
+    /// Makes every operation of disks fail. Syncs fail too, which can lose data, so a node that the atlas spares is paused instead.
+    pub(super) fn detach_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, detach: &DetachDisk) {
+        let lasts = injection.fault.lasts;
+        for node in self.present_nodes(kernel, injection, &detach.broker) {
+            if !self.may_damage(kernel, node, Damage::SyncFailure) {
+                self.pause_instead(kernel, node, lasts.unwrap_or_default());
+                continue;
+            }
+            self.expect_halt(kernel, node);
+            for op in DiskOperation::ALL.map(kernel_operation) {
+                let failure = KernelFault::DiskFail { node, op, error: DiskError::Io, repeat: Repeat::UntilHealed };
+                self.impose_disk_error(kernel, failure, lasts);
             }
         }
     }

@@ -15,6 +15,7 @@ mod corrupt;
 mod crash;
 mod decommission;
 mod delete_records;
+mod detach_disk;
 mod disk;
 mod elect;
 mod extra_instance;
@@ -50,6 +51,7 @@ pub use corrupt::*;
 pub use crash::*;
 pub use decommission::*;
 pub use delete_records::*;
+pub use detach_disk::*;
 pub use disk::*;
 pub use elect::*;
 pub use extra_instance::*;
@@ -98,6 +100,7 @@ super::action::actions! {
     SlowDisk(SlowDisk),
     StallDisk(StallDisk),
     FullDisk(FullDisk),
+    DetachDisk(DetachDisk),
     Corrupt(Corrupt),
     Clock(Clock),
     Elect(Elect),

@@ -121,7 +121,7 @@ fn a_fault_has_one_trigger_and_one_action() {
             crash,
             "heal_after = \"1s\"",
             "18:1 a [[fault]] without an action | needs one of add_controller, alter_broker, alter_topic, clock, corrupt, crash, decommission, \
-             delete_records, disk, elect, extra_instance, fail_log_dir, full_disk, input, join, partition, pause, place, process, quota, reassign, recreate_topic, remove_controller, replace_controller, request, reset, restart_loop, rolling_restart, shutdown, slow_cpu, \
+             delete_records, detach_disk, disk, elect, extra_instance, fail_log_dir, full_disk, input, join, partition, pause, place, process, quota, reassign, recreate_topic, remove_controller, replace_controller, request, reset, restart_loop, rolling_restart, shutdown, slow_cpu, \
              slow_disk, slow_link, stall_disk, unregister, upgrade_features, random",
         ),
         (
