@@ -139,15 +139,16 @@ impl Admin<'_> {
         (version, request): (i16, RequestBody),
         is_done: impl AsyncFn() -> bool,
     ) -> Result<(), AdminError> {
-        let (began, mut error, mut is_accepted) = (clock::now(), ErrorCode::RequestTimedOut, false);
+        let began = clock::now();
+        let mut error = ErrorCode::RequestTimedOut;
+        let mut is_accepted = false;
         while clock::since(began) < WITHIN && (is_accepted || error.is_retriable()) {
-            // Every broker gets the request, so the later ones may refuse what the first has done.
-            for response in if is_accepted { Vec::new() } else { self.ask_all(version, request.clone()).await } {
-                error = ErrorCode::None;
-                response.for_each_error(&mut |code| {
-                    error = Some(ErrorCode::from_code(code)).filter(|own| *own != ErrorCode::None).unwrap_or(error)
-                });
-                is_accepted |= matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists);
+            if !is_accepted {
+                // Every broker gets the request, so the later ones may refuse what the first has done.
+                for response in self.ask_all(version, request.clone()).await {
+                    error = last_error(&response);
+                    is_accepted |= matches!(error, ErrorCode::None | ErrorCode::TopicAlreadyExists);
+                }
             }
             clock::sleep(POLL).await;
             // A simulated broker gives only those responses that it has at once.
@@ -205,4 +206,16 @@ impl Admin<'_> {
         let own = all.results.into_iter().flat_map(|one| one.configs).filter(|one| one.config_source == SET_FOR_TOPIC);
         own.map(|one| (one.name, one.value.unwrap_or_default())).collect()
     }
+}
+
+/// The last error that a response has, or [`ErrorCode::None`].
+fn last_error(response: &ResponseBody) -> ErrorCode {
+    let mut last = ErrorCode::None;
+    response.for_each_error(&mut |code| {
+        let error = ErrorCode::from_code(code);
+        if error != ErrorCode::None {
+            last = error;
+        }
+    });
+    last
 }

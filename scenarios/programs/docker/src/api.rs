@@ -23,6 +23,7 @@ const DONE: Response = (204, Value::Null);
 const STREAM: &str = "Content-Type: application/vnd.docker.multiplexed-stream";
 
 impl Engine {
+    /// Responds to the requests of one connection, until it closes, becomes the stream of a command, or the run must begin again.
     pub(crate) async fn serve(&self, mut connection: Connection) -> Option<()> {
         while !self.brokers.need_new_start.get() {
             let request = connection.request().await?;
@@ -95,6 +96,7 @@ impl Engine {
         })
     }
 
+    /// Responds to a request that is about no single container. The error is a response too.
     fn of_engine(&self, path: &[&str], request: &Request) -> Result<Response, Response> {
         let body = match (request.method.as_str(), path) {
             (_, ["_ping"]) => json!("OK"),
@@ -190,6 +192,7 @@ impl Engine {
         Ok(response)
     }
 
+    /// Responds to a request about one container. `rest` is its path after the container's id.
     async fn of_container(&self, container: &Rc<Container>, rest: &[&str], request: &Request) -> Response {
         let signal = request.parameter("signal").unwrap_or("KILL".to_owned());
         let within =
@@ -247,6 +250,7 @@ impl Engine {
         if container.config["HostConfig"]["AutoRemove"] == true { self.remove(container).await } else { Ok(()) }
     }
 
+    /// Runs a command, and sends its output on the connection that has asked to start it.
     async fn attach(&self, command: &Exec, request: &Request, mut connection: Connection) -> Option<()> {
         match request.upgrades {
             true => connection.write_head(101, &format!("{STREAM}\r\nConnection: Upgrade\r\nUpgrade: tcp")).await?,
@@ -276,6 +280,7 @@ fn pulled_image(request: &Request) -> Option<String> {
     Some(format!("{}{separator}{tag}", ImageKind::without_tag(&name)))
 }
 
+/// Responds with a tar archive of a file or folder. A header describes that file, and is all that a HEAD request gets.
 async fn send_archive(
     (name, file, bytes): (String, std::fs::Metadata, Vec<u8>),
     request: &Request,
@@ -293,6 +298,7 @@ async fn send_archive(
     connection.write(if request.method == "HEAD" { b"" } else { &bytes }).await
 }
 
+/// Sends a container's log in chunks. With the flag `follow` it goes on until the container ends or the client leaves.
 async fn logs(container: &Container, request: &Request, connection: &mut Connection) -> Option<()> {
     connection.write_head(200, &format!("{STREAM}\r\nTransfer-Encoding: chunked")).await?;
     let (mut sent, mut changed) = (0, clock::now());

@@ -16,7 +16,7 @@ use tribunal_sim::stable_hash;
 
 use crate::container::{Container, Kind, State, variables};
 use crate::engine::Engine;
-use crate::error::{ContainerError, DatabaseError, FilesError};
+use crate::error::{ContainerError, DatabaseError, FilesError, PortError};
 use crate::exec::Script;
 use crate::installed::{data_in, data_name, installed};
 use crate::lifecycle::STOPS_WITHIN;
@@ -41,6 +41,15 @@ const KAFKA_STARTS: [&str; 10] = [
 /// The folder in which PostgreSQL's clients find the server's socket by its mapped port.
 fn socket_folder(container: &Container, mapped: &str) -> String {
     format!("{}-{mapped}", container.folder)
+}
+
+/// How a container's server starts.
+struct ServerStart {
+    /// Its command.
+    words: Vec<String>,
+    listens: SocketAddrV4,
+    /// A script that succeeds once it serves.
+    ready: String,
 }
 
 impl Engine {
@@ -78,29 +87,74 @@ impl Engine {
         }
     }
 
-    /// Returns the server's name and version.
+    /// Starts the installed server that stands for a container, waits until it serves, and initialises a new database. Returns the
+    /// server's name and version.
     pub(crate) async fn start_server(
         &self,
         container: &Container,
         kind: ImageKind,
         is_first: bool,
     ) -> Result<String, ContainerError> {
-        let (server, name) = (installed(container, kind)?, data_name(container));
-        let data = format!("{}/{name}", self.folder.1);
-        let fixed = container.wanted_ports().get(&kind.port()).copied().flatten();
-        let port =
-            container.ports.borrow().get(&kind.port()).copied().or(fixed).map_or_else(|| self.free_port(), Ok)?;
+        let server = installed(container, kind)?;
+        let port = self.mapped_port(container, kind)?;
+        let name = data_name(container);
         let is_new = is_first && self.databases.borrow_mut().insert(name.clone());
         if is_new {
             self.make_data(container, &server).inspect_err(|_| _ = self.databases.borrow_mut().remove(&name))?;
         }
+        let ServerStart { words, listens, ready } = self.prepare_start(container, kind, &server, port)?;
+        if kind == ImageKind::Registry {
+            let registry = Engine::launch(container, command(&words, &BTreeMap::new(), &self.environment));
+            container.started.replace(Some(Engine::run(registry)?));
+        } else {
+            self.launch_database(container, &words, &server)?;
+        }
+        if container.has_brokers() {
+            container.ports.borrow_mut().insert(kind.port(), port);
+        } else {
+            self.connect_database(container, listens, port)?;
+        }
+        self.await_ready(container, &ready).await?;
+        if !is_new {
+            return Ok(server.description());
+        }
+
+        self.initialise(container, kind).await?;
+        // The image starts its server again, which then has the settings that the scripts have changed.
+        if kind == ImageKind::Postgres && !self.files_at(container, Path::new(INIT_SCRIPTS)).is_empty() {
+            Engine::end_process(container, STOPS_WITHIN).await;
+            container.close_ports().await;
+            container.set_state(State::Created);
+            self.launch_database(container, &words, &server)?;
+            self.connect_database(container, listens, port)?;
+            self.await_ready(container, &ready).await?;
+        }
+        Ok(server.description())
+    }
+
+    /// The port of `localhost` for a container's server: that of an earlier start, the one that its client insists on, or a free one.
+    fn mapped_port(&self, container: &Container, kind: ImageKind) -> Result<u16, PortError> {
+        let earlier = container.ports.borrow().get(&kind.port()).copied();
+        let fixed = container.wanted_ports().get(&kind.port()).copied().flatten();
+        earlier.or(fixed).map_or_else(|| self.free_port(), Ok)
+    }
+
+    /// Chooses where a container's server listens, and builds its command. Its clients reach it at the mapped `port`.
+    fn prepare_start(
+        &self,
+        container: &Container,
+        kind: ImageKind,
+        server: &InstalledServer,
+        port: u16,
+    ) -> Result<ServerStart, FilesError> {
+        let data = format!("{}/{}", self.folder.1, data_name(container));
         let mut words = Vec::from_iter(server.app().command.iter().map(|word| word.replace(TEMPORARY, &self.folder.1)));
         let listens = match kind {
             ImageKind::Registry => SocketAddrV4::new(Ipv4Addr::LOCALHOST, port),
             _ => self.listening_address(container, self.own_port(container, kind), port),
         };
         let (ip, own) = (listens.ip(), listens.port());
-        let (address, ready) = match kind.server() {
+        let (address_options, ready) = match kind.server() {
             Some(Server::MariaDb) => {
                 let files = ["ca", "cert", "key"].into_iter().filter(|_| kind == ImageKind::MySql);
                 words.extend(files.map(|file| format!("--ssl-{file}={data}/{file}.pem")));
@@ -130,31 +184,8 @@ impl Engine {
             }
         };
         self.add_settings(container, kind, &mut words)?;
-        words.extend(address.split(' ').map(str::to_owned));
-        if kind == ImageKind::Registry {
-            let registry = Engine::launch(container, command(&words, &BTreeMap::new(), &self.environment));
-            container.started.replace(Some(Engine::run(registry)?));
-        } else {
-            self.launch_database(container, &words, &server)?;
-        }
-        match container.has_brokers() {
-            true => _ = container.ports.borrow_mut().insert(kind.port(), port),
-            false => self.connect_database(container, listens, port)?,
-        }
-        self.await_ready(container, &ready).await?;
-        if is_new {
-            self.initialise(container, kind).await?;
-        }
-        // The image starts its server again, which then has the settings that the scripts have changed.
-        if is_new && kind == ImageKind::Postgres && !self.files_at(container, Path::new(INIT_SCRIPTS)).is_empty() {
-            Engine::end_process(container, STOPS_WITHIN).await;
-            container.close_ports().await;
-            container.set_state(State::Created);
-            self.launch_database(container, &words, &server)?;
-            self.connect_database(container, listens, port)?;
-            self.await_ready(container, &ready).await?;
-        }
-        Ok(server.description())
+        words.extend(address_options.split(' ').map(str::to_owned));
+        Ok(ServerStart { words, listens, ready })
     }
 
     /// The exposed port that the container's arguments or variables give to its database, or else that of the image.
@@ -179,6 +210,8 @@ impl Engine {
         made.map(drop)
     }
 
+    /// Writes the data folder of a new database, with the access rules or certificates of its image. As the image does, it refuses a
+    /// container that says nothing of the superuser's password.
     fn make_data(&self, container: &Container, server: &InstalledServer) -> Result<(), ContainerError> {
         let (mut more, own) = (Vec::new(), variables(&container.config));
         match container.kind() {
@@ -286,6 +319,7 @@ impl Engine {
         Ok(())
     }
 
+    /// Does what a database's image does at its first start: it creates the user and the database, and runs the init scripts.
     async fn initialise(&self, container: &Container, kind: ImageKind) -> Result<(), ContainerError> {
         let variables = variables(&container.config);
         let accounts = Accounts { image: container.image(), variables: &variables };

@@ -9,7 +9,7 @@ use tribunal_protocol::messages::describe_configs_request::DescribeConfigsResour
 use tribunal_protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 
 use crate::admin::Admin;
-use crate::kafka::{lacking_settings, takes_effect};
+use crate::kafka_settings::{lacking_settings, takes_effect};
 use crate::run::Run;
 
 /// The type of a broker's settings, and the source of those that it has started with.

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tribunal_hosts::{Launch, at, clock, find_program};
+use tribunal_hosts::{FileError, Launch, at, clock, find_program};
 use tribunal_language::ImageKind;
 use tribunal_process::Output;
 
@@ -68,39 +68,41 @@ impl Ran {
 }
 
 impl Engine {
-    /// Returns its standard output and its standard error.
+    /// Runs a client's command, and keeps its exit code. Returns its standard output and its standard error.
     pub(crate) async fn execute(&self, command: &Exec) -> [Vec<u8>; 2] {
-        let (container, words) = (&*command.container, texts(&command.asked["Cmd"]));
-        let (script, arguments) = as_script(&words);
-        let ran = match () {
-            () if command.asked["AttachStdin"] == true => Err(ProcessError::WantsInput.into()),
-            () if let Some(port) = probed_port(&script) => {
-                let listens = container.state() == State::Running && container.ports.borrow().contains_key(&port);
-                Ok(Ran::with(i32::from(!listens), String::new()))
-            }
-            () if let [cat, file] = &words[..]
-                && cat == "cat"
-                && !files::are_private()
-                && let Some(output) = self.files_at(container, Path::new(file)).remove(Path::new(file)) =>
-            {
-                Ok(Ran { code: 0, output, messages: String::new() })
-            }
-            () => {
-                let (own, folder) =
-                    (variables(&command.asked), command.asked["WorkingDir"].as_str().filter(|given| !given.is_empty()));
-                async {
-                    self.run_script(container, Script { arguments, folder, ..self.of_user(container, &script, &own)? })
-                        .await
-                }
-                .await
-            }
-        };
-        let ran = ran.unwrap_or_else(|why| Ran::with(NOT_FOUND, why.to_string()));
-        self.note_missing(container, ran.code, &ran.messages);
+        let ran = self.try_execute(command).await.unwrap_or_else(|why| Ran::with(NOT_FOUND, why.to_string()));
+        self.note_missing(&command.container, ran.code, &ran.messages);
         command.code.set(Some(ran.code));
         [ran.output, ran.messages.into_bytes()]
     }
 
+    /// Runs a client's command in a shell. The stand-in itself answers a probe of a port, and `cat` where containers have no own
+    /// file system.
+    async fn try_execute(&self, command: &Exec) -> Result<Ran, ContainerError> {
+        if command.asked["AttachStdin"] == true {
+            return Err(ProcessError::WantsInput.into());
+        }
+        let container = &*command.container;
+        let words = texts(&command.asked["Cmd"]);
+        let (text, arguments) = as_script(&words);
+        if let Some(port) = probed_port(&text) {
+            let listens = container.state() == State::Running && container.ports.borrow().contains_key(&port);
+            return Ok(Ran::with(if listens { 0 } else { 1 }, String::new()));
+        }
+        if let [program, file] = &words[..]
+            && program == "cat"
+            && !files::are_private()
+            && let Some(output) = self.file_at(container, Path::new(file))
+        {
+            return Ok(Ran { code: 0, output, messages: String::new() });
+        }
+        let variables = variables(&command.asked);
+        let folder = command.asked["WorkingDir"].as_str().filter(|given| !given.is_empty());
+        let script = Script { arguments, folder, ..self.of_user(container, &text, &variables)? };
+        self.run_script(container, script).await
+    }
+
+    /// Tells the user of a command that has ended because the stand-in lacks one of its programs.
     fn note_missing(&self, container: &Container, code: i32, messages: &str) {
         if code == NOT_FOUND {
             let why = messages.lines().last().unwrap_or_default();
@@ -137,65 +139,24 @@ impl Engine {
         Ok(Script { is_inside: true, ..Script::own(&script, variables) })
     }
 
+    /// Prepares a bash that runs a script with only the container's programs and variables.
     fn shell(&self, container: &Container, script: &Script<'_>) -> Result<Launch, ContainerError> {
-        let (clients, functions) = match container.image_kind() {
-            Some(ImageKind::Kafka | ImageKind::Redpanda) => ("", kafka_tools::functions()),
-            Some(ImageKind::MariaDb | ImageKind::MySql) => {
-                ("mariadb mariadb-admin mariadb-dump", MYSQL_CLIENTS.to_owned())
-            }
-            Some(ImageKind::Postgres) => {
-                ("createdb createuser dropdb dropuser pg_dump pg_dumpall pg_isready pg_restore psql", String::new())
-            }
-            Some(ImageKind::Redis) => ("redis-cli", REDIS_CLIENTS.to_owned()),
-            _ => ("", String::new()),
-        };
-        let server = container.image_kind().and_then(|kind| installed(container, kind).ok());
-        let beside = |name| {
-            Some(fs::canonicalize(server.as_ref()?.program()).ok()?.with_file_name(name)).filter(|file| file.is_file())
-        };
-        let names = [clients, FILTERS, if files::are_private() { OF_FILES } else { "" }]
-            .into_iter()
-            .flat_map(str::split_whitespace);
-        let of_system = |name| {
-            ["/usr/bin", "/bin"].map(|folder| Path::new(folder).join(name)).into_iter().find(|file| file.is_file())
-        };
-        let known =
-            Vec::from_iter(names.filter_map(|name| {
-                Some((name, beside(name).or_else(|| of_system(name)).or_else(|| find_program(name))?))
-            }));
-        let programs = self.make(&format!("{}-bin", container.folder), 0, move |folder| {
-            if folder.exists() {
-                return Ok(());
-            }
-            let link = |(name, program)| std::os::unix::fs::symlink(program, folder.join(name));
-            fs::create_dir(folder).and_then(|()| known.into_iter().try_for_each(link)).map_err(at(folder))
-        })?;
-        // A script may go on after a command that does not exist. `kill` would reach the processes of this computer, and another shell
-        // would lack these functions.
-        let prelude = format!(
-            r#"exec 8<&0 9>&2 </dev/null; trap 'exit {NOT_FOUND}' USR1
-command_not_found_handle() {{ echo "the stand-in for Docker has no $1" >&9; builtin kill -USR1 $$; }}
-kill() {{ command_not_found_handle kill; }}; chown() {{ :; }}; env() {{ printenv "$@"; }}; sh() {{ bash "$@"; }}
-bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {{ text=$2; shift 2; shift; eval "$text"; exit; }}; shift; done; . "$@" )"#
-        );
+        let programs_folder = self.link_programs(container)?;
+        let functions = client_functions(container.image_kind());
+        let whole_script = format!("{CALL_TOOL}\n{functions}\n{}\n{}\nexit", prelude(), script.text);
         let mut shell = Command::new(find_program("bash").ok_or(ProcessError::NoBash)?);
-        shell
-            .args(["-c", &format!("{CALL_TOOL}\n{functions}\n{prelude}\n{}\nexit", script.text), "sh"])
-            .args(&script.arguments);
+        shell.args(["-c", &whole_script, "sh"]).args(&script.arguments);
+
         // The user's own variables may lead to another database.
-        std::env::vars_os().for_each(|(name, _)| _ = shell.env_remove(name));
-        let with_addresses = |(name, value): (String, String)| {
-            self.with_addresses(&format!("{name}={value}")).split_once('=').map(|(_, value)| (name, value.to_owned()))
-        };
-        shell
-            .envs(variables(&container.config).into_iter().filter_map(with_addresses))
-            .envs(self.client_variables(container))
-            .envs(script.variables);
-        let is_private = script.is_inside && files::are_private();
-        shell
-            .env("PATH", programs)
-            .env("HOME", "/home")
-            .env("TMPDIR", if is_private { "/tmp" } else { &self.folder.1 });
+        for (name, _) in std::env::vars_os() {
+            shell.env_remove(name);
+        }
+        shell.envs(self.variables_with_addresses(container));
+        shell.envs(self.client_variables(container)).envs(script.variables);
+        let has_own_tmp = script.is_inside && files::are_private();
+        let temporary = if has_own_tmp { "/tmp" } else { &self.folder.1 };
+        shell.env("PATH", programs_folder).env("HOME", "/home").env("TMPDIR", temporary);
+
         let mut launch = Engine::launch(container, shell);
         launch.keeps_input = true;
         if script.is_inside {
@@ -204,9 +165,38 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
         Ok(launch)
     }
 
+    /// Makes a folder with links to the programs that a container's commands may run, unless it exists. Returns its path.
+    fn link_programs(&self, container: &Container) -> Result<String, FilesError> {
+        let programs = allowed_programs(container);
+        self.make(&format!("{}-bin", container.folder), 0, move |folder| -> Result<(), FileError> {
+            if folder.exists() {
+                return Ok(());
+            }
+            fs::create_dir(folder).map_err(at(folder))?;
+            for (name, program) in programs {
+                std::os::unix::fs::symlink(program, folder.join(name)).map_err(at(folder))?;
+            }
+            Ok(())
+        })
+    }
+
+    /// A container's variables, with addresses in place of the names of containers.
+    fn variables_with_addresses(&self, container: &Container) -> Vec<(String, String)> {
+        let mut all = Vec::new();
+        for (name, value) in variables(&container.config) {
+            // The name may show that the value is a host, as in `PGHOST=db`.
+            let assignment = self.with_addresses(&format!("{name}={value}"));
+            all.extend(assignment.split_once('=').map(|(_, value)| (name, value.to_owned())));
+        }
+        all
+    }
+
+    /// Runs a script to its end, and meanwhile performs its calls of Kafka's tools.
     pub(crate) async fn run_script(&self, container: &Container, script: Script<'_>) -> Result<Ran, ContainerError> {
-        let (mut shell, began) = (Engine::run(self.shell(container, &script)?)?, clock::now());
-        let [mut output, mut messages] = [Vec::new(), Vec::new()];
+        let mut shell = Engine::run(self.shell(container, &script)?)?;
+        let began = clock::now();
+        let mut output = Vec::new();
+        let mut messages = Vec::new();
         while clock::since(began) < ENDS_WITHIN && output.len() + messages.len() < MAX_OUTPUT {
             let status = shell.process.status();
             output.extend(shell.take(Output::Standard));
@@ -230,22 +220,17 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
         Err(ProcessError::Unfinished { limit: ENDS_WITHIN, most_mib: MAX_OUTPUT >> 20 }.into())
     }
 
-    /// The container's own command, or the text of the file that this names.
+    /// The container's own command as a script with its arguments. If the command runs a file of the container, the script is
+    /// that file's text.
     pub(crate) fn script_of(&self, container: &Container) -> (String, Vec<String>) {
-        let words = [&container.config["Entrypoint"], &container.config["Cmd"]]
-            .map(|given| given.as_str().map_or_else(|| texts(given), |one| vec![one.to_owned()]))
-            .concat();
-        let words = Vec::from_iter(
-            words.into_iter().skip_while(|word| word.is_empty() || word.ends_with("docker-entrypoint.sh")),
-        );
-        let file = words.iter().position(|word| !is_shell(word));
-        let text = file
-            .filter(|at| words[*at].starts_with('/'))
-            .and_then(|at| Some((at, self.files_at(container, words[at].as_ref()).remove(Path::new(&words[at]))?)));
-        text.map_or_else(
-            || as_script(&words),
-            |(at, text)| (String::from_utf8_lossy(&text).into_owned(), words[at + 1..].to_vec()),
-        )
+        let words = command_words(container);
+        if let Some(position) = words.iter().position(|word| !is_shell(word))
+            && words[position].starts_with('/')
+            && let Some(text) = self.file_at(container, Path::new(&words[position]))
+        {
+            return (String::from_utf8_lossy(&text).into_owned(), words[position + 1..].to_vec());
+        }
+        as_script(&words)
     }
 
     /// Starts a command in place of the image's server. The container ends with it.
@@ -273,6 +258,65 @@ bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {
         self.note_missing(&container, code, &String::from_utf8_lossy(&container.log_from(0)));
         Some(())
     }
+}
+
+/// The names of the clients that an image has for its server, separated by spaces.
+fn client_programs(image: Option<ImageKind>) -> &'static str {
+    match image {
+        Some(ImageKind::MariaDb | ImageKind::MySql) => "mariadb mariadb-admin mariadb-dump",
+        Some(ImageKind::Postgres) => {
+            "createdb createuser dropdb dropuser pg_dump pg_dumpall pg_isready pg_restore psql"
+        }
+        Some(ImageKind::Redis) => "redis-cli",
+        _ => "",
+    }
+}
+
+/// The shell functions that stand for an image's clients, or that lead the installed ones to the container's server.
+fn client_functions(image: Option<ImageKind>) -> String {
+    match image {
+        Some(ImageKind::Kafka | ImageKind::Redpanda) => kafka_tools::functions(),
+        Some(ImageKind::MariaDb | ImageKind::MySql) => MYSQL_CLIENTS.to_owned(),
+        Some(ImageKind::Redis) => REDIS_CLIENTS.to_owned(),
+        _ => String::new(),
+    }
+}
+
+/// The programs that a container's commands may run and that this computer has, each with its path.
+fn allowed_programs(container: &Container) -> Vec<(&'static str, PathBuf)> {
+    let server = container.image_kind().and_then(|kind| installed(container, kind).ok());
+    let server_path = server.and_then(|server| fs::canonicalize(server.program()).ok());
+    let find = |name: &str| {
+        // The clients beside the server have its version.
+        let beside_server = server_path.iter().map(|server| server.with_file_name(name));
+        let of_system = ["/usr/bin", "/bin"].map(|folder| Path::new(folder).join(name));
+        beside_server.chain(of_system).find(|file| file.is_file()).or_else(|| find_program(name))
+    };
+    let file_tools = if files::are_private() { OF_FILES } else { "" };
+    let names =
+        [client_programs(container.image_kind()), FILTERS, file_tools].into_iter().flat_map(str::split_whitespace);
+    names.filter_map(|name| Some((name, find(name)?))).collect()
+}
+
+/// The start of every script. It ends the script at a command that does not exist, after which a shell would go on. It also replaces
+/// `kill`, which would reach the processes of this computer, and other shells, which would lack these functions.
+fn prelude() -> String {
+    format!(
+        r#"exec 8<&0 9>&2 </dev/null; trap 'exit {NOT_FOUND}' USR1
+command_not_found_handle() {{ echo "the stand-in for Docker has no $1" >&9; builtin kill -USR1 $$; }}
+kill() {{ command_not_found_handle kill; }}; chown() {{ :; }}; env() {{ printenv "$@"; }}; sh() {{ bash "$@"; }}
+bash() ( while [[ $1 == -* ]]; do [[ $1 != *e* ]] || set -e; [[ $1 != *c ]] || {{ text=$2; shift 2; shift; eval "$text"; exit; }}; shift; done; . "$@" )"#
+    )
+}
+
+/// The entry point and the command of a container, without the launcher of an official image.
+fn command_words(container: &Container) -> Vec<String> {
+    let words_of = |key: &str| match container.config[key].as_str() {
+        Some(word) => vec![word.to_owned()],
+        None => texts(&container.config[key]),
+    };
+    let words = words_of("Entrypoint").into_iter().chain(words_of("Cmd"));
+    words.skip_while(|word| word.is_empty() || word.ends_with("docker-entrypoint.sh")).collect()
 }
 
 fn is_shell(program: &str) -> bool {

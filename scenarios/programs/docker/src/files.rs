@@ -114,22 +114,72 @@ impl Container {
         format!("{}.root", self.folder)
     }
 
-    /// The folders of this computer that its processes can read.
+    /// The folders of this computer that its processes can read: those of the system, and those in which its server and bash are
+    /// installed. None lies inside an earlier one.
     fn shared(&self) -> Vec<PathBuf> {
-        let server =
-            self.image_kind().and_then(|kind| installed(self, kind).ok()).map(|server| server.program().to_owned());
-        let programs = server
-            .into_iter()
-            .chain(find_program("bash"))
-            .flat_map(|file| [fs::canonicalize(&file).ok(), Some(file)])
-            .flatten();
-        let prefixes = Vec::from_iter(programs.filter_map(|file| Some(file.parent()?.parent()?.to_owned())));
-        let beside = prefixes.iter().flat_map(|prefix| ["bin", "lib", "sbin", "share"].map(|name| prefix.join(name)));
-        let mut all = Vec::<PathBuf>::new();
-        for folder in SHARED.map(PathBuf::from).into_iter().chain(beside).filter(|folder| folder.exists()) {
-            all.extend((!all.iter().any(|known| folder.starts_with(known))).then_some(folder));
+        let server = self.image_kind().and_then(|kind| installed(self, kind).ok());
+        let programs = server.map(|server| server.program().to_owned()).into_iter().chain(find_program("bash"));
+        let mut candidates = Vec::from(SHARED.map(PathBuf::from));
+        for program in programs {
+            let behind_links = fs::canonicalize(&program).ok();
+            for file in behind_links.into_iter().chain([program]) {
+                let Some(prefix) = file.parent().and_then(Path::parent) else { continue };
+                candidates.extend(["bin", "lib", "sbin", "share"].map(|name| prefix.join(name)));
+            }
         }
-        all
+        let mut shared = Vec::<PathBuf>::new();
+        for folder in candidates {
+            if folder.exists() && !shared.iter().any(|known| folder.starts_with(known)) {
+                shared.push(folder);
+            }
+        }
+        shared
+    }
+}
+
+/// What a container's root folder has before anything is mounted. All paths are those inside the container.
+#[derive(Default)]
+struct RootLayout {
+    /// Empty files and folders, each with whether it is a file.
+    places: Vec<(PathBuf, bool)>,
+    /// Symbolic links, each with its target.
+    links: Vec<(PathBuf, PathBuf)>,
+}
+
+impl RootLayout {
+    fn add_folder(&mut self, folder: PathBuf) {
+        self.places.push((folder, false));
+    }
+
+    /// Adds what a real process needs of this computer: devices, the stand-in's own folder, and the `shared` folders.
+    fn add_system(&mut self, own_folder: &Path, shared: Vec<PathBuf>) {
+        self.places.extend(DEVICES.map(|device| (device.into(), true)));
+        self.add_folder(own_folder.to_owned());
+        for (name, descriptor) in [("fd", ""), ("stdin", "/0"), ("stdout", "/1"), ("stderr", "/2")] {
+            self.links.push((Path::new("/dev").join(name), format!("/proc/self/fd{descriptor}").into()));
+        }
+        for folder in shared {
+            // Many systems have `/bin` and `/lib` as links into `/usr`.
+            let is_of_system = SHARED.iter().any(|usual| folder == Path::new(usual));
+            match fs::read_link(&folder) {
+                Ok(target) if is_of_system => self.links.push((folder, target)),
+                _ => self.add_folder(folder),
+            }
+        }
+    }
+
+    /// Creates the files, folders and links below `root`.
+    fn write(self, root: &Path) -> io::Result<()> {
+        for (place, is_file) in self.places {
+            let place = below(root, &place);
+            if is_file {
+                fs::create_dir_all(place.parent().unwrap_or(root))?;
+                fs::write(place, "")?;
+            } else {
+                fs::create_dir_all(place)?;
+            }
+        }
+        self.links.into_iter().try_for_each(|(link, target)| symlink(target, below(root, &link)))
     }
 }
 
@@ -174,94 +224,85 @@ impl Engine {
         }
     }
 
-    /// Makes its root folder, with the places for its mounts.
+    /// Makes a container's root folder, with its usual folders and an empty file or folder at the target of each mount.
     pub(crate) fn make_root(&self, container: &Container) -> Result<(), FilesError> {
-        let mut places = Vec::from_iter(
-            OWN.map(PathBuf::from).into_iter().chain([container.working_folder()]).map(|folder| (folder, false)),
-        );
-        places.extend(
-            texts(&container.config["HostConfig"]["Tmpfs"]).iter().map(|folder| (from_root(folder.as_ref()), false)),
-        );
+        let mut root = RootLayout::default();
+        OWN.into_iter().for_each(|folder| root.add_folder(folder.into()));
+        root.add_folder(container.working_folder());
+        for folder in texts(&container.config["HostConfig"]["Tmpfs"]) {
+            root.add_folder(from_root(folder.as_ref()));
+        }
         for mount in container.mounts() {
-            if !mount.source.contains('/') {
+            let is_volume = !mount.source.contains('/');
+            if is_volume {
                 self.make(&volume(&mount.source), 0, |folder| fs::create_dir_all(folder).map_err(at(folder)))?;
             }
-            places
-                .push((mount.target.clone(), mount.source.contains('/') && self.real(&self.source(&mount)).is_file()));
+            let is_file = !is_volume && self.real(&self.source(&mount)).is_file();
+            root.places.push((mount.target, is_file));
         }
-        let mut links = Vec::new();
         if !clock::is_simulated() {
-            places.extend(
-                DEVICES.map(|device| (device.into(), true)).into_iter().chain([(self.folder.0.clone(), false)]),
-            );
-            links.extend(
-                [("fd", ""), ("stdin", "/0"), ("stdout", "/1"), ("stderr", "/2")]
-                    .map(|(name, fd)| (Path::new("/dev").join(name), PathBuf::from(format!("/proc/self/fd{fd}")))),
-            );
-            for folder in container.shared() {
-                match fs::read_link(&folder).ok().filter(|_| SHARED.iter().any(|usual| folder == Path::new(usual))) {
-                    Some(target) => links.push((folder, target)),
-                    None => places.push((folder, false)),
-                }
-            }
+            root.add_system(&self.folder.0, container.shared());
         }
-        let key = stable_hash(&places);
-        let write = move |root: &Path| {
-            for (place, is_file) in places {
-                let place = below(root, &place);
-                fs::create_dir_all(if is_file { place.parent().unwrap_or(root) } else { &place })?;
-                is_file.then(|| fs::write(place, "")).transpose()?;
-            }
-            links.into_iter().try_for_each(|(link, target)| symlink(target, below(root, &link)))
-        };
-        self.make(&container.root_name(), key, |root| write(root).map_err(at(root))).map(drop)
+        let key = stable_hash(&root.places);
+        self.make(&container.root_name(), key, |folder| root.write(folder).map_err(at(folder)))?;
+        Ok(())
     }
 
     /// Lets a process run in the container's root folder, if this computer can. `folder` replaces its working folder.
     pub(crate) fn confine(&self, container: &Container, launch: &mut Launch, folder: Option<&str>) {
-        let (root, mut shared) = (Path::new(&self.folder.1).join(container.root_name()), container.shared());
+        let root = Path::new(&self.folder.1).join(container.root_name());
         let working = folder.map_or_else(|| container.working_folder(), |folder| from_root(folder.as_ref()));
         if clock::is_simulated() {
-            let mut private = PrivateRoot::default();
-            for mount in container.mounts() {
-                let source = self.source(&mount);
-                let real =
-                    fs::canonicalize(Programs::real_path(&source)).ok().filter(|_| !source.starts_with(TEMPORARY));
-                private.writable.extend(real.filter(|_| !mount.is_read_only));
-                private.mounts.push((mount.target, source));
-            }
+            launch.private_root = Some(self.simulated_root(container, root));
             launch.command.current_dir(self.outer_path(container, &working));
-            shared.extend(["/dev", "/sys"].map(PathBuf::from));
-            (private.folder, private.shared) = (root, shared);
-            launch.private_root = Some(private);
         } else if let Some(programs) = &*NAMESPACES {
-            shared.retain(|folder| !below(&root, folder).is_symlink());
-            // Linux refuses to change the options of `/proc`.
-            let mut mounts =
-                Vec::from_iter(shared.iter().map(|folder| {
-                    (if folder == "/proc" { "rbind" } else { "rbind,ro" }, folder.clone(), folder.clone())
-                }));
-            mounts.extend(DEVICES.map(|device| ("bind", device.into(), device.into())));
-            let own = container
-                .mounts()
-                .into_iter()
-                .filter(|mount| !shared.iter().any(|folder| mount.target.starts_with(folder)));
-            let own = own.map(|mount| {
-                (if mount.is_read_only { "rbind,ro" } else { "rbind" }, self.source(&mount), mount.target)
-            });
-            mounts.extend(own.filter(|(_, source, _)| source.exists()).chain([(
-                "bind",
-                self.folder.0.clone(),
-                self.folder.0.clone(),
-            )]));
-            mounts.iter_mut().for_each(|(.., target)| *target = below(&root, target));
-            let mut outer = in_namespace(programs, &mounts, [&root, &working]);
+            let mut outer = in_namespace(programs, &self.real_mounts(container, &root), [&root, &working]);
             outer.arg(launch.command.get_program()).args(launch.command.get_args()).env_clear();
             outer.envs(launch.command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-            (launch.command, launch.refuses_root) = (outer, false);
+            launch.command = outer;
+            // The namespace has made it another user already.
+            launch.refuses_root = false;
         } else {
             launch.command.current_dir(self.outer_path(container, &working));
         }
+    }
+
+    /// The file system that the simulator shows to a container's processes, whose root folder is `root`.
+    fn simulated_root(&self, container: &Container, root: PathBuf) -> PrivateRoot {
+        let mut private = PrivateRoot { folder: root, shared: container.shared(), ..PrivateRoot::default() };
+        private.shared.extend(["/dev", "/sys"].map(PathBuf::from));
+        for mount in container.mounts() {
+            let source = self.source(&mount);
+            let is_outside_run = !source.starts_with(TEMPORARY);
+            if is_outside_run && !mount.is_read_only {
+                private.writable.extend(fs::canonicalize(Programs::real_path(&source)).ok());
+            }
+            private.mounts.push((mount.target, source));
+        }
+        private
+    }
+
+    /// The bind mounts that fill a container's `root` folder in real time, each with its options, its source and its target.
+    fn real_mounts(&self, container: &Container, root: &Path) -> Vec<(&'static str, PathBuf, PathBuf)> {
+        let mut shared = container.shared();
+        shared.retain(|folder| !below(root, folder).is_symlink());
+        let mut mounts = Vec::new();
+        for folder in &shared {
+            // Linux refuses to change the options of `/proc`.
+            let options = if folder == "/proc" { "rbind" } else { "rbind,ro" };
+            mounts.push((options, folder.clone(), below(root, folder)));
+        }
+        mounts.extend(DEVICES.map(|device| ("bind", device.into(), below(root, device.as_ref()))));
+        for mount in container.mounts() {
+            let source = self.source(&mount);
+            let is_in_shared = shared.iter().any(|folder| mount.target.starts_with(folder));
+            if source.exists() && !is_in_shared {
+                let options = if mount.is_read_only { "rbind,ro" } else { "rbind" };
+                mounts.push((options, source, below(root, &mount.target)));
+            }
+        }
+        mounts.push(("bind", self.folder.0.clone(), below(root, &self.folder.0)));
+        mounts
     }
 
     /// Unpacks a tar archive into a folder of the container.
@@ -306,55 +347,71 @@ impl Engine {
         Some((name.display().to_string(), metadata, archive.into_inner().ok()?))
     }
 
-    /// The copied or mounted file with this path, or the files directly in this folder.
+    /// The bytes of the copied or mounted file with this path.
+    pub(crate) fn file_at(&self, container: &Container, path: &Path) -> Option<Vec<u8>> {
+        self.files_at(container, path).remove(path)
+    }
+
+    /// The copied or mounted file with this path, or the files directly in this folder. A copied file hides a mounted one.
     pub(crate) fn files_at(&self, container: &Container, path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let is_wanted = |file: &Path| file == path || file.parent() == Some(path);
-        let mut all = BTreeMap::new();
-        for mount in
-            container.mounts().into_iter().filter(|mount| is_wanted(&mount.target) || path.starts_with(&mount.target))
-        {
-            let place = if is_wanted(&mount.target) { mount.target } else { path.to_owned() };
+        let mut found = BTreeMap::new();
+        for mount in container.mounts() {
+            let place = if is_wanted(&mount.target) {
+                mount.target
+            } else if path.starts_with(&mount.target) {
+                path.to_owned()
+            } else {
+                continue;
+            };
             let real = self.real(&self.outer_path(container, &place));
-            let inner = fs::read_dir(&real)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .map(|one| (place.join(one.file_name()), one.path()));
-            let own =
-                inner.chain(iter::once((place.clone(), real))).filter(|(name, real)| is_wanted(name) && real.is_file());
-            all.extend(own.filter_map(|(name, real)| Some((name, fs::read(real).ok()?))));
+            let entries = fs::read_dir(&real).into_iter().flatten().flatten();
+            let inner = entries.map(|entry| (place.join(entry.file_name()), entry.path()));
+            for (name, real) in inner.chain(iter::once((place.clone(), real))) {
+                if is_wanted(&name)
+                    && real.is_file()
+                    && let Ok(bytes) = fs::read(real)
+                {
+                    found.insert(name, bytes);
+                }
+            }
         }
-        all.extend(
-            container
-                .copied
-                .borrow()
-                .iter()
-                .filter(|(name, _)| is_wanted(name))
-                .map(|(name, bytes)| (name.clone(), bytes.clone())),
-        );
-        all
+        for (name, bytes) in container.copied.borrow().iter().filter(|(name, _)| is_wanted(name)) {
+            found.insert(name.clone(), bytes.clone());
+        }
+        found
     }
 
     /// The text with a copy in place of each of the container's files that its processes cannot find under its own path.
     pub(crate) fn with_real_files(&self, container: &Container, text: &str) -> Result<String, FilesError> {
         let is_separator = |one: char| one.is_whitespace() || "\"';<=".contains(one);
-        let is_hidden = |word: &Path| {
-            !are_private() || !clock::is_simulated() && SHARED.iter().any(|folder| word.starts_with(folder))
-        };
-        let parts = text.split_inclusive(is_separator).map(|part| {
+        let mut changed = String::new();
+        for part in text.split_inclusive(is_separator) {
             let word = part.trim_end_matches(is_separator);
-            let file = (word.starts_with('/') && is_hidden(word.as_ref()))
-                .then(|| self.files_at(container, word.as_ref()).remove(Path::new(word)));
-            let Some(bytes) = file.flatten() else { return Ok(part.to_owned()) };
-            let copy =
-                self.make(&format!("{}-{:.12}", container.folder, identifier(&word)), stable_hash(&bytes), |file| {
-                    fs::write(file, bytes)
-                        .and_then(|()| fs::set_permissions(file, fs::Permissions::from_mode(0o755)))
-                        .map_err(at(file))
-                })?;
-            Ok(part.replacen(word, &copy, 1))
-        });
-        parts.collect()
+            match self.copy_if_hidden(container, word)? {
+                Some(copy) => changed += &part.replacen(word, &copy, 1),
+                None => changed += part,
+            }
+        }
+        Ok(changed)
+    }
+
+    /// If a word is the path of a file of the container that its processes cannot find there, copies it and returns the copy's path.
+    fn copy_if_hidden(&self, container: &Container, word: &str) -> Result<Option<String>, FilesError> {
+        let path = Path::new(word);
+        // In real time, the folders of this computer are mounted over those of the container.
+        let is_covered = !clock::is_simulated() && SHARED.iter().any(|folder| path.starts_with(folder));
+        let is_hidden = word.starts_with('/') && (!are_private() || is_covered);
+        if !is_hidden {
+            return Ok(None);
+        }
+        let Some(bytes) = self.file_at(container, path) else { return Ok(None) };
+        let name = format!("{}-{:.12}", container.folder, identifier(&word));
+        let copy = self.make(&name, stable_hash(&bytes), |file| {
+            fs::write(file, bytes).map_err(at(file))?;
+            fs::set_permissions(file, fs::Permissions::from_mode(0o755)).map_err(at(file))
+        })?;
+        Ok(Some(copy))
     }
 
     /// Removes folders of the stand-in, if they exist.

@@ -3,125 +3,31 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use tribunal_common::settings;
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::NodeId;
 use tribunal_hosts::{BrokerAccess, Programs, command};
 use tribunal_language::ImageKind;
-use tribunal_language::settings::Scope;
 
 use crate::admin::{Admin, bootstrap};
-use crate::container::{Backing, Container, Kind, State, variables};
+use crate::container::{Backing, Container, State};
 use crate::engine::Engine;
 use crate::error::{ContainerError, KafkaError, PortError, ProcessError};
-use crate::run::Run;
+use crate::kafka_settings::{
+    broker_settings, cluster_of, is_redpanda, lacking_settings, listeners, named_settings, node_id, node_ids,
+};
 use crate::{kafka_tools, redpanda};
 
-/// The beginnings of the settings with which every Testcontainers module makes a single broker work.
-const OF_ONE_BROKER: [&str; 5] = [
-    "controller.",
-    "log.flush.interval.messages",
-    "offsets.topic.",
-    "share.coordinator.state.",
-    "transaction.state.log.",
-];
-
-fn is_redpanda(container: &Container) -> bool {
-    container.kind() == Kind::Known(ImageKind::Redpanda)
+/// Whether a container's start script calls one of Kafka's tools. `rpk redpanda` is no such call, because it starts the broker.
+fn calls_tool(script: &str, tool: &str) -> bool {
+    let calls_plain_name = script.contains(&format!("{tool} ")) && !script.contains("rpk redpanda");
+    calls_plain_name || script.contains(&format!("{tool}.sh"))
 }
 
-/// The container's variables that name a setting of Kafka, by that name.
-fn named_settings(container: &Container) -> BTreeMap<String, String> {
-    let name = |variable: &str| {
-        Some(variable.strip_prefix("KAFKA_")?.trim_start_matches("CFG_").to_lowercase().replace('_', "."))
-    };
-    variables(&container.config).into_iter().filter_map(|(variable, value)| Some((name(&variable)?, value))).collect()
-}
-
-/// The listeners other than the controller's, each with whether it has TLS or SASL, and its port.
-fn listeners(settings: &BTreeMap<String, String>) -> Vec<(&str, bool, u16)> {
-    let list = |name: &str| settings.get(name).into_iter().flat_map(|all| all.split(',')).map(str::trim);
-    let given = if settings.contains_key("listeners") { list("listeners") } else { list("advertised.listeners") };
-    let all = given.filter_map(|listener| {
-        let (name, address) = listener.split_once("://")?;
-        let mapped = list("listener.security.protocol.map").find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':'));
-        let is_secured = ["SASL", "SSL"].iter().any(|start| mapped.unwrap_or(name).to_uppercase().starts_with(start));
-        Some((name, is_secured, address.rsplit(':').next()?.parse().ok()?))
-    });
-    all.filter(|(name, ..)| list("controller.listener.names").all(|other| other != *name)).collect()
-}
-
-/// Whether our brokers use a setting. `None` if it is unknown, or has Kafka's default.
-pub(crate) fn takes_effect(name: &str, value: &str) -> Option<bool> {
-    let is_set = settings::broker(name)?.default != Some(value) || name.ends_with("replication.factor");
-    is_set.then(|| Scope::Broker.uses(name, value) == Ok(true))
-}
-
-/// Those of the settings that the run's brokers do not have. `None` if the run must end, to begin again with them.
-pub(crate) async fn lacking_settings(
-    run: Option<&dyn Run>,
-    mut lacking: Vec<String>,
-    is_first: bool,
-) -> Option<Vec<String>> {
-    let given = match run {
-        Some(run) => run.given_settings().await,
-        None => Vec::new(),
-    };
-    lacking.retain(|setting| !given.contains(setting));
-    // The delay is short by default, and a new start would gain nothing.
-    let delay = match run {
-        Some(run) => run.rebalance_delay().await,
-        None => Span::ZERO,
-    };
-    lacking.retain(|setting| setting != "group.initial.rebalance.delay.ms=0" || delay >= Span::from_millis(1_000));
-    let is_open = |setting: &&String| given.iter().all(|own| own.split('=').next() != setting.split('=').next());
-    let new = Vec::from_iter(lacking.iter().filter(is_open).cloned());
-    let Some(programs) = Programs::current().filter(|_| !new.is_empty() && is_first) else { return Some(lacking) };
-    // The next start goes on from here, and so does not build the program again.
-    programs.processes.borrow_mut().save_start();
-    programs.wanted_settings.replace(new);
-    None
-}
-
-/// The broker settings that differ from Kafka's defaults, as `NAME=VALUE`: those that the brokers have, and the others.
-fn broker_settings(container: &Container) -> [Vec<String>; 2] {
-    if is_redpanda(container) {
-        return [redpanda::broker_settings(container), Vec::new()];
-    }
-    let mut all = [Vec::new(), Vec::new()];
-    for (name, value) in named_settings(container) {
-        let is_own = !settings::is_of_deployment(&name) && !OF_ONE_BROKER.iter().any(|start| name.starts_with(start));
-        if let Some(is_used) = takes_effect(&name, &value).filter(|_| is_own) {
-            all[usize::from(!is_used)].push(if is_used { format!("{name}={value}") } else { name });
-        }
-    }
-    all
-}
-
-/// What the containers of one cluster have in common, and the number of its brokers if that tells it.
-fn cluster_of(container: &Container) -> Option<(String, usize)> {
-    let own = named_settings(container);
-    let shared = ["controller.quorum.voters", "controller.quorum.bootstrap.servers", "zookeeper.connect"]
-        .iter()
-        .find_map(|name| own.get(*name))?;
-    let is_voter = own.get("process.roles").is_some_and(|roles| roles.contains("controller"));
-    let size = if is_voter { shared.split(',').count() } else { 1 };
-    let is_local = ["127.0.0.1", "localhost"].iter().any(|name| shared.contains(name));
-    (size > 1 || !is_local && !is_voter).then(|| (shared.clone(), size))
-}
-
-fn node_id(container: &Container) -> Option<u32> {
-    let own = named_settings(container);
-    own.get("node.id").or(own.get("broker.id"))?.parse().ok()
-}
-
-/// The ids of the brokers of a container's cluster, which has so many.
-fn node_ids(container: &Container, brokers: usize) -> Vec<u32> {
-    let voters = cluster_of(container).unwrap_or_default().0;
-    let given = match brokers {
-        1 => Vec::from_iter(node_id(container)),
-        _ => voters.split(',').filter_map(|voter| voter.trim().split_once('@')?.0.parse().ok()).collect(),
-    };
-    if given.len() == brokers { given } else { (1..).take(brokers).collect() }
+/// The place of a container among the `size` brokers of its cluster, of which `members` have started. It is the place of the
+/// container's node id, or else the first free one.
+fn free_place(container: &Container, members: &[Backing], size: usize) -> usize {
+    let of_node_id = node_ids(container, size).iter().position(|id| Some(*id) == node_id(container));
+    let is_taken = |place: usize| members.iter().any(|member| matches!(member, Backing::Own(_, own) if *own == place));
+    of_node_id.into_iter().chain(0..size).find(|place| !is_taken(*place)).unwrap_or_default()
 }
 
 impl Engine {
@@ -163,6 +69,7 @@ impl Engine {
         Ok(self.lead_to_broker(container, port)?)
     }
 
+    /// Lets the container's ports lead to the broker at this port of `localhost`, except for those of Redpanda's HTTP services.
     fn lead_to_broker(&self, container: &Container, port: u16) -> Result<(), PortError> {
         if !is_redpanda(container) {
             return self.connect(container, |_| port, None);
@@ -176,147 +83,194 @@ impl Engine {
         self.connect(container, server_of, None)
     }
 
-    /// Refuses or names what the container asks for and does not get.
+    /// Refuses a Kafka container that needs what our brokers lack, and notes what else it asks for and does not get.
     fn check_kafka(&self, container: &Container) -> Result<(), KafkaError> {
-        let (own, image) = (named_settings(container), container.image());
-        let has = |name: &str, part: &str| own.get(name).is_some_and(|value| value.to_uppercase().contains(part));
-        if has("authorizer.class.name", ".") {
-            if !has("allow.everyone.if.no.acl.found", "TRUE") && !has("super.users", "USER:") {
-                return Err(KafkaError::Authorizer);
-            }
-            self.note(format!("the authorizer of {image} is not set up: every client may do everything"));
-        }
-        let (secured, plain): (Vec<_>, Vec<_>) =
-            listeners(&own).into_iter().partition(|(_, is_secured, _)| *is_secured);
-        let names = Vec::from_iter(secured.iter().map(|(name, ..)| *name)).join(", ");
-        let is_published = |(.., port): &(&str, bool, u16)| container.wanted_ports().contains_key(port);
-        if !secured.is_empty()
-            && !plain.iter().any(is_published)
-            && (plain.is_empty() || secured.iter().any(is_published))
-        {
-            return Err(KafkaError::SecuredListeners(names));
-        } else if !secured.is_empty() {
-            self.note(format!(
-                "the listener {names} of {image} has no TLS or SASL: all its ports lead to one plain listener"
-            ));
-        }
-        if let [_, unused] = broker_settings(container)
-            && !unused.is_empty()
-        {
+        self.check_authorizer(container)?;
+        self.check_listeners(container)?;
+        let image = container.image();
+        let [_, unused] = broker_settings(container);
+        if !unused.is_empty() {
             self.note(format!("these settings of {image} have no effect on Tribunal's brokers: {}", unused.join(", ")));
         }
         let script = self.script_of(container).0;
-        if let Some(tool) = kafka_tools::TOOLS.iter().find(|tool| {
-            script.contains(&format!("{tool} ")) && !script.contains("rpk redpanda")
-                || script.contains(&format!("{tool}.sh"))
-        }) {
+        if let Some(tool) = kafka_tools::TOOLS.iter().find(|tool| calls_tool(&script, tool)) {
             self.note(format!("the command of {image} starts its broker, and its call of {tool} is not run; run that with exec, or in another container"));
         }
         Ok(())
     }
 
+    /// Our brokers have no ACLs. So a container may have an authorizer only if that would let some client do everything.
+    fn check_authorizer(&self, container: &Container) -> Result<(), KafkaError> {
+        let settings = named_settings(container);
+        let has = |name: &str, part: &str| settings.get(name).is_some_and(|value| value.to_uppercase().contains(part));
+        if !has("authorizer.class.name", ".") {
+            return Ok(());
+        }
+        if !has("allow.everyone.if.no.acl.found", "TRUE") && !has("super.users", "USER:") {
+            return Err(KafkaError::Authorizer);
+        }
+        self.note(format!("the authorizer of {} is not set up: every client may do everything", container.image()));
+        Ok(())
+    }
+
+    /// The stand-in sets up neither TLS nor SASL. So it refuses a container whose clients could use only a listener with those.
+    fn check_listeners(&self, container: &Container) -> Result<(), KafkaError> {
+        let settings = named_settings(container);
+        let (secured, plain): (Vec<_>, Vec<_>) =
+            listeners(&settings).into_iter().partition(|(_, is_secured, _)| *is_secured);
+        if secured.is_empty() {
+            return Ok(());
+        }
+        let names = Vec::from_iter(secured.iter().map(|(name, ..)| *name)).join(", ");
+        let is_published = |(.., port): &(&str, bool, u16)| container.wanted_ports().contains_key(port);
+        let publishes_only_secured = secured.iter().any(is_published) && !plain.iter().any(is_published);
+        if plain.is_empty() || publishes_only_secured {
+            return Err(KafkaError::SecuredListeners(names));
+        }
+        let image = container.image();
+        self.note(format!(
+            "the listener {names} of {image} has no TLS or SASL: all its ports lead to one plain listener"
+        ));
+        Ok(())
+    }
+
+    /// Decides what stands for a Kafka container. It gets the same kind of broker as the earlier members of its cluster, and shares
+    /// the first one's if there are too few.
     fn choose_backing(&self, container: &Container) -> Result<Backing, PortError> {
-        let (cluster, brokers) = (cluster_of(container), bootstrap(&self.environment));
         if named_settings(container).get("process.roles").is_some_and(|roles| roles == "controller") {
             return Ok(Backing::Shared(self.free_port()?));
         }
-        let others = Vec::from_iter(self.containers.borrow().iter().filter(|one| !one.is_removed.get()).cloned());
-        let backings = |is_meant: &dyn Fn(&Container) -> bool| {
-            Vec::from_iter(others.iter().filter(|one| is_meant(one)).filter_map(|one| one.backing.borrow().clone()))
-        };
-        let mut members =
-            backings(&|one| cluster.is_some() && cluster_of(one).map(|own| own.0) == cluster.clone().map(|own| own.0));
-        members.retain(|one| !matches!(one, Backing::Shared(_)));
-        let shares =
+        let members = self.brokers_of_same_cluster(container);
+        let brokers_of_run = bootstrap(&self.environment).len();
+        let note_sharing =
             |advice: &str| self.note(format!("several containers of one Kafka cluster share a broker; {advice}"));
-        let is_free = !backings(&|_| true).iter().any(|one| matches!(one, Backing::Run(_)));
-        let is_alike =
-            self.brokers.settings.borrow().as_ref().is_none_or(|first| *first == broker_settings(container)[0]);
-        let fixed = container.wanted_ports().into_values().flatten().next();
-        let needs_run = !self.brokers.are_plain.get() || brokers.iter().any(|broker| Some(broker.port()) == fixed);
-        let size = cluster.as_ref().map_or(1, |own| own.1);
-        let place = |brokers| node_ids(container, brokers).iter().position(|id| Some(*id) == node_id(container));
-        let free_place = |brokers| {
-            let is_free =
-                |place: &usize| !members.iter().any(|one| matches!(one, Backing::Own(_, own) if own == place));
-            place(brokers).into_iter().chain(0..brokers).find(is_free).unwrap_or_default()
-        };
         Ok(match members.first() {
-            Some(Backing::Run(_)) if members.len() < brokers.len() => Backing::Run(members.len() as u32 + 1),
+            Some(Backing::Run(_)) if members.len() < brokers_of_run => Backing::Run(members.len() as u32 + 1),
             Some(Backing::Run(first)) => {
-                shares(&format!("give --brokers {}", members.len() + 1));
+                note_sharing(&format!("give --brokers {}", members.len() + 1));
                 Backing::Run(*first)
             }
             Some(Backing::Own(ports, _)) if members.len() < ports.len() => {
-                Backing::Own(ports.clone(), free_place(ports.len()))
+                Backing::Own(ports.clone(), free_place(container, &members, ports.len()))
             }
             Some(Backing::Own(ports, _)) => {
-                shares("give --brokers with their number");
+                note_sharing("give --brokers with their number");
                 Backing::Shared(ports[0])
             }
-            _ if is_free && is_alike && needs_run && size <= brokers.len() => Backing::Run(1),
-            _ => Backing::Own((0..size).map(|_| self.free_port()).collect::<Result<_, _>>()?, free_place(size)),
+            Some(Backing::Shared(_)) | None => self.choose_first_backing(container)?,
         })
     }
 
+    /// What stands for the existing containers of this container's cluster, without those that share another's broker.
+    fn brokers_of_same_cluster(&self, container: &Container) -> Vec<Backing> {
+        let Some((cluster, _)) = cluster_of(container) else { return Vec::new() };
+        let containers = self.containers.borrow();
+        let existing = containers.iter().filter(|other| !other.is_removed.get());
+        let members = existing.filter(|other| cluster_of(other).is_some_and(|(own, _)| own == cluster));
+        let backings = members.filter_map(|member| member.backing.borrow().clone());
+        backings.filter(|backing| !matches!(backing, Backing::Shared(_))).collect()
+    }
+
+    /// Decides what stands for the first container of a cluster: the run's brokers if they are free, fit and are needed, and else
+    /// a process of its own, with a port for each later member.
+    fn choose_first_backing(&self, container: &Container) -> Result<Backing, PortError> {
+        let of_run = bootstrap(&self.environment);
+        let size = cluster_of(container).map_or(1, |(_, size)| size);
+        let has_same_settings =
+            self.brokers.settings.borrow().as_ref().is_none_or(|first| *first == broker_settings(container)[0]);
+        let fixed_port = container.wanted_ports().into_values().flatten().next();
+        let wants_port_of_run = of_run.iter().any(|broker| Some(broker.port()) == fixed_port);
+        let needs_run = !self.brokers.are_plain.get() || wants_port_of_run;
+        if self.are_brokers_of_run_free() && has_same_settings && needs_run && size <= of_run.len() {
+            return Ok(Backing::Run(1));
+        }
+        let ports = (0..size).map(|_| self.free_port()).collect::<Result<_, _>>()?;
+        Ok(Backing::Own(ports, free_place(container, &[], size)))
+    }
+
+    /// Whether the run's brokers stand for no existing container.
+    fn are_brokers_of_run_free(&self) -> bool {
+        let uses_run =
+            |one: &Rc<Container>| !one.is_removed.get() && matches!(*one.backing.borrow(), Some(Backing::Run(_)));
+        !self.containers.borrow().iter().any(uses_run)
+    }
+
+    /// Starts or prepares the broker that stands for a Kafka or Redpanda container, and leads the container's ports there. Returns
+    /// a description of that broker, for a note.
     pub(crate) async fn start_kafka(&self, container: &Container, is_first: bool) -> Result<String, ContainerError> {
         self.check_kafka(container)?;
-        let chosen = container.backing.borrow().clone();
-        let backing = chosen.map_or_else(|| self.choose_backing(container), Ok)?;
-        let is_alone = !self
-            .containers
-            .borrow()
-            .iter()
-            .any(|one| !one.is_removed.get() && matches!(*one.backing.borrow(), Some(Backing::Run(_))));
+        let chosen_earlier = container.backing.borrow().clone();
+        let backing = chosen_earlier.map_or_else(|| self.choose_backing(container), Ok)?;
+        let were_brokers_free = self.are_brokers_of_run_free();
         container.backing.replace(Some(backing.clone()));
-        if let (Backing::Run(broker), Some(id)) = (&backing, node_id(container))
-            && id != *broker
-        {
-            self.note(format!("the container with node id {id} is the run's broker {broker}: the ids of brokers that get faults count from 1"));
-        }
         let has_registry = is_redpanda(container) && container.wanted_ports().contains_key(&ImageKind::Registry.port());
-        let mut what = "the run's brokers, with their own listeners and internal topics".to_owned();
+
         match &backing {
-            Backing::Run(_) if is_alone => {
-                self.apply_settings(container).await?;
-                self.follow_kafka_containers().await?;
-                self.admin().empty(&self.brokers.own_topics).await.map_err(KafkaError::Admin)?;
-            }
-            Backing::Run(_) => self.follow_kafka_containers().await?,
-            Backing::Own(ports, place) => {
-                self.start_broker(container, ports, *place, has_registry).await?;
-                what = match self.run {
-                    Some(_) => "a broker of its own, which gets no faults: the run's brokers stand for one cluster at a time, with the first one's settings and size",
-                    None => "a broker of its own",
-                }
-                .to_owned();
-            }
-            Backing::Shared(_) => {
-                what = "nothing of its own, because each of Tribunal's brokers is a controller too".to_owned()
-            }
+            Backing::Run(broker) => self.adopt_broker_of_run(container, *broker, were_brokers_free).await?,
+            Backing::Own(ports, place) => self.start_broker(container, ports, *place, has_registry).await?,
+            Backing::Shared(_) => {}
         }
+        // A broker of its own has the registry in its process.
         if has_registry && !matches!(backing, Backing::Own(..)) {
             self.start_server(container, ImageKind::Registry, is_first).await?;
         }
-        match backing {
-            Backing::Run(broker) => self.lead_to_run(container, broker)?,
-            Backing::Own(ports, place) => self.lead_to_broker(container, ports[place])?,
-            Backing::Shared(port) => self.lead_to_broker(container, port)?,
+        match &backing {
+            Backing::Run(broker) => self.lead_to_run(container, *broker)?,
+            Backing::Own(ports, place) => self.lead_to_broker(container, ports[*place])?,
+            Backing::Shared(port) => self.lead_to_broker(container, *port)?,
         }
-        // Node's module waits for a line that its own start script prints.
-        let script = self.script_of(container).0;
-        script
-            .split("echo '")
-            .skip(1)
-            .filter_map(|rest| rest.split_once('\''))
-            .for_each(|(line, _)| container.print(line));
-        Ok(if has_registry {
-            what + ", and Tribunal's schema registry, without Redpanda's admin API and HTTP proxy. Of its settings, only those for creating topics count"
-        } else {
-            what
-        })
+        self.print_echoes_of_script(container);
+        Ok(self.describe_backing(&backing, has_registry))
     }
 
+    /// Lets one of the run's brokers stand for a container. With `is_new_cluster` the brokers get the container's settings, and lose
+    /// what earlier clients have left.
+    async fn adopt_broker_of_run(
+        &self,
+        container: &Container,
+        broker: u32,
+        is_new_cluster: bool,
+    ) -> Result<(), KafkaError> {
+        if let Some(id) = node_id(container)
+            && id != broker
+        {
+            self.note(format!("the container with node id {id} is the run's broker {broker}: the ids of brokers that get faults count from 1"));
+        }
+        if !is_new_cluster {
+            return self.follow_kafka_containers().await;
+        }
+        self.apply_settings(container).await?;
+        self.follow_kafka_containers().await?;
+        Ok(self.admin().empty(&self.brokers.own_topics).await?)
+    }
+
+    /// Logs what the container's start script would print with `echo '…'`. Testcontainers for Node.js waits for such a line.
+    fn print_echoes_of_script(&self, container: &Container) {
+        let script = self.script_of(container).0;
+        for (line, _) in script.split("echo '").skip(1).filter_map(|rest| rest.split_once('\'')) {
+            container.print(line);
+        }
+    }
+
+    /// Completes the note "the image is replaced by".
+    fn describe_backing(&self, backing: &Backing, has_registry: bool) -> String {
+        let brokers = match backing {
+            Backing::Run(_) => "the run's brokers, with their own listeners and internal topics",
+            Backing::Own(..) if self.run.is_some() => {
+                "a broker of its own, which gets no faults: the run's brokers stand for one cluster at a time, with the first one's settings and size"
+            }
+            Backing::Own(..) => "a broker of its own",
+            Backing::Shared(_) => "nothing of its own, because each of Tribunal's brokers is a controller too",
+        };
+        if !has_registry {
+            return brokers.to_owned();
+        }
+        format!(
+            "{brokers}, and Tribunal's schema registry, without Redpanda's admin API and HTTP proxy. Of its settings, only those for creating topics count"
+        )
+    }
+
+    /// Starts `tribunal serve` as the broker at `place` among those with these `ports`, and waits until it listens.
     async fn start_broker(
         &self,
         container: &Container,
@@ -347,6 +301,8 @@ impl Engine {
         self.await_ready(container, &format!(": </dev/tcp/127.0.0.1/{awaited}")).await
     }
 
+    /// Compares a container's broker settings with those of the run. A simulated run begins again with those of its first container.
+    /// Any other difference becomes a note.
     async fn apply_settings(&self, container: &Container) -> Result<(), KafkaError> {
         let [own, _] = broker_settings(container);
         let is_first = self.brokers.settings.replace(Some(own.clone())).is_none();
@@ -385,6 +341,8 @@ impl Engine {
         Ok(())
     }
 
+    /// Sets what the program meets at one broker, or with `None` at all. A simulated network does that for all brokers, and
+    /// otherwise a fault of the run does.
     async fn set_access(&self, broker: Option<u32>, access: BrokerAccess) -> Result<(), KafkaError> {
         let (before, last) = self.brokers.access.borrow().get(&broker).copied().unwrap_or_default();
         let mut fault = None;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tribunal_hosts::clock;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use tribunal_protocol::messages::metadata_response::MetadataResponseTopic;
 
 use crate::admin::{Admin, AdminError};
 use crate::container::Container;
@@ -112,55 +113,92 @@ impl Engine {
     }
 }
 
+/// Performs a call of one of Kafka's tools, and returns what that tool would print.
 async fn run(admin: &Admin<'_>, call: Call) -> Result<String, AdminError> {
-    let mut known = admin.topics().await.pop().unwrap_or_default();
-    let exists = |name: &str| known.iter().any(|topic| topic.name.as_deref() == Some(name));
-    let is_creation = call.verb == Some(Verb::Create);
-    let mut said = String::new();
-    for name in call.names.iter().filter(|_| !matches!(call.verb, Some(Verb::List | Verb::Wait))) {
-        match call.verb {
-            _ if exists(name) == is_creation && call.is_lenient => {}
-            _ if exists(name) && is_creation => return Err(AdminError::TopicExists(name.clone())),
-            _ if !exists(name) && !is_creation => return Err(AdminError::UnknownTopic(name.clone())),
-            Some(Verb::Create) => {
-                admin.create(CreatableTopic { name: name.as_str().into(), ..call.topic.clone() }).await?;
-                said += &format!("Created topic {name}.\n");
-            }
-            Some(Verb::Alter) if call.is_of_settings => {
-                admin.change_settings(name, &call.topic.configs).await?;
-                said += &format!("Completed updating config for topic {name}.\n");
-            }
-            Some(Verb::Alter) => admin.add_partitions(name, call.topic.num_partitions).await?,
-            Some(Verb::Delete) => admin.delete(|topic| **topic == **name).await?,
-            _ => {}
+    let known = admin.topics().await.pop().unwrap_or_default();
+    if call.verb == Some(Verb::Wait) {
+        return Ok("Healthy: true".to_owned());
+    }
+    let mut printed = String::new();
+    if call.verb != Some(Verb::List) {
+        for name in &call.names {
+            let exists = known.iter().any(|topic| topic.name.as_deref() == Some(name));
+            printed += &change_topic(admin, &call, name, exists).await?;
         }
     }
-    known.retain(|topic| call.names.is_empty() || call.names.iter().any(|name| topic.name.as_deref() == Some(name)));
-    for (topic, name) in known.iter().filter_map(|topic| Some((topic, topic.name.as_ref()?))) {
-        let settings = if call.verb == Some(Verb::Describe) { admin.settings(name).await } else { Vec::new() };
-        let settings = Vec::from_iter(settings.iter().map(|(name, value)| format!("{name}={value}")));
+    for topic in &known {
+        let Some(name) = topic.name.as_deref() else { continue };
+        if !call.names.is_empty() && !call.names.iter().any(|wanted| wanted == name) {
+            continue;
+        }
         if call.verb == Some(Verb::List) {
-            said += &format!("{name}\n");
-        } else if call.verb == Some(Verb::Describe) && call.is_of_settings {
-            said += &format!("Dynamic configs for topic {name} are:\n");
-            said.extend(settings.iter().map(|setting| format!("  {setting} sensitive=false\n")));
+            printed += &format!("{name}\n");
         } else if call.verb == Some(Verb::Describe) {
-            let list = |ids: &[i32]| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
-            let replicas = topic.partitions.first().map_or(0, |first| first.replica_nodes.len());
-            let (count, settings) = (topic.partitions.len(), settings.join(","));
-            said += &format!(
-                "Topic: {name}\tPartitionCount: {count}\tReplicationFactor: {replicas}\tConfigs: {settings}\n"
-            );
-            said.extend(topic.partitions.iter().map(|one| {
-                format!(
-                    "\tTopic: {name}\tPartition: {}\tLeader: {}\tReplicas: {}\tIsr: {}\n",
-                    one.partition_index,
-                    one.leader_id,
-                    list(&one.replica_nodes),
-                    list(&one.isr_nodes)
-                )
-            }));
+            let settings = admin.settings(name).await;
+            let settings = Vec::from_iter(settings.iter().map(|(name, value)| format!("{name}={value}")));
+            printed += &if call.is_of_settings {
+                describe_settings(name, &settings)
+            } else {
+                describe_topic(name, topic, &settings)
+            };
         }
     }
-    Ok(if call.verb == Some(Verb::Wait) { "Healthy: true".to_owned() } else { said })
+    Ok(printed)
+}
+
+/// Creates, alters or deletes one topic, as the call says, and returns what the tool would print. A topic that is to be created
+/// must not exist, and any other must. A lenient call skips a topic that breaks that rule.
+async fn change_topic(admin: &Admin<'_>, call: &Call, name: &str, exists: bool) -> Result<String, AdminError> {
+    let must_exist = call.verb != Some(Verb::Create);
+    if exists != must_exist {
+        if call.is_lenient {
+            return Ok(String::new());
+        }
+        return Err(if exists {
+            AdminError::TopicExists(name.to_owned())
+        } else {
+            AdminError::UnknownTopic(name.to_owned())
+        });
+    }
+    match call.verb {
+        Some(Verb::Create) => {
+            admin.create(CreatableTopic { name: name.into(), ..call.topic.clone() }).await?;
+            return Ok(format!("Created topic {name}.\n"));
+        }
+        Some(Verb::Alter) if call.is_of_settings => {
+            admin.change_settings(name, &call.topic.configs).await?;
+            return Ok(format!("Completed updating config for topic {name}.\n"));
+        }
+        Some(Verb::Alter) => admin.add_partitions(name, call.topic.num_partitions).await?,
+        Some(Verb::Delete) => admin.delete(|topic| **topic == *name).await?,
+        Some(Verb::Describe | Verb::List | Verb::Wait) | None => {}
+    }
+    Ok(String::new())
+}
+
+/// What `kafka-configs --describe` prints for a topic whose settings are these, each as `NAME=VALUE`.
+fn describe_settings(name: &str, settings: &[String]) -> String {
+    let mut text = format!("Dynamic configs for topic {name} are:\n");
+    text.extend(settings.iter().map(|setting| format!("  {setting} sensitive=false\n")));
+    text
+}
+
+/// What `kafka-topics --describe` prints for a topic: one line for the topic, and one for each partition.
+fn describe_topic(name: &str, topic: &MetadataResponseTopic, settings: &[String]) -> String {
+    let list = |ids: &[i32]| Vec::from_iter(ids.iter().map(i32::to_string)).join(",");
+    let count = topic.partitions.len();
+    let replicas = topic.partitions.first().map_or(0, |first| first.replica_nodes.len());
+    let settings = settings.join(",");
+    let mut text =
+        format!("Topic: {name}\tPartitionCount: {count}\tReplicationFactor: {replicas}\tConfigs: {settings}\n");
+    for partition in &topic.partitions {
+        text += &format!(
+            "\tTopic: {name}\tPartition: {}\tLeader: {}\tReplicas: {}\tIsr: {}\n",
+            partition.partition_index,
+            partition.leader_id,
+            list(&partition.replica_nodes),
+            list(&partition.isr_nodes)
+        );
+    }
+    text
 }

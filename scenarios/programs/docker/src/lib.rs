@@ -7,7 +7,7 @@
 //! | HTTP, and the routes of the API | `http.rs`, `api.rs` |
 //! | what a client has asked for, and what it is told | `container.rs` |
 //! | the lists of containers, images, networks and volumes | `lists.rs`, `filters.rs`, `inventory.rs`, `names.rs` |
-//! | starting, stopping and pausing | `lifecycle.rs`; `kafka.rs`, `redpanda.rs`, `databases.rs` and `installed.rs` for their kinds |
+//! | starting, stopping and pausing | `lifecycle.rs`; `kafka.rs`, `kafka_settings.rs`, `redpanda.rs`, `databases.rs` and `installed.rs` for their kinds |
 //! | its files and mounts; its ports and address | `files.rs`, `network.rs` |
 //! | commands and init scripts; their processes | `exec_request.rs`, `exec.rs`, `started.rs` |
 //! | `kafka-topics` and its like; our own requests to brokers | `kafka_tools.rs`, `admin.rs` |
@@ -31,6 +31,7 @@ mod http;
 mod installed;
 mod inventory;
 mod kafka;
+mod kafka_settings;
 mod kafka_tools;
 mod lifecycle;
 mod lists;

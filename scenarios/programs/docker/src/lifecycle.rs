@@ -106,7 +106,7 @@ impl Engine {
         Started::new(launch).map_err(|error| ProcessError::NotRun { program, error })
     }
 
-    /// Starts a database in the container's own file system, with only the container's variables.
+    /// Starts a database's process with only the container's variables, confined to the container's files if this computer can.
     pub(crate) fn launch_database(
         &self,
         container: &Container,
