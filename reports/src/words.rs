@@ -2,7 +2,8 @@
 
 pub use tribunal_words::{count, duration, list, percent, thousands};
 
-use crate::REAL_BROKERS;
+/// Begins the note of a verdict that names the real brokers on which its plan ran.
+pub const REAL_BROKERS: &str = "real brokers: ";
 
 /// Writes `b2` as `broker 2`, and `b2, b3` as `brokers 2, 3`. The names in `taken` belong to topics or groups.
 pub fn spell_brokers(text: &str, taken: &[&str]) -> String {

@@ -1,0 +1,304 @@
+//! The few steps of a violation's cone that explain it.
+
+use std::collections::BTreeMap;
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_sim::trace::{Trace, TraceKind};
+
+use super::graph::{CausalGraph, index_of};
+use crate::files::chain::ChainStep;
+use crate::files::observations::ObservationRecord;
+
+/// A violation to explain.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Question<'q> {
+    /// The number of the event at which it was seen. `None` if it was seen at the end of the run.
+    pub event: Option<u64>,
+    /// The partition at stake, as `orders/0`.
+    pub partition: Option<&'q str>,
+    /// The node at which it was seen, if it was seen at one.
+    pub node: Option<u32>,
+    /// The step with which the chain begins, if known, such as the acknowledgement of the lost record.
+    pub anchor: Option<ChainStep>,
+    /// Steps that the chain must have, such as the start of the generation that a late commit ignores.
+    pub evidence: Vec<ChainStep>,
+    /// The time at which the chain ends, in simulated seconds since the workload's zero.
+    pub until_s: f64,
+}
+
+/// A recorded run: its trace, its happens-before graph and its observations.
+#[derive(Debug)]
+pub struct Story<'t> {
+    trace: &'t Trace,
+    graph: CausalGraph,
+    observations: &'t [ObservationRecord],
+    /// The virtual time of the workload's zero, in nanoseconds.
+    zero: u64,
+    /// The names of the nodes, by id. A client whose only observations are sends and polls has no record with its name.
+    names: Vec<String>,
+}
+
+/// Steps within this time are one: they read as the same moment. In seconds.
+const AT_ONCE: f64 = 1e-3;
+
+/// The number of steps that fit on a line.
+const MAX_STEPS: usize = 8;
+
+impl<'t> Story<'t> {
+    /// The story of a run. `observations` are in the order of their events; `zero` is the workload's zero, in
+    /// nanoseconds of virtual time.
+    pub fn new(trace: &'t Trace, observations: &'t [ObservationRecord], zero: u64) -> Story<'t> {
+        Story { trace, graph: CausalGraph::new(trace), observations, zero, names: Vec::new() }
+    }
+
+    /// Names the nodes, by id.
+    #[must_use]
+    pub fn with_names(self, names: Vec<String>) -> Story<'t> {
+        Story { names, ..self }
+    }
+
+    /// The happens-before graph.
+    pub fn graph(&self) -> &CausalGraph {
+        &self.graph
+    }
+
+    /// The number of the first observation of a node at a time in nanoseconds of virtual time. Without one, that of the last
+    /// event of the node before, after which it omits something.
+    pub fn event_at(&self, at: u64, node: NodeId) -> Option<u64> {
+        let from = self.trace.events.partition_point(|event| event.at.0 < at);
+        let mut there = self.trace.events[from..].iter().take_while(|event| event.at.0 == at);
+        let observed = there.find(|event| event.node == node && matches!(event.kind, TraceKind::Observed { .. }));
+        let before = || self.trace.events[..from].iter().rfind(|event| event.node == node && event.kind.is_event());
+        observed.or_else(before).map(|event| event.seq)
+    }
+
+    /// The index in the trace of the event with that number.
+    pub fn index_of(&self, event: u64) -> Option<usize> {
+        index_of(self.trace, event)
+    }
+
+    /// The request in whose handling an event happened: its API, its sender, and when it was sent, in simulated seconds since
+    /// the workload's zero. `None` if an answer, a timer or anything else has caused the event.
+    pub fn request_behind(&self, event: u64) -> Option<(&str, NodeId, f64)> {
+        let is_cause = |kind: TraceKind| kind.is_event() && !matches!(kind, TraceKind::Observed { .. });
+        let index = self.trace.events[..self.index_of(event)?].iter().rposition(|event| is_cause(event.kind))?;
+        let TraceKind::Delivered { conn, label, .. } = self.trace.events[index].kind else { return None };
+        let sent = &self.trace.events[self.graph.sent_at(index)?];
+        let api = self.trace.labels.get(usize::from(label))?;
+        (sent.node == conn.initiator).then(|| (api.as_str(), sent.node, self.seconds(sent.at.0)))
+    }
+
+    /// The steps that lead to the violation and concern its partition, by time: acknowledgements, crashes, elections with
+    /// their log end offsets, and last the act that broke the promise. A long chain keeps only its evidence and its first
+    /// and last steps.
+    pub fn chain(&self, question: &Question<'_>) -> Vec<ChainStep> {
+        let mut steps = self.steps(question);
+        if let Some(first) = question
+            .evidence
+            .iter()
+            .chain(&question.anchor)
+            .map(|step| step.event)
+            .min()
+            .filter(|_| !question.evidence.is_empty())
+        {
+            // Where a group is at stake, the steps of all partitions would bury its own.
+            let is_noise = |step: &ChainStep| {
+                step.kind == "acknowledged" || question.partition.is_none() && OF_A_PARTITION.contains(&&*step.kind)
+            };
+            // A single step is the end of the chain, and says nothing about its beginning.
+            let is_bounded = question.evidence.len() > 1 || question.anchor.is_some();
+            steps.retain(|step| (step.event >= first || !is_bounded) && !is_noise(step));
+        }
+        for given in &question.evidence {
+            if !steps.iter().any(|step| tells(step, given)) {
+                steps.insert(
+                    steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s),
+                    given.clone(),
+                );
+            }
+        }
+        if let Some(anchor) = &question.anchor {
+            steps.insert(steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE), anchor.clone());
+        }
+        let (mut surplus, mut seen) = (steps.len().saturating_sub(MAX_STEPS), 0);
+        steps.retain(|step| {
+            seen += 1;
+            let goes = seen > 2 && surplus > 0 && !question.evidence.iter().any(|given| tells(step, given));
+            surplus -= usize::from(goes);
+            !goes
+        });
+        self.connect(&mut steps);
+        steps
+    }
+
+    /// Adds steps to a chain. One that says more about a step of the chain replaces it.
+    pub fn insert(&self, chain: &mut Vec<ChainStep>, steps: impl IntoIterator<Item = ChainStep>) {
+        for step in steps {
+            chain.retain(|known| !tells(&step, known));
+            chain.insert(chain.partition_point(|known| known.time_s < step.time_s), step);
+        }
+        self.connect(chain);
+    }
+
+    /// For each node, the time of its last event that happens before this one.
+    pub fn last_causes(&self, event: u64) -> BTreeMap<NodeId, Time> {
+        let cone = self.index_of(event).into_iter().flat_map(|index| self.graph.cone(index));
+        let mut last = BTreeMap::new();
+        last.extend(cone.map(|index| (self.trace.events[index].node, self.trace.events[index].at)));
+        last
+    }
+
+    /// The number of the first event of a node from a time on.
+    pub fn step_at(&self, at: Time, node: NodeId) -> Option<u64> {
+        let later = &self.trace.events[self.trace.events.partition_point(|event| event.at < at)..];
+        later.iter().find(|event| event.node == node && event.kind.is_event()).map(|event| event.seq)
+    }
+
+    fn connect(&self, steps: &mut [ChainStep]) {
+        let places: Vec<Option<usize>> = steps.iter().map(|step| self.index_of(step.event)).collect();
+        for (n, step) in steps.iter_mut().enumerate().skip(1) {
+            step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph.happens_before(a, b));
+        }
+    }
+
+    /// The last changes of the log before the violation, on the node at which it was seen or, without a node, on any:
+    /// at most two different kinds of steps, the latest last. The tuple has no numbers or names, so that failures of
+    /// one cause have one tuple.
+    pub fn tuple(&self, question: &Question<'_>) -> Vec<String> {
+        let mut kinds: Vec<String> = Vec::new();
+        let name = question.node.map(|node| self.name(NodeId(node)));
+        for step in self.steps(question).iter().rev() {
+            let ours = name.as_ref().is_none_or(|name| *name == step.node);
+            let telling = TELLING.contains(&step.kind.as_str());
+            if ours && telling && !kinds.contains(&step.kind) {
+                kinds.push(step.kind.clone());
+                if kinds.len() == 2 {
+                    break;
+                }
+            }
+        }
+        kinds.reverse();
+        kinds
+    }
+
+    /// Every step of the chain, before it is shortened.
+    fn steps(&self, question: &Question<'_>) -> Vec<ChainStep> {
+        let target = question.event.and_then(|event| self.index_of(event));
+        let cone = target.map(|target| self.graph.cone(target));
+        let in_cone = |index: usize| cone.as_ref().is_none_or(|cone| cone.binary_search(&index).is_ok());
+        // The anchor's time may be rounded, so the chain begins a little earlier.
+        let since = question.anchor.as_ref().map_or(0.0, |anchor| anchor.time_s) - 5e-4;
+        let until = question.until_s + 5e-4;
+        let mut steps: Vec<ChainStep> = Vec::new();
+        let mut observed = self.observations.iter().peekable();
+        for (index, event) in self.trace.events.iter().enumerate() {
+            if !event.kind.is_event() {
+                continue;
+            }
+            let time_s = self.seconds(event.at.0);
+            let told = match event.kind {
+                TraceKind::Observed { .. } => {
+                    while observed.next_if(|record| record.event < event.seq).is_some() {}
+                    let record = observed.next_if(|record| record.event == event.seq);
+                    // The chain ends with the act that broke the promise, whatever its kind.
+                    let act = record.filter(|_| question.event == Some(event.seq));
+                    let told = record.filter(|record| about(record, question.partition)).and_then(told_by_observation);
+                    told.or_else(|| Some(("act", act?.text.clone())))
+                }
+                kind => told_by_trace(kind, self.trace),
+            };
+            let Some((kind, text)) = told.filter(|_| since <= time_s && time_s <= until && in_cone(index)) else {
+                continue;
+            };
+            // One acknowledgement is enough: the last one before the first fault.
+            if kind == "acknowledged" {
+                if steps.iter().any(|step| step.kind != kind) || question.anchor.is_some() {
+                    continue;
+                }
+                steps.clear();
+            }
+            let node = self.name(event.node);
+            // A broker that reads the metadata log learns the same several times, and a link is cut for each direction.
+            let mut at_once = steps.iter().rev().take_while(|step| time_s - step.time_s < AT_ONCE);
+            if at_once.any(|step| step.node == node && step.text == text) {
+                continue;
+            }
+            steps.push(ChainStep { event: event.seq, time_s, node, kind: kind.to_owned(), text, follows: false });
+        }
+        steps
+    }
+
+    fn seconds(&self, at: u64) -> f64 {
+        (at as f64 - self.zero as f64) / 1e9
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        if node == tribunal_sim::trace::TraceEvent::NO_NODE {
+            return "network".to_owned();
+        }
+        let observed = || self.observations.iter().find(|record| record.node == node.0).map(|record| &record.name);
+        self.names.get(node.0 as usize).or_else(observed).cloned().unwrap_or_else(|| format!("b{}", node.0))
+    }
+}
+
+/// Whether `step` says the same as `given`, perhaps at greater length.
+fn tells(step: &ChainStep, given: &ChainStep) -> bool {
+    (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
+}
+
+/// The kinds of steps that change a log, as opposed to faults.
+const TELLING: [&str; 8] =
+    ["crashed", "elected", "offline", "power-lost", "quorum-elected", "truncated", "unclean", "voted"];
+
+/// The kinds of steps that each partition has on its own.
+const OF_A_PARTITION: [&str; 4] = ["elected", "isr-expanded", "isr-shrunk", "truncated"];
+
+/// Whether an observation concerns the partition at stake, or no partition.
+fn about(record: &ObservationRecord, partition: Option<&str>) -> bool {
+    match (&record.partition, partition) {
+        (Some(of), Some(asked)) => of == asked,
+        (Some(_), None) | (None, _) => true,
+    }
+}
+
+fn told_by_observation(record: &ObservationRecord) -> Option<(&'static str, String)> {
+    let kind = match record.observation.as_str() {
+        "controller-active" => "controller",
+        "follower-truncated" => "truncated",
+        "isr-expanded" => "isr-expanded",
+        "isr-shrunk" => "isr-shrunk",
+        "leader-elected" => "elected",
+        "log-dir-offline" => "offline",
+        "quorum-leader-elected" => "quorum-elected",
+        "record-acknowledged" => "acknowledged",
+        "snapshot-installed" => "snapshot",
+        "unclean-leader-elected" => "unclean",
+        "vote-granted" => "voted",
+        _ => return None,
+    };
+    Some((kind, record.text.clone()))
+}
+
+fn told_by_trace(kind: TraceKind, trace: &Trace) -> Option<(&'static str, String)> {
+    let (kind, text) = match kind {
+        TraceKind::Crashed => ("crashed", "crashes".to_owned()),
+        TraceKind::Halted => ("halted", "stops".to_owned()),
+        TraceKind::PowerLost => ("power-lost", "loses power".to_owned()),
+        TraceKind::Started { incarnation } if incarnation > 0 => ("restarted", "starts again".to_owned()),
+        TraceKind::Fault { label, .. } => {
+            let label = trace.labels.get(usize::from(label)).map_or("", String::as_str);
+            match label {
+                // The trace has both ends of each link, also those on the side of the majority.
+                "Partition" => ("cut-off", "loses a network link".to_owned()),
+                "Pause" => ("paused", "pauses".to_owned()),
+                "Reset" => ("reset", "has its connections reset".to_owned()),
+                // A snapshot and the end of a fault do no harm, so neither is a step.
+                "DiskHeal" | "DiskSnapshot" => return None,
+                label if label.starts_with("Disk") => ("disk", "has a disk fault".to_owned()),
+                _ => return None,
+            }
+        }
+        _ => return None,
+    };
+    Some((kind, text))
+}

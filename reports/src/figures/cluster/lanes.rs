@@ -1,0 +1,291 @@
+//! The lane of each node: when it was down, paused, cut off, under another fault, or the active controller.
+
+use serde::Serialize;
+use tribunal_contract::{SortedMap, StableSort};
+use tribunal_sim::trace::{TraceError, TraceKind, TraceReader};
+
+use super::records::{ClusterChange, ClusterRecord, ProcessState};
+use super::{Millis, millis};
+use crate::figures::data::Data;
+use crate::words::{list, spell_brokers};
+use crate::{FaultRecord, Role};
+
+/// The lane of the faults that have no node, such as a reassignment.
+const WHOLE_CLUSTER: &str = "cluster";
+/// The node that carries the connections of programs which are no app.
+const OTHER_CLIENTS: &str = "foreign clients";
+/// The kinds of faults that stop or pause processes. The observed states say better what they did.
+const OF_PROCESSES: [&str; 5] = ["crash", "pause", "restart_loop", "rolling_restart", "shutdown"];
+
+/// A node over time.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Lane {
+    pub(super) name: String,
+    pub(super) broker: Option<u32>,
+    /// Whether it is an instance of a user's app or of a server.
+    is_app: bool,
+    /// Whether the starts and stops of its process were observed. It is then up outside its spans.
+    pub(super) is_observed: bool,
+    /// By their beginnings.
+    pub(super) spans: Vec<Span>,
+}
+
+/// A time in which a node was in some state.
+#[derive(Debug, Serialize)]
+pub(super) struct Span {
+    pub(super) from: Millis,
+    /// The first millisecond after it. `None` if it lasts to the end of the run.
+    pub(super) to: Option<Millis>,
+    pub(super) kind: Kind,
+    /// The state in a word or two.
+    pub(super) label: String,
+    /// The words that follow the label where there is room, such as `from brokers 1 and 3`.
+    pub(super) detail: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Kind {
+    Controller,
+    Cut,
+    Down,
+    Fault,
+    /// The process is paused, or is shutting down.
+    Paused,
+}
+
+impl Span {
+    fn open(from: Millis, kind: Kind, label: &str) -> Span {
+        Span { from, to: None, kind, label: label.to_owned(), detail: String::new() }
+    }
+
+    pub(super) fn covers(&self, at: Millis) -> bool {
+        self.from <= at && self.to.is_none_or(|to| at < to)
+    }
+}
+
+impl Lane {
+    /// Ends the state of the process, and begins the next unless the process runs.
+    fn enter(&mut self, at: Millis, state: Option<(Kind, &str)>) {
+        self.is_observed = true;
+        if let Some(last) = self.spans.last_mut().filter(|last| last.to.is_none()) {
+            last.to = Some(at);
+        }
+        self.spans.extend(state.map(|(kind, label)| Span::open(at, kind, label)));
+    }
+
+    /// The first state of a process that starts at this time. Most start before the workload does.
+    fn await_start(&mut self, at: Millis) {
+        if !self.is_observed && at > 0 {
+            self.enter(0, Some((Kind::Down, "not started")));
+        }
+    }
+
+    fn state(&self) -> Option<Kind> {
+        self.spans.last().filter(|last| last.to.is_none()).map(|last| last.kind)
+    }
+}
+
+/// The lanes while they are read, by the names that the run's files use.
+struct Lanes<'d> {
+    data: &'d Data,
+    all: SortedMap<String, Lane>,
+}
+
+/// The lanes of the brokers, then of the apps, then of the clients.
+pub(super) fn read(data: &Data, records: &[ClusterRecord], trace: &[u8]) -> Result<Vec<Lane>, TraceError> {
+    let mut lanes = Lanes { data, all: SortedMap::new() };
+    lanes.add_apps(records);
+    if !trace.is_empty() {
+        lanes.add_processes(trace)?;
+    }
+    lanes.add_controllers(records);
+    data.faults.iter().filter(|fault| fault.happened()).for_each(|fault| lanes.add_fault(fault, records));
+    Ok(lanes.finish())
+}
+
+impl Lanes<'_> {
+    fn lane(&mut self, name: &str) -> &mut Lane {
+        self.all.entry(name.to_owned()).or_default()
+    }
+
+    fn add_apps(&mut self, records: &[ClusterRecord]) {
+        for record in records {
+            let ClusterChange::Process { instance, state } = &record.change else { continue };
+            // The only instance of an app has the app's own node.
+            let is_node = |name: &&str| self.data.role(name).is_some();
+            let app = instance.strip_suffix("/0").filter(|app| is_node(app) && !is_node(&instance.as_str()));
+            let (lane, at) = (self.lane(app.unwrap_or(instance)), millis(record.time_s));
+            let state = match state {
+                ProcessState::Down if !lane.is_observed => Some((Kind::Down, "not started")),
+                ProcessState::Down => Some((Kind::Down, "down")),
+                ProcessState::Paused => Some((Kind::Paused, "paused")),
+                ProcessState::Running => None,
+                ProcessState::Stopping => Some((Kind::Paused, "stopping")),
+            };
+            lane.await_start(at);
+            lane.enter(at, state);
+            lane.is_app = true;
+        }
+    }
+
+    fn add_processes(&mut self, trace: &[u8]) -> Result<(), TraceError> {
+        let (reader, run) = (TraceReader::new(trace)?, &self.data.run);
+        let label_of = |name: &str| reader.labels.iter().position(|label| label == name).map(|place| place as u16);
+        let (pause, resume) = (label_of("Pause"), label_of("Resume"));
+        let names: SortedMap<u32, &str> = run.nodes.iter().map(|node| (node.id, node.name.as_str())).collect();
+        let brokers = Vec::from_iter(self.data.brokers().map(|node| node.id));
+        for event in reader {
+            let event = event?;
+            let state = match event.kind {
+                TraceKind::Crashed => Some((Kind::Down, "down")),
+                TraceKind::Halted => Some((Kind::Down, "stopped")),
+                // A broker gets no other command.
+                TraceKind::Input if brokers.contains(&event.node.0) => Some((Kind::Paused, "stopping")),
+                TraceKind::PowerLost => Some((Kind::Down, "no power")),
+                TraceKind::Fault { label, .. } if Some(label) == pause => Some((Kind::Paused, "paused")),
+                TraceKind::Fault { label, .. } if Some(label) == resume => None,
+                TraceKind::Started { .. } => None,
+                _ => continue,
+            };
+            let Some(lane) = names.get(&event.node.0).map(|name| self.lane(name)) else { continue };
+            let at = millis((event.at.0 as f64 - run.zero_ns as f64) / 1e9);
+            match event.kind {
+                // The node of an app only carries its connections.
+                _ if lane.is_app => continue,
+                TraceKind::Fault { .. } if lane.state() == Some(Kind::Down) => continue,
+                TraceKind::Input if lane.state().is_some() => continue,
+                TraceKind::Started { .. } => lane.await_start(at),
+                _ => {}
+            }
+            lane.enter(at, state);
+        }
+        Ok(())
+    }
+
+    /// A controller is active until it stops or the next one takes over.
+    fn add_controllers(&mut self, records: &[ClusterRecord]) {
+        let starts = Vec::from_iter(records.iter().filter_map(|record| match &record.change {
+            ClusterChange::Controller { node, .. } => Some((millis(record.time_s), node)),
+            _ => None,
+        }));
+        for (nth, &(from, node)) in starts.iter().enumerate() {
+            let lane = self.lane(node);
+            let stops = lane.spans.iter().filter(|span| span.kind == Kind::Down && span.from >= from);
+            let to = stops.map(|span| span.from).chain(starts.get(nth + 1).map(|(next, _)| *next)).min();
+            lane.spans.push(Span { to, ..Span::open(from, Kind::Controller, "active controller") });
+        }
+    }
+
+    fn add_fault(&mut self, fault: &FaultRecord, records: &[ClusterRecord]) {
+        let from = millis(fault.began_s);
+        let is_within_run = fault.ended_s.is_none_or(|ended| ended < self.data.run.end_s);
+        let to = is_within_run.then_some(fault.ended_s.map_or(from, millis).max(from + 1));
+        let label = match fault.kind.as_str() {
+            kind @ ("clock" | "disk" | "process" | "request") => format!("{kind} fault"),
+            "input" => "further input".to_owned(),
+            "reset" => "connections reset".to_owned(),
+            kind => kind.replace('_', " "),
+        };
+        let span = || Span { to, ..Span::open(from, Kind::Fault, &label) };
+        if fault.nodes.is_empty() {
+            self.lane(WHOLE_CLUSTER).spans.push(span());
+        }
+        for node in &fault.nodes {
+            let is_broker = self.data.role(node) == Some(Role::Broker);
+            let has_instances = self.all.get(&format!("{node}/0")).is_some_and(|first| first.is_app);
+            let lane = self.lane(node);
+            let is_its_effect = |own: &Span| {
+                matches!(own.kind, Kind::Down | Kind::Paused)
+                    && to.is_none_or(|to| own.from <= to)
+                    && own.to.is_none_or(|end| end >= from)
+            };
+            lane.spans.push(match fault.kind.as_str() {
+                kind if OF_PROCESSES.contains(&kind) => {
+                    let is_known = lane.is_app || has_instances || is_broker && lane.is_observed;
+                    if is_known || lane.spans.iter().any(is_its_effect) {
+                        continue;
+                    }
+                    // The fault had an effect that was not observed, so nothing says that the process was up.
+                    lane.is_observed = false;
+                    span()
+                }
+                "partition" => {
+                    let (label, detail) = cut(fault, node, records);
+                    Span { to, detail, ..Span::open(from, Kind::Cut, label) }
+                }
+                "reset" | "slow_link" if fault.nodes.len() == 2 => {
+                    let peers = fault.nodes.iter().filter(|peer| *peer != node);
+                    Span { detail: format!("to {}", spelled(peers)), ..span() }
+                }
+                "reset" | "slow_link" if fault.nodes.len() > 2 => {
+                    Span { detail: format!("among {}", spelled(&fault.nodes)), ..span() }
+                }
+                _ => span(),
+            });
+        }
+    }
+
+    fn finish(mut self) -> Vec<Lane> {
+        let mut lanes = Vec::new();
+        for node in &self.data.run.nodes {
+            let lane = self.all.remove(&node.name).unwrap_or_default();
+            let is_of_scenario = match node.role {
+                Role::Broker | Role::Zombie => true,
+                Role::Consumer | Role::Producer => node.name != OTHER_CLIENTS,
+                Role::Admin | Role::Auditor | Role::Prober => false,
+            };
+            // An app with several instances has a node besides theirs.
+            let is_instance = |other: &crate::NodeRecord| other.name.strip_suffix("/0") == Some(&node.name);
+            let is_struck = lane.spans.iter().any(|span| matches!(span.kind, Kind::Cut | Kind::Fault));
+            if is_struck || is_of_scenario && !self.data.run.nodes.iter().any(is_instance) {
+                let broker = (node.role == Role::Broker).then_some(node.id);
+                let is_spelled = matches!(node.role, Role::Broker | Role::Zombie);
+                let name = if is_spelled { spell_brokers(&node.name, &[]) } else { node.name.clone() };
+                lanes.push(Lane { name, broker, ..lane });
+            }
+        }
+        lanes.extend(self.all.into_iter().map(|(name, lane)| Lane { name, ..lane }));
+        lanes.iter_mut().for_each(|lane| lane.spans.stable_sort_by_key(|span| span.from));
+        lanes.stable_sort_by_key(|lane| (lane.broker.is_none(), !lane.is_app));
+        lanes
+    }
+}
+
+/// The label and the detail of a network partition at one of its nodes. The detail is empty if no record has its links.
+fn cut(fault: &FaultRecord, node: &str, records: &[ClusterRecord]) -> (&'static str, String) {
+    let at = records.partition_point(|record| record.time_s < fault.began_s);
+    let links = records[at..].iter().find_map(|record| match &record.change {
+        ClusterChange::Cut { fault: index, node: own, cannot_send_to, cannot_receive_from, flaps }
+            if *index == fault.fault && own == node =>
+        {
+            Some((cannot_send_to, cannot_receive_from, if *flaps { ", on and off" } else { "" }))
+        }
+        _ => None,
+    });
+    match links {
+        Some((to, from, flaps)) if from.is_empty() && !to.is_empty() => {
+            ("cannot send", format!("to {}{flaps}", spelled(to)))
+        }
+        Some((to, from, flaps)) if !from.is_empty() => {
+            (if to.is_empty() { "cannot receive" } else { "cut off" }, format!("from {}{flaps}", spelled(from)))
+        }
+        _ => ("cut off", String::new()),
+    }
+}
+
+/// `brokers 1 and 3`, or `broker 1 and db`.
+fn spelled<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
+    let (mut brokers, mut others) = (Vec::new(), Vec::new());
+    for name in names.into_iter().map(|name| spell_brokers(name, &[])) {
+        match name.strip_prefix("broker ") {
+            Some(id) => brokers.push(id.to_owned()),
+            None => others.push(name),
+        }
+    }
+    // That node stands for programs that may not exist, so it is named only if it is the only one.
+    let is_alone = brokers.len() + others.len() == 1;
+    others.retain(|name| is_alone || name != OTHER_CLIENTS);
+    let noun = ["", "broker ", "brokers "][brokers.len().min(2)];
+    format!("{noun}{}", list(brokers.into_iter().chain(others)))
+}

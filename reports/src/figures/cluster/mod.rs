@@ -1,0 +1,55 @@
+//! The cluster at any moment of a run. The lanes and the cursor of the page, and `replay --until`, show it.
+//!
+//! Times are whole milliseconds since the workload's zero. The state at a time is the one at the end of that millisecond, so
+//! it includes every step that a finding shows with that time.
+//!
+//! | for | open |
+//! |---|---|
+//! | `cluster.jsonl` | `records.rs` |
+//! | when a node was down, paused, cut off or the controller | `lanes.rs` |
+//! | roles and offsets of replicas | `partitions.rs` |
+//! | the state at one time, as text and JSON | `state.rs`; `assets/page/cluster.js` does the same in the page |
+
+mod lanes;
+mod partitions;
+mod records;
+mod state;
+
+use serde::Serialize;
+
+use crate::figures::data::Data;
+use crate::{ReportError, RunFolder};
+
+pub(crate) use crate::figures::cluster::lanes::Lane;
+pub(crate) use crate::figures::cluster::partitions::{Detail, Partition};
+pub use crate::figures::cluster::records::{ClusterChange, ClusterRecord, Committed, ProcessState};
+pub use crate::figures::cluster::state::ClusterState;
+
+pub(crate) type Millis = i64;
+
+/// The millisecond of a time in seconds.
+pub(crate) fn millis(time_s: f64) -> Millis {
+    (crate::Step::cut_time(time_s) * 1e3).round() as Millis
+}
+
+/// The nodes and partitions of a run over time.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Cluster {
+    pub(crate) end: Millis,
+    /// Whether every change of a replica was seen when it happened. Only then do the offsets of two replicas compare.
+    is_exact: bool,
+    pub(crate) lanes: Vec<Lane>,
+    pub(crate) partitions: Vec<Partition>,
+}
+
+impl Cluster {
+    /// `trace` has the bytes of `trace.bin`, if the run has one.
+    pub(crate) fn read(folder: &RunFolder, data: &Data, trace: &[u8], detail: &Detail) -> Result<Cluster, ReportError> {
+        let (records, series) = (ClusterRecord::read_all(folder)?, folder.path().join("series.csv"));
+        let lanes = lanes::read(data, &records, trace)
+            .map_err(|error| ReportError::Corrupt { path: folder.path().join("trace.bin"), why: error.to_string() })?;
+        let (partitions, has_follower_watermarks) = partitions::read(&series, data, &records, detail)?;
+        let is_exact = data.is_simulated() && has_follower_watermarks;
+        Ok(Cluster { end: millis(data.run.end_s), is_exact, lanes, partitions })
+    }
+}

@@ -1,0 +1,13 @@
+//! What is computed from the stored files of a run: series over time, the cluster at any moment, and causes.
+//!
+//! This layer reads `files`, and knows neither charts nor pages.
+
+pub(crate) mod bins;
+pub mod causal;
+pub mod cluster;
+pub mod data;
+pub mod operations;
+pub(crate) mod reading;
+pub mod replicas;
+pub mod series;
+pub(crate) mod statistics;

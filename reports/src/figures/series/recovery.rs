@@ -1,0 +1,208 @@
+//! The effects of each fault: elections, shrunken ISRs and failures, and the times until the partition had a leader, an
+//! acknowledgement and a full ISR again.
+
+use super::availability::{Availability, Window};
+use super::latency::counted_ms;
+use crate::figures::data::Data;
+use crate::figures::operations::{Operation, Outcome};
+use crate::figures::replicas::LeaderStart;
+use crate::files::run::FaultRecord;
+
+/// An election within this time after a fault's beginning or end, in seconds, counts as its effect.
+const BLAME_S: f64 = 5.0;
+
+/// The effects of faults.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Recovery {
+    /// The recovery of each partition whose leader changed because of a fault.
+    pub rows: Vec<RecoveryRow>,
+    /// The effects of each fault, in the order of [`Data::faults`].
+    pub effects: Vec<Effect>,
+}
+
+/// The recovery of a partition after a fault. Times are seconds since the beginning of the fault.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RecoveryRow {
+    /// The index of the fault in [`Data::faults`].
+    pub fault: usize,
+    /// The partition.
+    pub partition: String,
+    /// The broker that led before, if any.
+    pub before: Option<u32>,
+    /// The broker that leads now.
+    pub leader: u32,
+    /// The leader epoch.
+    pub epoch: i32,
+    /// The time until the partition had a leader.
+    pub leader_s: f64,
+    /// The time until the new leader acknowledged a send. `None` if it did not.
+    pub acknowledged_s: Option<f64>,
+    /// The time until every replica was in sync again. `None` if that was not seen.
+    pub full_isr_s: Option<f64>,
+}
+
+/// The effects of a fault while it lasted and shortly after.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Effect {
+    /// The number of elections attributed to it.
+    pub elections: usize,
+    /// The number of times an ISR shrank while it lasted.
+    pub isr_shrinks: usize,
+    /// The number of sends due while it lasted that failed.
+    pub failed: usize,
+    /// The number of sends due while it lasted whose outcome is unknown.
+    pub unknown: usize,
+    /// The largest latency of a send due while it lasted, in milliseconds. 0 without such a send.
+    pub slowest_ms: f64,
+    /// The sum over partitions of their unavailable time because of the fault, until they were back, in seconds.
+    pub unavailable_s: f64,
+}
+
+impl Recovery {
+    pub(super) fn of(data: &Data, availability: &Availability) -> Recovery {
+        let rows = rows(data);
+        let sends: Vec<&Operation> = data.operations.of_kind("send").collect();
+        let effect = |(number, fault): (usize, &FaultRecord)| {
+            let blamed = rows.iter().filter(|row| row.fault == number).count();
+            effect(data, availability, &sends, fault, blamed)
+        };
+        let effects = data.faults.iter().enumerate().map(effect).collect();
+        Recovery { rows, effects }
+    }
+}
+
+/// The end of a fault. A fault without length ends when it begins.
+fn end_of(fault: &FaultRecord) -> f64 {
+    fault.ended_s.unwrap_or(fault.began_s)
+}
+
+/// The kinds of faults that can take a leader away, and those that move leadership without harming a broker.
+const STOPS: [&str; 6] = ["crash", "partition", "pause", "restart_loop", "rolling_restart", "shutdown"];
+const MOVES: [&str; 2] = ["elect", "reassign"];
+
+/// The fault that an election is attributed to, among those that began before it and did not end long before it.
+///
+/// Those that stopped the old leader or moved leadership come first, and then the others that struck that leader. Among them,
+/// the one that lasted closest to the election decides, and then the earliest. Without any of them, it is the newest fault.
+fn blamed(faults: &[FaultRecord], start: &LeaderStart, old_leader: Option<&String>) -> Option<usize> {
+    let recent = faults.iter().enumerate().filter(|(_, fault)| {
+        fault.happened() && fault.began_s <= start.time_s && start.time_s <= end_of(fault) + BLAME_S
+    });
+    let struck = |fault: &FaultRecord| old_leader.is_some_and(|name| fault.nodes.contains(name));
+    let is_of = |kinds: &[&str], fault: &FaultRecord| kinds.contains(&fault.kind.as_str());
+    let closest = |is_suspect: &dyn Fn(&FaultRecord) -> bool| {
+        let distance = |fault| (start.time_s - end_of(fault)).max(0.0);
+        recent.clone().filter(|(_, fault)| is_suspect(fault)).min_by(|a, b| distance(a.1).total_cmp(&distance(b.1)))
+    };
+    let direct = closest(&|fault| struck(fault) && is_of(&STOPS, fault) || is_of(&MOVES, fault));
+    direct.or_else(|| closest(&struck)).or_else(|| recent.clone().next_back()).map(|(number, _)| number)
+}
+
+fn rows(data: &Data) -> Vec<RecoveryRow> {
+    let mut rows: Vec<RecoveryRow> = Vec::new();
+    let starts = &data.replicas.leader_starts;
+    for (n, start) in starts.iter().enumerate().filter(|(_, start)| start.time_s >= 0.0) {
+        let before = starts[..n].iter().rev().find(|other| other.partition == start.partition);
+        let old_leader = before.and_then(|before| data.brokers().find(|node| node.id == before.broker));
+        let Some(fault) = blamed(&data.faults, start, old_leader.map(|node| &node.name)) else { continue };
+        if rows.iter().any(|row| row.fault == fault && row.partition == start.partition) {
+            continue;
+        }
+        let began_s = data.faults[fault].began_s;
+        rows.push(RecoveryRow {
+            fault,
+            partition: start.partition.clone(),
+            before: before.map(|before| before.broker),
+            leader: start.broker,
+            epoch: start.epoch,
+            leader_s: start.time_s - began_s,
+            acknowledged_s: first_acknowledgement(data, start).map(|at| at - began_s),
+            full_isr_s: full_isr(data, start).map(|at| at - began_s),
+        });
+    }
+    rows
+}
+
+/// The time of the first acknowledgement of a send to the partition under this leader.
+fn first_acknowledgement(data: &Data, start: &LeaderStart) -> Option<f64> {
+    let partition = data.operations.partitions.iter().position(|name| *name == start.partition)?;
+    let acknowledged = |op: &&Operation| {
+        usize::from(op.partition) == partition && op.outcome == Outcome::Ok && op.completed_s >= start.time_s
+    };
+    let all = data.operations.of_kind("send").filter(acknowledged).map(|op| op.completed_s);
+    all.min_by(f64::total_cmp)
+}
+
+/// The first time since the start of this leader at which every replica was in sync.
+fn full_isr(data: &Data, start: &LeaderStart) -> Option<f64> {
+    let topic = start.partition.rsplit_once('/').map_or("", |(topic, _)| topic);
+    let replication = data.run.topics.iter().find(|known| known.name == topic)?.replication;
+    let mut isr = data.replicas.isr.iter().filter(|change| change.partition == start.partition);
+    let at_start = isr.clone().take_while(|change| change.time_s <= start.time_s).last();
+    if at_start.is_some_and(|change| change.size == replication) {
+        return Some(start.time_s);
+    }
+    isr.find(|change| change.time_s >= start.time_s && change.size == replication).map(|change| change.time_s)
+}
+
+fn effect(
+    data: &Data,
+    availability: &Availability,
+    sends: &[&Operation],
+    fault: &FaultRecord,
+    elections: usize,
+) -> Effect {
+    let (began_s, ended_s) = (fault.began_s, end_of(fault));
+    let during = |time_s: f64| began_s <= time_s && time_s <= ended_s;
+    let mut effect = Effect { elections, ..Effect::default() };
+    let isr = &data.replicas.isr;
+    effect.isr_shrinks = isr
+        .iter()
+        .enumerate()
+        .filter(|(n, change)| {
+            let before = isr[..*n].iter().rev().find(|other| other.partition == change.partition);
+            during(change.time_s) && before.is_some_and(|before| before.size > change.size)
+        })
+        .count();
+    for op in sends.iter().filter(|op| during(op.invoked_s)) {
+        match op.outcome {
+            Outcome::Fail => effect.failed += 1,
+            Outcome::Info => effect.unknown += 1,
+            Outcome::Ok => {}
+        }
+        effect.slowest_ms = effect.slowest_ms.max(counted_ms(op, data).unwrap_or(0.0));
+    }
+    let overlaps = |window: &&Window| window.start_s <= ended_s && window.end_s >= began_s;
+    let lengths = availability.windows.iter().filter(overlaps).map(|window| window.end_s - window.start_s.max(began_s));
+    effect.unavailable_s = lengths.fold(0.0, |sum, length| sum + length);
+    effect
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_election_belongs_to_the_fault_that_took_the_old_leader_away() {
+        let of = |faults: &[(&str, &str, f64, f64)]| {
+            let record = |&(kind, node, began_s, ended_s): &(&str, &str, f64, f64)| FaultRecord {
+                fault: 0,
+                kind: kind.into(),
+                began_s,
+                ended_s: Some(ended_s),
+                nodes: vec![node.into()],
+                spared: Vec::new(),
+                text: String::new(),
+            };
+            let start = LeaderStart { time_s: 5.0, partition: "t/0".into(), broker: 2, epoch: 1 };
+            blamed(&Vec::from_iter(faults.iter().map(record)), &start, Some(&"b1".to_owned()))
+        };
+        let cut = ("partition", "b1", 3.0, 9.0);
+        assert_eq!(of(&[cut, ("shutdown", "b3", 4.0, 8.0)]), Some(0));
+        assert_eq!(of(&[cut, ("pause", "b1", 4.5, 4.6)]), Some(0));
+        assert_eq!(of(&[("slow_link", "b1", 0.0, 9.0), ("pause", "b1", 1.0, 1.1), cut]), Some(2));
+        assert_eq!(of(&[("crash", "b1", 1.0, 2.0), ("elect", "", 4.9, 4.9)]), Some(1));
+        assert_eq!(of(&[("disk", "b1", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(0));
+        assert_eq!(of(&[("pause", "b4", 3.0, 9.0), ("pause", "b3", 4.0, 4.1)]), Some(1));
+    }
+}

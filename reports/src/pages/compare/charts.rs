@@ -1,0 +1,202 @@
+//! The charts of a comparison.
+
+use tribunal_contract::StableSort;
+
+use super::figures::{Fault, Moment};
+use super::metrics::{Metric, Unit};
+use super::{Comparison, Figures, Group};
+use crate::figures::bins::Bins;
+use crate::pages::charts::{Area, Axis, Draw, Layer, Overlay, Panel, Scene, axis, distributions, log_axis, scene_of};
+use crate::range_and_median;
+
+/// The number of groups that a chart can tell apart by colour. Further ones get dashes.
+const COLOURS: usize = 8;
+/// Those that the first groups do not have.
+const FAULT_COLOURS: [u8; 4] = [7, 4, 6, 3];
+/// Faults of different runs are the same if their times differ by less than this, in seconds.
+const SAME_TIME_S: f64 = 0.25;
+/// The points of the tail of latency.
+const TAIL: [(&str, f64); 6] =
+    [("p50", 0.5), ("p90", 0.9), ("p95", 0.95), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)];
+
+/// The charts that are not of one figure.
+pub(super) const OF_ALL_GROUPS: [&str; 4] = ["overlay", "availability", "tail", "distributions"];
+/// Values of a knob that are further apart than this factor get a logarithmic axis.
+const WIDE: f64 = 30.0;
+
+/// All that is drawn.
+pub(super) struct Charts {
+    pub(super) panels: Vec<Panel>,
+    pub(super) scene: Scene,
+    pub(super) overlay: Overlay,
+    /// Whether some runs have faults that are not drawn, because others lack them.
+    pub(super) has_other_faults: bool,
+}
+
+impl Comparison {
+    pub(super) fn charts(&self) -> Charts {
+        let mut overlay = Overlay { names_faults: true, areas: Vec::new() };
+        let latency = |moments: &[&Moment]| moments.iter().filter_map(|one| one.p99_ms).reduce(f64::max);
+        let available = |moments: &[&Moment]| {
+            let (prompt, sends) = moments.iter().fold((0, 0), |(a, b), one| (a + one.prompt, b + one.sends));
+            (sends > 0).then(|| 100.0 * prompt as f64 / sends as f64)
+        };
+        let mut over_time = [
+            self.over_time("overlay", "Latency of sends, p99, by when they were due", latency, &mut overlay),
+            self.over_time("availability", "Availability: sends acknowledged within 0.5 s", available, &mut overlay),
+        ];
+        let spread = overlay.areas.iter().filter(|area| area.panel == over_time[0].id).flat_map(|area| &area.points);
+        // The room above the values is for the names of the faults.
+        over_time[0].y = log_axis("latency (ms)", spread.flat_map(|[_, low, high]| [*low, *high * 2.0]));
+        over_time[1].y = axis("availability (%)", 0.0, 115.0);
+        let named = Vec::from_iter(self.groups.iter().map(|group| (self.name_of(group), group.distribution())));
+        let mut panels = Vec::from(over_time);
+        panels
+            .extend([self.tail(), distributions("distributions", "Latency of sends, empirical distribution", &named)]);
+        // The table says already that nothing was lost.
+        let metrics = [self.metrics(true), self.metrics(false)].concat();
+        let metrics = metrics.into_iter().filter(|metric| metric.unit != Unit::Records || self.occurs(metric));
+        panels.extend(metrics.map(|metric| self.by_group(metric)));
+        panels.retain(|panel| panel.layers.iter().flat_map(|layer| &layer.points).any(|(_, y)| y.is_finite()));
+        let (faults, has_other_faults) = self.common_faults();
+        let scene = scene_of(
+            faults.iter().map(|fault| (&fault.kind[..], fault.title.clone(), fault.from_s, fault.to_s)),
+            &FAULT_COLOURS,
+        );
+        Charts { panels, scene, overlay, has_other_faults }
+    }
+
+    fn layer(&self, nth: usize, points: Vec<(f64, f64)>) -> Layer {
+        let draw = if nth < COLOURS { Draw::Line } else { Draw::Dashes };
+        Layer { name: self.name_of(&self.groups[nth]), colour: (nth % COLOURS) as u8, draw, points }
+    }
+
+    /// The median of each group as a line, and its range as an area. Both have a gap where no run has a value.
+    fn over_time(&self, id: &str, title: &str, value: fn(&[&Moment]) -> Option<f64>, overlay: &mut Overlay) -> Panel {
+        let runs = || self.groups.iter().flat_map(|group| &group.runs);
+        let end_s = runs().filter_map(|run| run.moments.last()).map(|last| last.at_s).fold(0.0, f64::max);
+        // No run has wider bins than the longest, so each of these gets a value from each run that has sent something.
+        let width_s = Bins::of(runs().map(|run| run.end_s).fold(0.0, f64::max)).width_s * 2.0;
+        let bins = Bins { width_s, count: (end_s / width_s) as usize + 1 };
+        let of_run = |run: &Figures| {
+            let mut by_bin = vec![Vec::new(); bins.count];
+            run.moments.iter().for_each(|moment| by_bin[bins.of_time(moment.at_s)].push(moment));
+            Vec::from_iter(by_bin.iter().map(|moments| value(moments)))
+        };
+        let mut layers = Vec::new();
+        for (nth, group) in self.groups.iter().enumerate().take(2 * COLOURS) {
+            let values = Vec::from_iter(group.runs.iter().map(of_run));
+            let range =
+                |bin: usize| range_and_median(values.iter().filter_map(|run| run[bin])).unwrap_or([f64::NAN; 3]);
+            let ranges = Vec::from_iter((0..bins.count).map(|bin| (bins.middle_s(bin), range(bin))));
+            let layer = self.layer(nth, ranges.iter().map(|(at, [_, median, _])| (*at, *median)).collect());
+            overlay.areas.extend(ranges.split(|(_, [low, ..])| low.is_nan()).filter(|part| !part.is_empty()).map(
+                |part| Area {
+                    panel: id.to_owned(),
+                    layer: layer.name.clone(),
+                    colour: layer.colour,
+                    points: part.iter().map(|(at, [low, _, high])| [*at, *low, *high]).collect(),
+                },
+            ));
+            layers.push(layer);
+        }
+        let has_seeds = self.groups.iter().any(|group| group.runs.len() > 1);
+        let title = if has_seeds { format!("{title}; median and range of {}", self.seeds()) } else { title.to_owned() };
+        let x = axis("time (s)", 0.0, bins.start_s(bins.count));
+        Panel { timed: true, ..Panel::of_layers(id, &title, x, axis("", 0.0, 1.0), layers) }
+    }
+
+    /// A percentile is drawn only if there are enough sends for it to differ from the maximum.
+    fn tail(&self) -> Panel {
+        let points = |group: &Group| {
+            let sends = group.sends.len() as f64;
+            let known = (1..)
+                .zip(TAIL)
+                .filter(|(_, (_, share))| sends > 0.0 && (*share == 1.0 || sends * (1.0 - share) > 0.999));
+            Vec::from_iter(
+                known.map(|(x, (_, share))| (f64::from(x), group.sends.value_at_quantile(share) as f64 / 1e3)),
+            )
+        };
+        let groups = self.groups.iter().enumerate().take(2 * COLOURS);
+        let layers = Vec::from_iter(groups.map(|(nth, group)| self.layer(nth, points(group))));
+        let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| &layer.points).map(|(_, ms)| *ms));
+        let x = named_axis("percentile", TAIL.map(|(name, _)| name.to_owned()).into());
+        Panel::of_layers("tail", "Latency of sends, over all seeds", x, y, layers)
+    }
+
+    /// The chart of a figure by group: every run, and the median with the range. In a sweep a line joins the medians.
+    fn by_group(&self, metric: &Metric) -> Panel {
+        let (mut runs, mut medians, mut intervals) = (Vec::new(), Vec::new(), Vec::new());
+        let (axis_of_groups, places) = self.axis_of_groups();
+        let beside = if self.is_sweep() { 0.0 } else { 0.08 };
+        for (x, group) in places {
+            runs.extend(metric.values(group).map(|value| (x + beside, value)));
+            let [least, median, most] = metric.range_and_median(group).unwrap_or([f64::NAN; 3]);
+            medians.push((x, median));
+            if least < most {
+                intervals.extend([(x, least), (x, most), (x, f64::NAN)]);
+            }
+        }
+        let values = || runs.iter().map(|(_, value)| *value);
+        let y = match metric.unit {
+            Unit::Milliseconds => log_axis("latency (ms)", values()),
+            Unit::Percent => axis("%", (values().fold(100.0, f64::min) - 2.0).max(0.0).floor(), 100.0),
+            Unit::Records => axis("records", 0.0, values().fold(0.0, f64::max) * 1.1),
+            Unit::Seconds => axis("s", 0.0, values().fold(0.0, f64::max) * 1.1),
+        };
+        let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
+        let mut layers = vec![layer("a run", 5, Draw::Crosses, runs)];
+        layers.extend((!intervals.is_empty()).then(|| layer("range", 5, Draw::Line, intervals)));
+        if self.is_sweep() {
+            layers.push(layer("median", 0, Draw::Line, medians));
+        } else {
+            medians.retain(|(_, median)| median.is_finite());
+            layers.push(layer("median", 0, Draw::Circles, medians));
+        }
+        Panel::of_layers(metric.id, metric.title, axis_of_groups, y, layers)
+    }
+
+    /// The axis of the groups, and each at its place, from the left. Numbers keep their distances, so that a line has its true shape.
+    fn axis_of_groups(&self) -> (Axis, Vec<(f64, &Group)>) {
+        let Some((numbers, unit)) = self.numbers().filter(|_| self.is_sweep()) else {
+            let names = self.groups.iter().map(|group| group.label.clone()).collect();
+            return (named_axis(self.first_column(), names), (1..).map(f64::from).zip(&self.groups).collect());
+        };
+        let mut places = Vec::from_iter(numbers.into_iter().zip(&self.groups));
+        places.stable_sort_by(|a, b| a.0.total_cmp(&b.0));
+        let (least, most) = (places[0].0, places[places.len() - 1].0);
+        let label = if unit.is_empty() { self.knob.clone() } else { format!("{} ({unit})", self.knob) };
+        let margin = (most - least) * 0.05;
+        match least > 0.0 && most > least * WIDE {
+            true => (log_axis(&label, [least, most].into_iter()), places),
+            false => (axis(&label, least - margin, most + margin), places),
+        }
+    }
+
+    /// The faults that all runs of some group have at the same time, and whether there are others.
+    fn common_faults(&self) -> (Vec<Fault>, bool) {
+        let is_same = |a: &Fault, b: &Fault| a.kind == b.kind && (a.from_s - b.from_s).abs() < SAME_TIME_S;
+        let mut common: Vec<Fault> = Vec::new();
+        for group in &self.groups {
+            for fault in group.runs.first().into_iter().flat_map(|run| &run.faults) {
+                let is_drawn =
+                    common.iter().any(|own| is_same(own, fault) && (own.to_s - fault.to_s).abs() < SAME_TIME_S);
+                if !is_drawn && group.runs.iter().all(|run| run.faults.iter().any(|own| is_same(own, fault))) {
+                    common.push(fault.clone());
+                }
+            }
+        }
+        let all = || self.groups.iter().flat_map(|group| &group.runs).flat_map(|run| &run.faults);
+        for fault in &mut common {
+            if all().any(|other| is_same(other, fault) && other.title != fault.title) {
+                fault.title = fault.kind.clone();
+            }
+        }
+        let has_others = all().any(|fault| !common.iter().any(|own| is_same(own, fault)));
+        (common, has_others)
+    }
+}
+
+fn named_axis(label: &str, names: Vec<String>) -> Axis {
+    Axis { label: label.to_owned(), from: 0.5, to: names.len() as f64 + 0.5, log: false, names }
+}

@@ -1,0 +1,111 @@
+//! The key figures and the findings at the top of a page.
+
+use maud::{Html, html};
+
+use crate::figures::data::Data;
+use crate::figures::series::{Series, UNAVAILABLE_AFTER_S};
+use crate::pages::charts::Panel;
+use crate::{Answer, Finding, KeyFigures, Outage, ViolationRecord};
+
+/// For a run whose folder has none: the figures that its operations give.
+pub(super) fn figures_of(series: &Series) -> Option<KeyFigures> {
+    let (sends, longest_s) = (&series.latency.send, series.availability.longest_s);
+    (sends.count > 0).then(|| KeyFigures {
+        acknowledged: series.availability.overall.ok.iter().sum(),
+        // A run that was cut short has measured no outages.
+        write_outage: (longest_s > 0.0).then(|| Outage { length_s: longest_s, ..Outage::default() }),
+        send_p50_s: Some(sends.quantiles_ms[0] / 1e3),
+        send_p99_s: Some(sends.quantiles_ms[2] / 1e3),
+        ..KeyFigures::default()
+    })
+}
+
+/// The findings of a run, or its violations if its folder has no findings.
+pub(super) fn findings(data: &Data, answer: &Answer) -> Vec<Finding> {
+    match answer.findings.is_empty() {
+        true => data.verdict.violations.iter().map(finding_of).collect(),
+        false => answer.findings.clone(),
+    }
+}
+
+pub(super) fn finding_of(violation: &ViolationRecord) -> Finding {
+    let cause = Some(violation.cause.clone()).filter(|cause| violation.chain.is_empty() && !cause.is_empty());
+    let details = cause
+        .into_iter()
+        .chain(violation.line.map(|line| format!("the fault at line {line} of the scenario")))
+        .collect();
+    Finding { details, ..Finding::of_violation(&violation.property, &violation.detail, &violation.chain) }
+}
+
+pub(super) fn figures(figures: &KeyFigures) -> Html {
+    let is_harm = |name: &str| match name {
+        "lost" => figures.lost.is_some_and(|lost| lost > 0),
+        // These figures are listed only if they are above zero.
+        "replaced clients" | "skipped" | "unsent" | "vanished topics" => true,
+        _ => false,
+    };
+    html! {
+        dl id="key-figures" {
+            @for (name, value) in figures.named() {
+                div class=[is_harm(name).then_some("bad")] { dt { (name) } dd { (value) } }
+            }
+        }
+    }
+}
+
+/// The steps of a finding, its remedy and its properties. A step of a page with charts over time is a button.
+pub(super) fn steps(finding: &Finding, has_charts: bool) -> Html {
+    html! {
+        ol class="cause" data-partition=(finding.partition.as_deref().unwrap_or_default()) {
+            @for step in &finding.steps {
+                @let time = format!("{:.3} s", step.time_s);
+                li {
+                    @if has_charts {
+                        button type="button" data-at=(step.time_s) aria-pressed="false" title="move the cursor here" {
+                            (time)
+                        }
+                    } @else {
+                        span { (time) }
+                    }
+                    span {
+                        (step.text)
+                        @if let Some(line) = step.line { " " span class="hint" { "(line " (line) ")" } }
+                    }
+                }
+            }
+        }
+        @if let Some(path) = &finding.path { (super::sequence::diagram(path)) }
+        @for stack in &finding.stacks { pre class="stack" { (Vec::from_iter(stack.lines()).join("\n")) } }
+        @for remedy in finding.known_bug.iter().chain(&finding.remedy) { p class="remedy" { (remedy) } }
+        @for detail in finding.details.iter().chain(&finding.acceptance) { p class="hint" { (detail) } }
+        @if let Some(first) = finding.properties.first() {
+            p class="hint" {
+                "Violated: " (finding.properties.join(", ")) ". "
+                code { "tribunal explain " (first) } " says what it means."
+            }
+        }
+    }
+}
+
+/// The chart that shows what mattered most in a run.
+pub(super) fn main_chart(data: &Data, answer: &Answer, panels: &[Panel]) -> Option<Panel> {
+    let finding = answer.findings.first();
+    let property = finding.and_then(|finding| finding.properties.first()).map_or("", String::as_str);
+    let length = |wait: &Option<Outage>| wait.as_ref().map_or(0.0, |wait| wait.length_s);
+    let readers_waited = answer
+        .figures
+        .as_ref()
+        .is_some_and(|run| length(&run.consumer_stall) > length(&run.write_outage) + UNAVAILABLE_AFTER_S);
+    let is_of_groups = ["commit", "group", "member", "owner", "rebalance"].iter().any(|word| property.contains(word))
+        && !property.contains("record");
+    let id = match finding.and_then(|finding| finding.partition.as_ref()) {
+        _ if finding.is_some_and(|finding| finding.path.is_some()) => return None,
+        _ if is_of_groups => "owners",
+        _ if property == "lag-objective" || property.is_empty() && readers_waited => "lag",
+        Some(partition) if !property.ends_with("-objective") && data.replicas.partitions.contains(partition) => {
+            return Some(crate::pages::charts::offsets(data, partition));
+        }
+        _ => "latency",
+    };
+    panels.iter().find(|panel| panel.id == id).or(panels.first()).cloned()
+}
