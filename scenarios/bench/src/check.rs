@@ -8,6 +8,7 @@ use tribunal_common::Bug;
 use tribunal_contract::StableSort;
 
 use super::{BenchError, Figure, Goal};
+use crate::error::{Failure, WrongResult};
 
 /// The configuration that is measured.
 const SPEED: &str = "replica";
@@ -20,9 +21,9 @@ pub(super) fn measure(rounds: usize, bugs: &[Bug], tell: &mut dyn FnMut(&Figure)
     if !bugs.is_empty() {
         return find_with_checker(bugs, tell);
     }
-    let configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
+    let configs = shipped().map_err(|wrong| Failure::Measured(wrong.into()))?;
     let speed = configs.iter().find(|config| config.name == SPEED);
-    let speed = speed.ok_or_else(|| BenchError::Failed(format!("no configuration {SPEED}")))?;
+    let speed = speed.ok_or(Failure::NoConfiguration(SPEED))?;
     // Liveness checks would measure something else.
     let mut speed = speed.clone();
     speed.liveness_every = 0;
@@ -47,7 +48,7 @@ pub(super) fn measure(rounds: usize, bugs: &[Bug], tell: &mut dyn FnMut(&Figure)
 /// # Errors
 /// If a built-in configuration is invalid.
 pub fn find_with_checker(bugs: &[Bug], tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
+    let configs = shipped().map_err(|wrong| Failure::Measured(wrong.into()))?;
     bugs.iter().for_each(|bug| zoo(*bug, &configs, tell));
     Ok(())
 }
@@ -110,7 +111,7 @@ fn processor() -> Option<f64> {
 fn finished(world: &Arc<World>) -> Result<Found, BenchError> {
     let found = world.search(Search { order: Order::Depth, limit: world.config.limit, time: None });
     match &found.stopped {
-        Stopped::Violation { violation, .. } => Err(BenchError::Violated(violation.detail.clone())),
+        Stopped::Violation { violation, .. } => Err(WrongResult::Counterexample(violation.detail.clone()).into()),
         Stopped::Exhausted | Stopped::Limit => Ok(found),
     }
 }

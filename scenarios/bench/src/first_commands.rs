@@ -3,6 +3,7 @@
 use std::process::{Command, Stdio};
 use std::{fs, io};
 
+use crate::error::Resource;
 use crate::long::cpu_of_children;
 use crate::{BenchError, Figure, Goal};
 
@@ -16,7 +17,7 @@ const CLUSTER: &str = "name = 'six'\n\
 pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     for (name, line, goal) in [("demo", "demo", 3.0), ("drill of 6 brokers and 50 partitions", "drill six.toml", 90.0)]
     {
-        let seconds = cpu_seconds(line).map_err(|error| BenchError::Failed(format!("{name}: {error}")))?;
+        let seconds = cpu_seconds(line).map_err(|error| Resource::Figure(name.to_string()).failed(error))?;
         tell(&Figure::new(name, "CPU seconds", vec![seconds], Some(Goal::AtMost(goal))));
     }
     Ok(())

@@ -14,8 +14,9 @@ use tribunal_protocol::{GroupRecord, Str};
 use tribunal_records::{BatchBuilder, BatchOptions, Batches};
 use tribunal_world::run::World;
 
-use super::runs::{STANDARD, memory_mebibytes, parse, run};
 use super::{BenchError, Figure, Goal};
+use crate::memory::memory_mebibytes;
+use crate::scenarios::{STANDARD, parse, run};
 
 const REBALANCE: (&str, &str) = ("scenarios/bench/rebalance.toml", include_str!("../rebalance.toml"));
 /// The number of rebalances by a member that leaves and returns.

@@ -11,6 +11,7 @@ use tribunal_common::Guard;
 use tribunal_contract::StableSort;
 
 use super::{BenchError, Figure};
+use crate::error::Failure;
 
 /// A guard with an argument is looked for only in configurations up to this many states, which take seconds.
 const SMALL: u64 = 150_000;
@@ -18,7 +19,7 @@ const SMALL: u64 = 150_000;
 /// Reports for every guard the first configuration that notices its absence, the smallest configurations first. Those
 /// that are searched only nightly are left out. Fails if none notices a guard that has no argument.
 pub(super) fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let mut configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
+    let mut configs = shipped().map_err(|wrong| Failure::Measured(wrong.into()))?;
     configs.retain(|config| !config.nightly && config.clients == Clients::None);
     configs.stable_sort_by_key(|config| config.states);
     let mut missed = Vec::new();
@@ -40,7 +41,7 @@ pub(super) fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     }
     match missed.is_empty() {
         true => Ok(()),
-        false => Err(BenchError::Failed(format!("no configuration exercises {}: add one", missed.join(", ")))),
+        false => Err(Failure::UnexercisedGuards(missed.iter().map(ToString::to_string).collect()).into()),
     }
 }
 

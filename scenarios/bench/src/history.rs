@@ -9,8 +9,9 @@ use tribunal_contract::{NodeId, Time};
 use tribunal_model::{History, Names, Promises, Property};
 use tribunal_protocol::Uuid;
 
-use super::runs::peak_mebibytes;
 use super::{BenchError, Figure, Goal};
+use crate::error::WrongResult;
+use crate::memory::peak_mebibytes;
 
 /// The number of records, each sent once and polled once.
 const RECORDS: u64 = 500_000;
@@ -39,7 +40,7 @@ pub(super) fn measure(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<()
             seconds.push(start.elapsed().as_secs_f64());
             let found = judgement.violations.first().map(|violation| violation.property);
             if found != expected {
-                return Err(BenchError::Violated(format!("the history breaks {found:?}, not {expected:?}")));
+                return Err(WrongResult::History { found, expected }.into());
             }
         }
         tell(&Figure::new(name, "s", seconds, Some(Goal::AtMost(5.0))));

@@ -8,7 +8,8 @@ use tribunal_language::Plan;
 use tribunal_world::run::World;
 
 use super::BenchError;
-use super::runs::{OUT, parse, run};
+use crate::error::Resource;
+use crate::scenarios::{OUT, parse, run};
 
 /// The seeds whose events are counted. A run of the seeds before them is subtracted, so the start of the program is left out.
 const COUNTED: std::ops::Range<u64> = 1..3;
@@ -52,7 +53,7 @@ impl Counter {
 /// The instructions of an event of this scenario. None if neither perf nor valgrind can count them. Valgrind leaves its
 /// profile in `callgrind.out` of the benches' folder.
 pub(super) fn of_an_event(source: (&str, &str), world: &dyn World) -> Result<Option<f64>, BenchError> {
-    let failed = |error: std::io::Error| BenchError::Failed(format!("{OUT}: {error}"));
+    let failed = |error: std::io::Error| Resource::File(OUT.into()).failed(error);
     let (me, file) = (std::env::current_exe().map_err(failed)?, "counted.toml");
     fs::create_dir_all(OUT).and_then(|()| fs::write(Path::new(OUT).join(file), source.1)).map_err(failed)?;
     let (scenario, mut events) = (parse(source), 0);

@@ -11,6 +11,7 @@ use rustix::fs::{Advice, fadvise, sendfile};
 use tribunal_contract::StableSort;
 
 use super::{BenchError, Figure};
+use crate::error::Resource;
 
 /// A producer's `batch.size`.
 const BATCH: usize = 16 << 10;
@@ -21,7 +22,7 @@ const BYTES: usize = 256 << 20;
 
 pub(super) fn measure(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> std::result::Result<(), BenchError> {
     let rounds: Result<Vec<_>> = (0..rounds).map(|_| round()).collect();
-    let rounds = rounds.map_err(|error| BenchError::Failed(format!("a file or socket of the bench: {error}")))?;
+    let rounds = rounds.map_err(|error| Resource::Io.failed(error))?;
     let names = [
         ("batches written in order, synced", "… and scattered"),
         ("batches read in order, not cached", "… and scattered"),

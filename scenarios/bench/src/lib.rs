@@ -18,6 +18,7 @@
 //! | outboxes, retry topics, and applications as async functions | `patterns.rs`, `patterns/functions.rs` |
 //! | sequential I/O and zero copy | `io.rs` |
 //! | the time in which hunts find each planted bug | `zoo.rs` |
+//! | what they share: running a scenario, memory, errors | `scenarios.rs`, `memory.rs`, `error.rs` |
 //!
 //! The crate knows what is measured. It does not know how a figure is shown.
 //!
@@ -26,6 +27,7 @@
 //! because each candidate runs from the start.
 
 mod check;
+mod error;
 mod figure;
 mod first_commands;
 mod groups;
@@ -36,24 +38,25 @@ mod instructions;
 mod io;
 mod kernel;
 mod long;
+mod memory;
 mod patterns;
 mod process;
 mod references;
 mod registry;
 mod runs;
 mod scale;
+mod scenarios;
 mod serve;
 mod worlds;
 mod zoo;
 
-use std::fmt;
 use std::num::NonZeroUsize;
 
 use tribunal_common::Bug;
-use tribunal_reports::ReportError;
 use tribunal_world::run::World;
 
 pub use check::find_with_checker;
+pub use error::{BenchError, Failure, Resource, WrongResult};
 pub use figure::{Figure, Goal};
 pub use first_commands::measure as measure_first_commands;
 pub use long::measure as measure_long_runs;
@@ -127,7 +130,7 @@ pub fn measure(
         #[cfg(target_os = "linux")]
         Bench::Io => io::measure(rounds, tell),
         #[cfg(not(target_os = "linux"))]
-        Bench::Io => Err(BenchError::Failed("`bench io` needs Linux, for its sendfile".to_owned())),
+        Bench::Io => Err(Failure::NeedsLinux.into()),
         Bench::Kernel => kernel::measure(rounds, options.references, tell),
         Bench::Patterns => patterns::measure(rounds, tell),
         Bench::Scale => scale::measure(rounds, world, tell),
@@ -140,30 +143,5 @@ pub fn measure(
         Bench::Failover => serve::side_by_side(&["failover".to_owned()], tell),
         Bench::Start => serve::ours(serve::START_DRIVER, rounds, tell),
         Bench::Registry => registry::measure(rounds, options.references, tell),
-    }
-}
-
-/// Why a measurement failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BenchError {
-    /// The tool failed, or something that it needs.
-    Failed(String),
-    /// A measured run did not hold.
-    Violated(String),
-}
-
-impl fmt::Display for BenchError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            BenchError::Failed(why) | BenchError::Violated(why) => f.write_str(why),
-        }
-    }
-}
-
-impl std::error::Error for BenchError {}
-
-impl From<ReportError> for BenchError {
-    fn from(error: ReportError) -> BenchError {
-        BenchError::Failed(error.to_string())
     }
 }

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use crate::error::Resource;
 use crate::{BenchError, Figure, Goal};
 
 /// Records a second, seconds and partitions, with the goals for memory in MiB and disk space in MB.
@@ -29,7 +30,7 @@ pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     let mut times = Vec::new();
     for (load @ [rate, seconds, partitions], goals) in LOADS {
         let name = format!("{rate}/s, {seconds} s, {partitions} partitions");
-        let [memory, disk, cpu] = run(load).map_err(|error| BenchError::Failed(format!("{name}: {error}")))?;
+        let [memory, disk, cpu] = run(load).map_err(|error| Resource::Figure(name.to_string()).failed(error))?;
         for (unit, value, goal) in
             [("MiB of memory", memory, goals[0]), ("MB on disk", disk, goals[1]), ("CPU seconds", cpu, None)]
         {
@@ -43,7 +44,7 @@ pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
         tell(&Figure::new(name, "times the CPU", vec![ratio], Some(Goal::AtMost(12.0))));
     }
     let name = "the page of 50 brokers and an hour";
-    let rounds = open_large_page().map_err(|error| BenchError::Failed(format!("{name}: {error}")))?;
+    let rounds = open_large_page().map_err(|error| Resource::Figure(name.to_string()).failed(error))?;
     tell(&Figure::new(name, "seconds to open", rounds, Some(Goal::AtMost(3.0))));
     Ok(())
 }

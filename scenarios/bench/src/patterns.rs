@@ -18,6 +18,7 @@ use tribunal_patterns_app::{Sender, listen};
 
 use super::process::Process;
 use super::{BenchError, Figure, Goal};
+use crate::error::Resource;
 
 /// The messages in the table, and their different keys.
 const STORED: u32 = 100_000;
@@ -51,7 +52,7 @@ fn against<T: 'static, F: Future<Output = Measured<T>> + 'static>(
             (tempfile::tempdir()?, tokio::runtime::Builder::new_current_thread().enable_all().build()?);
         runtime.block_on(tribunal_app_tokio::run([&broker.address], folder.path(), main))?
     };
-    run().map_err(|error| BenchError::Failed(format!("an application of the bench: {error}")))
+    run().map_err(|error| Resource::Application.failed(error))
 }
 
 async fn create_topic(ctx: &Context, name: &str) -> Measured<()> {

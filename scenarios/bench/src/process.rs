@@ -1,5 +1,6 @@
 //! The processes that are measured.
 
+use std::error::Error;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -7,13 +8,27 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 
 use crate::BenchError;
+use crate::error::Resource;
 use crate::serve::{PYTHON, checkout};
 
 /// Starts Apicurio Registry, and prints [`Said`].
 const ORACLE: &str = "tests/interop/runner/registries.py";
 
-fn failed(why: impl ToString) -> BenchError {
-    BenchError::Failed(format!("a process of the bench: {}", why.to_string()))
+/// Why a child process cannot be measured.
+#[derive(Debug, thiserror::Error)]
+enum ProcessError {
+    #[error("{ORACLE}: {0}")]
+    Oracle(serde_json::Error),
+    #[error("it said {0:?}")]
+    NoAddress(String),
+    #[error("it has no output")]
+    NoOutput,
+    #[error("its memory is unknown")]
+    UnknownMemory,
+}
+
+fn failed(error: impl Into<Box<dyn Error>>) -> BenchError {
+    Resource::Process.failed(error)
 }
 
 /// A server. Dropping it ends it in order.
@@ -51,7 +66,7 @@ impl Process {
         let root = checkout(ORACLE, &[PYTHON, "target/interop/apicurio/app"])?;
         let mut command = Command::new(root.join(PYTHON));
         let (mut server, line) = Process::start(command.arg(root.join(ORACLE)))?;
-        let said: Said = serde_json::from_str(&line).map_err(|error| failed(format!("{ORACLE}: {error}")))?;
+        let said: Said = serde_json::from_str(&line).map_err(|error| failed(ProcessError::Oracle(error)))?;
         (server.pid, server.address) = (said.pid, said.address);
         Ok(server)
     }
@@ -60,7 +75,7 @@ impl Process {
     fn own(arguments: &[&str], before: &str) -> Result<Process, BenchError> {
         let me = std::env::current_exe().map_err(failed)?;
         let (mut server, line) = Process::start(Command::new(me).args(arguments))?;
-        let (_, address) = line.rsplit_once(before).ok_or_else(|| failed(format!("it said {line:?}")))?;
+        let (_, address) = line.rsplit_once(before).ok_or_else(|| failed(ProcessError::NoAddress(line.clone())))?;
         server.address = address.trim().to_owned();
         Ok(server)
     }
@@ -69,7 +84,7 @@ impl Process {
         let started = Instant::now();
         let command = command.stdout(Stdio::piped()).stderr(Stdio::null());
         let mut process = tribunal_hosts::process::Process::spawn_in_foreground(command).map_err(failed)?;
-        let output = process.take_output().ok_or_else(|| failed("it has no output"))?;
+        let output = process.take_output().ok_or_else(|| failed(ProcessError::NoOutput))?;
         let mut line = String::new();
         let read = BufReader::new(output).read_line(&mut line);
         let server = Process { pid: process.id(), process, address: String::new(), ready: started.elapsed() };
@@ -80,7 +95,7 @@ impl Process {
     pub(super) fn memory(&self) -> Result<f64, BenchError> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid)).map_err(failed)?;
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next());
-        let kib: f64 = resident.and_then(|kib| kib.parse().ok()).ok_or_else(|| failed("its memory is unknown"))?;
+        let kib: f64 = resident.and_then(|kib| kib.parse().ok()).ok_or_else(|| failed(ProcessError::UnknownMemory))?;
         Ok(kib / 1024.0)
     }
 }

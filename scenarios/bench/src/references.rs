@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use serde::Deserialize;
 
 use super::BenchError;
+use crate::error::{Failure, Resource};
 
 /// A simulator with the echo workload.
 #[derive(Clone, Debug)]
@@ -39,8 +40,11 @@ impl Reference {
     /// Runs the echo workload. Returns messages per wall-clock second.
     pub(super) fn echo(&self, clients: u32) -> Result<f64, BenchError> {
         let said = self.run(&[&clients.to_string()])?;
-        let report: Report = serde_json::from_str(said.trim())
-            .map_err(|error| BenchError::Failed(format!("{} printed {said:?}: {error}", self.alias)))?;
+        let report: Report = serde_json::from_str(said.trim()).map_err(|error| Failure::Output {
+            program: self.alias.to_owned(),
+            output: said.clone(),
+            source: error,
+        })?;
         Ok(report.messages_per_second)
     }
 
@@ -55,9 +59,9 @@ impl Reference {
             .env_remove("CARGO_ENCODED_RUSTFLAGS")
             .stderr(Stdio::inherit())
             .output()
-            .map_err(|error| BenchError::Failed(format!("cargo {}: {error}", self.alias)))?;
+            .map_err(|error| Resource::Cargo(self.alias).failed(error))?;
         if !output.status.success() {
-            return Err(BenchError::Failed(format!("cargo {} failed, {}", self.alias, output.status)));
+            return Err(Failure::Exited(Resource::Cargo(self.alias), output.status).into());
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -65,9 +69,7 @@ impl Reference {
 
 /// The root of the checkout.
 fn checkout() -> Result<PathBuf, BenchError> {
-    let here = std::env::current_dir().map_err(|error| BenchError::Failed(format!("the current folder: {error}")))?;
+    let here = std::env::current_dir().map_err(|error| Resource::CurrentFolder.failed(error))?;
     let found = here.ancestors().find(|folder| folder.join("sim/reference/echo.rs").is_file());
-    found.map(Path::to_owned).ok_or_else(|| {
-        BenchError::Failed("sim/reference is not here: run this in a checkout, or with --no-references".to_owned())
-    })
+    found.map(Path::to_owned).ok_or(BenchError::Failed(Failure::NoReferences))
 }

@@ -3,10 +3,12 @@
 mod load;
 mod topic;
 
+use std::error::Error;
 use std::time::Duration;
 
 use super::process::Process;
 use super::{BenchError, Figure, Goal};
+use crate::error::{Failure, Resource};
 use load::load;
 
 /// The number of schemas that a registry loads at its start.
@@ -68,8 +70,22 @@ fn tell_loads(whose: &str, loads: &[Load], goals: &[Goal], tell: &mut dyn FnMut(
     }
 }
 
-fn failed(why: impl ToString) -> BenchError {
-    BenchError::Failed(format!("the registry: {}", why.to_string()))
+/// Why the registry, or the broker with its topic, cannot be measured.
+#[derive(Debug, thiserror::Error)]
+enum RegistryError {
+    #[error("it answered nothing")]
+    NoResponse,
+    #[error("the broker has closed the connection")]
+    Disconnected,
+    #[error("the broker answers another request")]
+    OtherResponse,
+    #[error("the broker refuses its records: {error_code}")]
+    Refused { error_code: i16 },
+}
+
+fn failed(error: impl Into<Box<dyn Error + Send + Sync>>) -> BenchError {
+    let error: Box<dyn Error + Send + Sync> = error.into();
+    Failure::Of(Resource::Registry, error).into()
 }
 
 fn under_load(registry: &Process) -> Result<Load, BenchError> {

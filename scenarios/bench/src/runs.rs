@@ -3,40 +3,17 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use tribunal_language::command::CommandLine;
-use tribunal_language::{Plan, Scenario, Source};
+use tribunal_language::{Plan, Scenario};
 use tribunal_reports::RunFolder;
 use tribunal_sim::trace::{Trace, TraceKind};
-use tribunal_world::run::{How, Trial, World, judge};
+use tribunal_world::run::World;
 
 use super::{BenchError, Figure, Goal, instructions};
+use crate::error::Resource;
+use crate::memory::peak_mebibytes;
+use crate::scenarios::{OUT, STANDARD, parse, run};
 
-pub(super) const STANDARD: (&str, &str) = ("scenarios/bench/standard.toml", include_str!("../standard.toml"));
 const IDLE: (&str, &str) = ("scenarios/bench/idle.toml", include_str!("../idle.toml"));
-
-/// The folder of the recorded run.
-pub(super) const OUT: &str = "target/tribunal/bench";
-
-pub(super) fn parse((path, text): (&str, &str)) -> Scenario {
-    Scenario::parse(Source::new(path, text)).unwrap_or_else(|wrong| panic!("a scenario of the bench:\n{wrong}"))
-}
-
-/// Executes a run, which must hold.
-pub(super) fn run(world: &dyn World, plan: &Plan, folder: Option<&RunFolder>) -> Result<Trial, BenchError> {
-    let mut trial = world.run(plan, &How { folder, ..How::default() })?;
-    let [violations, ..] = judge(&plan.expect, std::mem::take(&mut trial.violations));
-    match violations.first() {
-        None => Ok(trial),
-        Some(violation) => Err(BenchError::Violated(format!(
-            "{} seed {:#x} does not hold, so its speed says nothing: {}: {}\nreplay: {}",
-            plan.scenario,
-            plan.seed,
-            violation.property.name(),
-            violation.detail,
-            CommandLine::new("replay").word(&plan.path).option("--seed", &format!("{:#x}", plan.seed)).finish(),
-        ))),
-    }
-}
 
 /// Measures the standard scenario: its own seeds, one after the other.
 pub(super) fn standard(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
@@ -80,9 +57,9 @@ fn steps(scenario: &Scenario, world: &dyn World) -> Result<usize, BenchError> {
     let folder = RunFolder::create(&RunFolder::path_of(Path::new(OUT), &plan.scenario, plan.seed))?;
     run(world, &plan, Some(&folder))?;
     let path = folder.path().join("trace.bin");
-    let wrong = |why: String| BenchError::Failed(format!("{}: {why}", path.display()));
-    let bytes = std::fs::read(&path).map_err(|error| wrong(error.to_string()))?;
-    let trace = Trace::decode(&bytes).map_err(|error| wrong(error.to_string()))?;
+    let file = || Resource::File(path.clone());
+    let bytes = std::fs::read(&path).map_err(|error| file().failed(error))?;
+    let trace = Trace::decode(&bytes).map_err(|error| file().failed(error))?;
     Ok(trace.events.iter().filter(|event| is_step(event.kind)).count())
 }
 
@@ -120,19 +97,6 @@ pub(super) fn idle(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figur
     let name = format!("idle, {} brokers", plan.cluster.brokers);
     tell(&Figure::new(name, "simulated s/wall s", rates, Some(Goal::AtLeast(10_000.0))));
     Ok(())
-}
-
-/// The peak memory of this process, in MiB; none where the system does not report it.
-pub(super) fn peak_mebibytes() -> Option<f64> {
-    memory_mebibytes("VmHWM:")
-}
-
-/// A line about the memory of this process, in MiB; none where the system does not report it.
-pub(super) fn memory_mebibytes(name: &str) -> Option<f64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix(name))?;
-    let kibibytes: f64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kibibytes / 1024.0)
 }
 
 #[cfg(test)]

@@ -8,8 +8,10 @@ use tribunal_language::Plan;
 use tribunal_reports::charts::{self, Axis, Draw, Layer, Panel, Scene};
 use tribunal_world::run::World;
 
-use super::runs::{OUT, STANDARD, parse, peak_mebibytes, run};
 use super::{BenchError, Figure, Goal};
+use crate::error::Resource;
+use crate::memory::peak_mebibytes;
+use crate::scenarios::{OUT, STANDARD, parse, run};
 
 /// Brokers, partitions, groups, and the most that an event may cost in relation to the first row.
 const SIZES: [(u32, u32, u32, Option<f64>); 11] = [
@@ -56,9 +58,9 @@ pub(super) fn measure(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Fi
         tell(&Figure::new("the largest size, peak memory", "MiB", vec![peak], Some(Goal::AtMost(2_048.0))));
     }
     let path = Path::new(OUT).join("scale.png");
-    let drawn = std::fs::create_dir_all(OUT).map_err(|error| error.to_string());
-    let drawn = drawn.and_then(|()| charts::png(&plot(&lines), &Scene::default(), &path));
-    drawn.map_err(|why| BenchError::Failed(format!("{}: {why}", path.display())))?;
+    let file = || Resource::File(path.clone());
+    std::fs::create_dir_all(OUT).map_err(|error| file().failed(error))?;
+    charts::png(&plot(&lines), &Scene::default(), &path).map_err(|error| file().failed(error))?;
     eprintln!("plot: {}", path.display());
     Ok(())
 }

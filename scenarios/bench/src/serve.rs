@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::{BenchError, Figure, Goal};
+use crate::error::{Failure, Resource};
 
 /// The path of the driver, relative to the root of the checkout.
 const DRIVER: &str = "tests/interop/runner/bench.py";
@@ -62,19 +63,20 @@ pub(super) fn ours(driver: &str, rounds: usize, tell: &mut dyn FnMut(&Figure)) -
 /// Runs a driver on this program's brokers. Returns the lines that it printed.
 fn drive<T: DeserializeOwned>(driver: &str, arguments: &[String], needs: &[&str]) -> Result<Vec<T>, BenchError> {
     let root = checkout(driver, needs)?;
-    let me = std::env::current_exe().map_err(|error| BenchError::Failed(format!("this program's path: {error}")))?;
+    let me = std::env::current_exe().map_err(|error| Resource::OwnPath.failed(error))?;
     let output = Command::new(root.join(PYTHON))
         .arg(root.join(driver))
         .args(arguments)
         .env("TRIBUNAL", me)
         .stderr(Stdio::inherit())
         .output()
-        .map_err(|error| BenchError::Failed(format!("{driver}: {error}")))?;
+        .map_err(|error| Resource::File(driver.into()).failed(error))?;
     if !output.status.success() {
-        return Err(BenchError::Failed(format!("{driver} failed, {}", output.status)));
+        return Err(Failure::Exited(Resource::File(driver.into()), output.status).into());
     }
     let read = |line: &str| {
-        serde_json::from_str(line).map_err(|error| BenchError::Failed(format!("{driver} printed {line:?}: {error}")))
+        serde_json::from_str(line)
+            .map_err(|source| Failure::Output { program: driver.to_owned(), output: line.to_owned(), source }.into())
     };
     String::from_utf8_lossy(&output.stdout).lines().map(read).collect()
 }
@@ -95,13 +97,11 @@ fn unit(name: &str) -> &'static str {
 
 /// The root of the checkout, which has this driver and what it needs of the installer.
 pub(super) fn checkout(driver: &str, needs: &[&str]) -> Result<PathBuf, BenchError> {
-    let here = std::env::current_dir().map_err(|error| BenchError::Failed(format!("the current folder: {error}")))?;
+    let here = std::env::current_dir().map_err(|error| Resource::CurrentFolder.failed(error))?;
     let found = here.ancestors().find(|folder| folder.join(driver).is_file()).map(Path::to_owned);
-    let root = found.ok_or_else(|| BenchError::Failed(format!("{driver} is not here: run this in a checkout")))?;
+    let root = found.ok_or_else(|| Failure::NoCheckout(driver.to_owned()))?;
     match needs.iter().find(|needed| !root.join(needed).exists()) {
         None => Ok(root),
-        Some(missing) => {
-            Err(BenchError::Failed(format!("{missing} is not installed: run tests/interop/install.sh first")))
-        }
+        Some(missing) => Err(Failure::NotInstalled(missing.to_string()).into()),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use tribunal_language::Plan;
 use tribunal_world::run::World;
 
-use crate::runs::{STANDARD, parse, run};
+use crate::scenarios::{STANDARD, parse, run};
 use crate::{BenchError, Figure};
 
 /// Runs one seed a round in each world in turn, and reports the times, also relative to the first world.

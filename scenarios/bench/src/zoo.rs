@@ -14,6 +14,7 @@ use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_world::run::{RunError, World};
 
 use super::BenchError;
+use crate::error::Failure;
 
 /// The result of hunting for a bug.
 #[derive(Clone, Debug)]
@@ -66,7 +67,7 @@ pub fn zoo(
     for &bug in bugs {
         let mut figure = ZooFigure { bug, hunts: hunts.get(), finds: Vec::new() };
         for nth in 0..hunts.get() as u64 {
-            let find = one(bug, nth, world).map_err(|error| BenchError::Failed(error.to_string()))?;
+            let find = one(bug, nth, world).map_err(|error| Failure::Measured(error.into()))?;
             figure.finds.extend(find);
         }
         tell(&figure);

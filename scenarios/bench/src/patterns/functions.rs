@@ -12,7 +12,7 @@ use tribunal_world::apps::{MemberAppConfig, ProducerAppConfig};
 use tribunal_world::run::{How, Trial, World};
 use tribunal_world::{Duty, Extras, KernelWorld, Part, StandIn, broker_nodes};
 
-use crate::runs::{parse, run};
+use crate::scenarios::{parse, run};
 use crate::{BenchError, Figure, Goal};
 
 const SCENARIO: (&str, &str) = ("scenarios/bench/functions.toml", include_str!("../../functions.toml"));

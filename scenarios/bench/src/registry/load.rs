@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 
-use super::{BenchError, Process, failed};
+use super::{BenchError, Process, RegistryError, failed};
 
 pub(super) const CLIENTS: usize = 8;
 /// The duration of a load.
@@ -44,7 +44,7 @@ pub(super) fn load(
     });
     let mut times = times.map_err(failed)?.concat();
     times.sort_unstable();
-    if times.is_empty() { Err(failed("it answered nothing")) } else { Ok(times) }
+    if times.is_empty() { Err(failed(RegistryError::NoResponse)) } else { Ok(times) }
 }
 
 /// Sends one request, whose answer must be a good one.

@@ -8,7 +8,7 @@ use tribunal_protocol::messages::produce_request::{PartitionProduceData, Produce
 use tribunal_protocol::{Frames, RequestBody, ResponseBody, decode_response, encode_request};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
-use super::{BenchError, failed};
+use super::{BenchError, RegistryError, failed};
 
 /// The version of the requests.
 const PRODUCE: i16 = 9;
@@ -52,17 +52,17 @@ fn produce(broker: &mut TcpStream, batch: Bytes) -> Result<(), BenchError> {
         }
         let mut received = [0; 4_096];
         match broker.read(&mut received).map_err(failed)? {
-            0 => return Err(failed("the broker has closed the connection")),
+            0 => return Err(failed(RegistryError::Disconnected)),
             length => frames.received().extend_from_slice(&received[..length]),
         }
     };
     let (_, ResponseBody::Produce(answer)) = decode_response(answer, request.api_key(), PRODUCE).map_err(failed)?
     else {
-        return Err(failed("the broker answers another request"));
+        return Err(failed(RegistryError::OtherResponse));
     };
     let mut answers = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
     match answers.find(|partition| partition.error_code != 0) {
-        Some(refused) => Err(failed(format!("the broker refuses its records: {}", refused.error_code))),
+        Some(refused) => Err(failed(RegistryError::Refused { error_code: refused.error_code })),
         None => Ok(()),
     }
 }
