@@ -1,6 +1,6 @@
 //! Java's properties format, as in `server.properties`. Errors never quote the file, which may hold secrets.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use java_properties::{LineContent, PropertiesIter};
 use regex_lite::{Captures, Regex};
@@ -17,20 +17,44 @@ pub struct Property {
     pub value: String,
 }
 
+/// An entry has a `\u` escape that is no character.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{file}:{line}: {WRONG_ESCAPE}")]
+pub struct WrongEscape {
+    file: String,
+    line: usize,
+}
+
+/// Why a properties file gives no entries.
+#[derive(Debug, thiserror::Error)]
+pub enum PropertiesError {
+    /// The file cannot be read as text.
+    #[error("{}: {source}", path.display())]
+    Io {
+        /// The file's path.
+        path: PathBuf,
+        /// The system's error.
+        source: std::io::Error,
+    },
+    /// An entry is invalid.
+    #[error(transparent)]
+    Escape(#[from] WrongEscape),
+}
+
 /// Reads the entries of a file.
 ///
 /// # Errors
 /// Those of [`files::read_settings`] and [`parse`].
-pub fn read(path: &Path) -> Result<Vec<Property>, String> {
-    let text = files::read_settings(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    parse(&path.to_string_lossy(), &text)
+pub fn read(path: &Path) -> Result<Vec<Property>, PropertiesError> {
+    let text = files::read_settings(path).map_err(|source| PropertiesError::Io { path: path.to_owned(), source })?;
+    Ok(parse(&path.to_string_lossy(), &text)?)
 }
 
 /// The entries of a text, in their order. `file` is its name in messages.
 ///
 /// # Errors
 /// If an entry has a `\u` escape that is no character.
-pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, String> {
+pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, WrongEscape> {
     let text = text.replace("\r\n", "\n");
     // Text from a web page may be indented with no-break spaces.
     let lines = Vec::from_iter(text.split(['\n', '\r']).map(str::trim_start));
@@ -49,7 +73,7 @@ pub fn parse(file: &str, text: &str) -> Result<Vec<Property>, String> {
                 let line = error.line_number().unwrap_or(1);
                 // Unlike Java, the library reads escapes in comments too, such as the one in `# see C:\users`.
                 if !lines[line - 1].starts_with(['#', '!']) {
-                    return Err(format!("{file}:{line}: {WRONG_ESCAPE}"));
+                    return Err(WrongEscape { file: file.to_owned(), line });
                 }
             }
         }
@@ -99,7 +123,7 @@ mod tests {
     #[test]
     fn a_wrong_escape_is_named_by_its_line() {
         for text in ["\na=C:\\users", "# c\ra=\\\n\\ud83e"] {
-            assert_eq!(parse("f", text).err(), Some(format!("f:2: {WRONG_ESCAPE}")));
+            assert_eq!(parse("f", text).err().map(|error| error.to_string()), Some(format!("f:2: {WRONG_ESCAPE}")));
         }
     }
 }

@@ -105,8 +105,8 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
 }
 
 fn proxy(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let medians =
-        tribunal_clusters::processes::proxy_overhead(rounds).map_err(|error| BenchError::Failed(error.to_string()))?;
+    let medians = tribunal_clusters::processes::proxy_overhead(rounds)
+        .map_err(|error| tribunal_bench::Failure::Measured(error.into()))?;
     let (direct, added) = medians.iter().map(|[direct, proxied]| (direct * 1e3, (proxied - direct) * 1e3)).unzip();
     tell(&Figure::new("Produce of 1 KiB, p50", "µs", direct, None));
     tell(&Figure::new("added by the proxy", "µs", added, Some(Goal::AtMost(300.0))));

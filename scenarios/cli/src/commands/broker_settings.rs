@@ -159,7 +159,7 @@ impl ConfigFile {
         let shown = path.to_string_lossy();
         let text =
             tribunal_text::read_at_most(path, MAX_MIB).map_err(|error| format!("--config-file {shown}: {error}"))?;
-        let entries = properties::parse(&shown, &text)?;
+        let entries = properties::parse(&shown, &text).map_err(|error| error.to_string())?;
         let entries = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let mut file = ConfigFile { path: path.to_owned(), entries, target };
         let (mut in_order, mut left_out) = (Vec::from_iter(file.entries.values()), Vec::new());

@@ -35,7 +35,7 @@ impl MachineArgs {
         }
         let wrong = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         if let Some(path) = &self.junit {
-            let text = mask_document(&suite.junit()?).into_owned();
+            let text = mask_document(&suite.junit().map_err(|error| error.to_string())?).into_owned();
             let folder = path.parent().unwrap_or(Path::new(""));
             fs::create_dir_all(folder)
                 .and_then(|()| tribunal_reports::own_file::check(path, "<testsuite"))

@@ -90,7 +90,8 @@ fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill
         Some(path) => (select::files(std::slice::from_ref(path))?.remove(0), Origin::Written, String::new()),
         None => {
             let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
-            let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
+            let (text, remarks) =
+                imported.map_err(|why| FileError { path: "--from".to_owned(), why: why.to_string() })?;
             (Source::new("the imported scenario", text), Origin::Imported, remarks)
         }
     };

@@ -221,7 +221,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
             let save = |file: &Path| {
                 let mut record = record.clone();
                 record.wall_s = task.started.elapsed().as_secs_f64();
-                record.write(file)
+                record.write(file).map_err(|error| error.to_string())
             };
             let signatures = task.share(record.findings.len(), save).into_iter().flat_map(|others| others.signatures);
             tribunal_host::lock(&options.found_elsewhere).extend(signatures);
@@ -444,7 +444,9 @@ fn record_to_continue(path: &Path, options: &Options) -> Result<Option<ProgramHu
     }
     let unusable = |why| Wrong::Usage(format!("{why}; check --continue, or remove the file"));
     let unknown = || Err(format!("{} is no record of a hunt in a program", path.display()));
-    let record = ProgramHunt::read(path).unwrap_or_else(unknown).map_err(unusable)?;
+    let record = ProgramHunt::read(path)
+        .map_or_else(unknown, |read| read.map_err(|error| error.to_string()))
+        .map_err(unusable)?;
     options.can_continue(&record).map_err(unusable)?;
     Ok(Some(record))
 }
@@ -462,6 +464,7 @@ fn print_finding(found: &Finding) {
 /// Prints the summary, and writes the record, its page and the output for CI.
 fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArgs, output: OutputArgs) -> Exit {
     let written = record.write(file).and_then(|()| page.then(|| record.write_page(file)).transpose());
+    let written = written.map_err(|error| error.to_string());
     match output.message_format {
         MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: record }),
         MessageFormat::Human if record.attempts.is_empty() && record.problem.is_some() => {}
@@ -505,7 +508,8 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
 
 /// Combines the parts of a hunt in a program. `None` if no record is of that kind.
 pub(super) fn merge(args: &MergeArgs, out: &Path, unfinished: Option<String>) -> Option<Exit> {
-    let records: Vec<_> = args.shards.iter().map(|path| ProgramHunt::read(path)).collect();
+    let records: Vec<_> =
+        args.shards.iter().map(|path| Some(ProgramHunt::read(path)?.map_err(|error| error.to_string()))).collect();
     let mut whole = records
         .iter()
         .flatten()
@@ -515,7 +519,7 @@ pub(super) fn merge(args: &MergeArgs, out: &Path, unfinished: Option<String>) ->
     let mut wrong = Vec::from_iter(unfinished);
     for (path, record) in args.shards.iter().zip(records) {
         let record = record.unwrap_or_else(|| Err(format!("{}: no record of a hunt in a program", path.display())));
-        wrong.extend(record.and_then(|record| whole.merge(record)).err());
+        wrong.extend(record.and_then(|record| whole.merge(record).map_err(|error| error.to_string())).err());
     }
     wrong.extend(whole.missing().map(|(part, parts)| format!("parts are missing, such as hash:{part}/{parts}")));
     if whole.parts.is_empty() {

@@ -2,7 +2,7 @@
 
 use tribunal_contract::SortedSet;
 
-use crate::model::{Cluster, Deployment, Node, Racks, Role};
+use crate::model::{Cluster, Deployment, Node, Racks, Role, VersionQuestion};
 use crate::remarks::{counted, joined, printable};
 
 /// Cluster ids are no help here: unrelated clusters often have the one from the same example.
@@ -36,7 +36,7 @@ pub(crate) fn group(nodes: Vec<Node>) -> Vec<Cluster> {
 }
 
 /// Takes the cluster out of the deployment. The nodes that remain in `single_nodes` only add settings.
-pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Result<Cluster, String> {
+pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Result<Cluster, ChoiceError> {
     let mut all = std::mem::take(&mut deployment.clusters);
     if all.is_empty() {
         all = group(std::mem::take(&mut deployment.single_nodes));
@@ -44,12 +44,12 @@ pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Resul
     }
     let at = position(&all, chosen)?;
     let mut cluster = at.map_or(Cluster { is_partial: true, ..Cluster::default() }, |at| all.remove(at));
-    if let Some(question) = &cluster.question {
-        return Err(printable(question));
+    if let Some(question) = cluster.question.take() {
+        return Err(ChoiceError::DependsOnVersion(question));
     }
     let has_broker = cluster.nodes.iter().chain(&deployment.single_nodes).any(Node::is_broker);
     if !cluster.is_partial && !has_broker && deployment.broker_ids.is_empty() {
-        return Err(format!("{} has no broker in these files; add its brokers with --from", printable(&cluster.name)));
+        return Err(ChoiceError::NoBroker(cluster.name));
     }
     all.iter().for_each(|other| deployment.remarks.list("other clusters, which are left out", &other.name));
     let mut ids = SortedSet::new();
@@ -80,7 +80,7 @@ pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Resul
 }
 
 /// The position of the chosen or only cluster. None if the files have only topics or clients.
-fn position(all: &[Cluster], chosen: Option<&str>) -> Result<Option<usize>, String> {
+fn position(all: &[Cluster], chosen: Option<&str>) -> Result<Option<usize>, ChoiceError> {
     let matching = |is_it: &dyn Fn(&Cluster) -> bool| Vec::from_iter((0..all.len()).filter(|at| is_it(&all[*at])));
     let mut found = matching(&|cluster| chosen.is_none_or(|name| name == cluster.name));
     if found.is_empty() {
@@ -89,16 +89,40 @@ fn position(all: &[Cluster], chosen: Option<&str>) -> Result<Option<usize>, Stri
     let described = |cluster: &Cluster| {
         format!("{} ({})", cluster.name, counted(cluster.count(&[Role::Broker, Role::Combined]), "broker"))
     };
-    let names = joined(all.iter().map(described), 100);
-    match (&found[..], chosen.map(printable)) {
+    let clusters = Vec::from_iter(all.iter().map(described));
+    match (&found[..], chosen.map(str::to_owned)) {
         ([], None) | ([_], _) => Ok(found.pop()),
-        (_, None) => Err(format!("the files describe {} clusters: {names}; choose one with --cluster NAME", all.len())),
-        (_, Some(name)) if all.is_empty() => {
-            Err(format!("--cluster {name}: the files name no cluster; leave the flag out"))
-        }
-        ([], Some(name)) => Err(format!("--cluster {name}: there is no such cluster; the files describe {names}")),
-        (_, Some(name)) => {
-            Err(format!("--cluster {name} fits several of these clusters: {names}; give only the files of one"))
-        }
+        (_, None) => Err(ChoiceError::NotChosen { clusters }),
+        (_, Some(chosen)) if all.is_empty() => Err(ChoiceError::NoClusters { chosen }),
+        ([], Some(chosen)) => Err(ChoiceError::NoSuchCluster { chosen, clusters }),
+        (_, Some(chosen)) => Err(ChoiceError::Ambiguous { chosen, clusters }),
     }
+}
+
+/// The most clusters that an error names.
+const MOST_NAMED: usize = 100;
+
+/// Why no cluster is chosen. `chosen` is the value of `--cluster`, and `clusters` describes each one in the files.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ChoiceError {
+    #[error("{}", printable(&.0.to_string()))]
+    DependsOnVersion(VersionQuestion),
+    #[error("{} has no broker in these files; add its brokers with --from", printable(.0))]
+    NoBroker(String),
+    #[error("the files describe {} clusters: {}; choose one with --cluster NAME", clusters.len(), joined(clusters, MOST_NAMED))]
+    NotChosen { clusters: Vec<String> },
+    #[error("--cluster {}: the files name no cluster; leave the flag out", printable(chosen))]
+    NoClusters { chosen: String },
+    #[error(
+        "--cluster {}: there is no such cluster; the files describe {}",
+        printable(chosen),
+        joined(clusters, MOST_NAMED)
+    )]
+    NoSuchCluster { chosen: String, clusters: Vec<String> },
+    #[error(
+        "--cluster {} fits several of these clusters: {}; give only the files of one",
+        printable(chosen),
+        joined(clusters, MOST_NAMED)
+    )]
+    Ambiguous { chosen: String, clusters: Vec<String> },
 }

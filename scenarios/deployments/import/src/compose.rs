@@ -6,11 +6,11 @@ use std::rc::Rc;
 use tribunal_common::settings::items;
 use tribunal_contract::{SortedMap, SortedSet};
 
-use crate::input::is_in;
+use crate::input::{Unreadable, is_in};
 use crate::remarks::Remarks;
 use crate::service::{Mount, Service};
-use crate::variables::{self, Variables};
-use crate::yaml::{self, Yaml};
+use crate::variables::{self, EnvFileTooLarge, Variables};
+use crate::yaml::{self, Yaml, YamlError};
 
 #[derive(Default)]
 pub(crate) struct Project {
@@ -93,7 +93,7 @@ fn refers_to(document: &Yaml, own: &Path, project: &Path) -> bool {
 
 impl Project {
     /// Merges files as `docker compose -f` does, except that an override follows its base wherever it is named.
-    pub(crate) fn of(given: &[(PathBuf, Yaml)]) -> Result<Project, String> {
+    pub(crate) fn of(given: &[(PathBuf, Yaml)]) -> Result<Project, ComposeError> {
         let is_override = |(path, document): &(PathBuf, Yaml)| {
             let all = services(document);
             crate::input::has_override_name(path)
@@ -138,7 +138,11 @@ impl Project {
     }
 
     /// The name and text of the file at a path in a container, if it is mounted and can be read.
-    pub(crate) fn mounted(&mut self, service: &Service, inside: &str) -> Result<Option<(String, String)>, String> {
+    pub(crate) fn mounted(
+        &mut self,
+        service: &Service,
+        inside: &str,
+    ) -> Result<Option<(String, String)>, ComposeError> {
         let mut mounts = service.mounts.iter().rev();
         let found = mounts.find_map(|(target, mount)| Some((mount, Path::new(inside).strip_prefix(target).ok()?)));
         let Some((mount, rest)) = found else { return Ok(None) };
@@ -154,7 +158,7 @@ impl Project {
     }
 
     /// Completes a service from its Dockerfile.
-    pub(crate) fn build(&mut self, service: &mut Service) -> Result<(), String> {
+    pub(crate) fn build(&mut self, service: &mut Service) -> Result<(), ComposeError> {
         let Some((context, name)) = service.build.clone() else { return Ok(()) };
         if let Some(text) = self.read(&context.join(name))? {
             crate::dockerfile::apply(&text, &context, service);
@@ -162,24 +166,22 @@ impl Project {
         self.spend(service.from_image.values().map(String::len).sum())
     }
 
-    fn read(&mut self, path: &Path) -> Result<Option<String>, String> {
+    fn read(&mut self, path: &Path) -> Result<Option<String>, ComposeError> {
         let Some(text) = crate::input::read_optional(path)? else { return Ok(None) };
         self.spend(text.len() + 4096)?;
         self.also_read.insert(path.components().collect());
         Ok(Some(text))
     }
 
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    fn spend(&mut self, bytes: usize) -> Result<(), ComposeError> {
         self.work += bytes;
-        match self.work > 64 << 20 {
-            true => {
-                Err(format!("{}: over 64 MiB with its variables and the files that it names", self.paths[0].display()))
-            }
-            false => Ok(()),
+        if self.work > 64 << 20 {
+            return Err(ComposeError::TooLarge(self.paths[0].clone()));
         }
+        Ok(())
     }
 
-    fn with_env_file(&mut self, path: &Path, outer: &Variables) -> Result<Variables, String> {
+    fn with_env_file(&mut self, path: &Path, outer: &Variables) -> Result<Variables, ComposeError> {
         let mut all = variables::of_file(&self.read(path)?.unwrap_or_default(), outer, &mut SortedSet::new())?;
         all.extend(outer.clone());
         self.spend(all.iter().map(|(name, value)| name.len() + value.len()).sum())?;
@@ -187,7 +189,7 @@ impl Project {
     }
 
     /// The document of a file that `include` or `extends` names.
-    fn load(&mut self, path: &Path) -> Result<Yaml, String> {
+    fn load(&mut self, path: &Path) -> Result<Yaml, ComposeError> {
         let shown = path.display().to_string();
         let Some(text) = self.read(path)? else {
             self.remarks.list(
@@ -199,14 +201,14 @@ impl Project {
         Ok(yaml::parse(&shown, &text, &mut self.remarks)?.into_iter().next().unwrap_or_default())
     }
 
-    fn expanded(&mut self, value: &Yaml, file: &File, defaulted: &mut SortedSet<String>) -> Result<Yaml, String> {
+    fn expanded(&mut self, value: &Yaml, file: &File, defaulted: &mut SortedSet<String>) -> Result<Yaml, ComposeError> {
         let mut inner = |value| self.expanded(value, file, defaulted);
         let value = match value {
             Yaml::Null => Yaml::Null,
             Yaml::Text(text) => Yaml::Text(variables::expand(text, &file.variables, defaulted)),
             Yaml::List(items) => Yaml::List(items.iter().map(inner).collect::<Result<_, _>>()?),
             Yaml::Map(map) => Yaml::Map(
-                map.iter().map(|(key, value)| Ok((key.clone(), inner(value)?))).collect::<Result<_, String>>()?,
+                map.iter().map(|(key, value)| Ok((key.clone(), inner(value)?))).collect::<Result<_, ComposeError>>()?,
             ),
             Yaml::Replace(value) => Yaml::Replace(Box::new(inner(value)?)),
         };
@@ -214,7 +216,7 @@ impl Project {
     }
 
     /// Notes the services and configs of a file, after those of the files that it includes.
-    fn collect(&mut self, file: &File) -> Result<(), String> {
+    fn collect(&mut self, file: &File) -> Result<(), ComposeError> {
         for include in self.expanded(&file.document["include"], file, &mut SortedSet::new())?.items() {
             self.include(include, file)?;
         }
@@ -233,7 +235,7 @@ impl Project {
     }
 
     /// Makes a service of its definitions in several files.
-    fn merge(&mut self, name: &str, mut files: Vec<File>) -> Result<(), String> {
+    fn merge(&mut self, name: &str, mut files: Vec<File>) -> Result<(), ComposeError> {
         let rank = |file: &File| {
             let definition = &services(&file.document)[name];
             let is_base = is_whole(definition) || has_default_name(&file.path);
@@ -259,7 +261,7 @@ impl Project {
         Ok(())
     }
 
-    fn include(&mut self, include: &Yaml, file: &File) -> Result<(), String> {
+    fn include(&mut self, include: &Yaml, file: &File) -> Result<(), ComposeError> {
         let beside = |paths: &Yaml| Vec::from_iter(paths.texts().iter().map(|path| file.folder.join(path)));
         let paths = beside(if include.map().is_some() { &include["path"] } else { include });
         let Some(first) = paths.first() else { return Ok(()) };
@@ -278,10 +280,10 @@ impl Project {
     }
 
     /// Merges a file's definition of `name` into a service.
-    fn apply(&mut self, service: &mut Service, name: &str, file: &File) -> Result<(), String> {
+    fn apply(&mut self, service: &mut Service, name: &str, file: &File) -> Result<(), ComposeError> {
         let definition = self.expanded(&services(&file.document)[name], file, &mut service.defaulted)?;
         if file.document.is_set() && services(&file.document).map().is_none_or(|all| !all.contains_key(name)) {
-            return Err(format!("{}: there is no service `{name}`, which `extends` names", file.path.display()));
+            return Err(ComposeError::NoSuchService { path: file.path.to_path_buf(), name: name.to_owned() });
         }
         let extends = &definition["extends"];
         match (extends.text().or(extends["service"].text()), extends["file"].text()) {
@@ -313,10 +315,27 @@ impl Project {
 }
 
 impl File {
-    fn deeper(&self) -> Result<Self, String> {
+    fn deeper(&self) -> Result<Self, ComposeError> {
         match self.depth < 16 {
             true => Ok(File { depth: self.depth + 1, ..self.clone() }),
-            false => Err(format!("{}: `include` or `extends` forms a cycle, or is over 16 deep", self.path.display())),
+            false => Err(ComposeError::TooDeep(self.path.to_path_buf())),
         }
     }
+}
+
+/// Why compose files do not merge into a project.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ComposeError {
+    #[error(transparent)]
+    Unreadable(#[from] Unreadable),
+    #[error(transparent)]
+    Yaml(#[from] YamlError),
+    #[error(transparent)]
+    EnvFile(#[from] EnvFileTooLarge),
+    #[error("{}: over 64 MiB with its variables and the files that it names", .0.display())]
+    TooLarge(PathBuf),
+    #[error("{}: there is no service `{name}`, which `extends` names", path.display())]
+    NoSuchService { path: PathBuf, name: String },
+    #[error("{}: `include` or `extends` forms a cycle, or is over 16 deep", .0.display())]
+    TooDeep(PathBuf),
 }

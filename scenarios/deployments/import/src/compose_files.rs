@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
 
-use crate::compose::{DEFAULTS, Project, folder_of, has_default_name};
+use crate::compose::{ComposeError, DEFAULTS, Project, folder_of, has_default_name};
 use crate::images::Image;
-use crate::input::{has_override_name, mentions, read_optional, real_path};
+use crate::input::{Unreadable, has_override_name, mentions, read_optional, real_path};
 use crate::model::Deployment;
 use crate::service::Service;
 use crate::yaml::Yaml;
@@ -28,7 +28,7 @@ struct Candidate {
 pub(crate) fn of_project(
     folder: &Path,
     all: Vec<Vec<(PathBuf, Yaml)>>,
-) -> Result<(Vec<PathBuf>, Vec<PathBuf>), String> {
+) -> Result<(Vec<PathBuf>, Vec<PathBuf>), ProjectError> {
     let env_file = read_optional(&folder.join(".env"))?;
     if let Some(listed) = env_file.and_then(|text| listed_in_env(folder, &text)) {
         return Ok((listed, Vec::new()));
@@ -54,7 +54,7 @@ pub(crate) fn of_project(
         if is_below && (starts_another || other_projects.contains(folder_of(&one.path))) {
             other_projects.insert(folder_of(&one.path));
         } else if let Some((other, name)) = rival {
-            return Err(alternatives(folder, other, one, &format!("define the service `{name}` differently")));
+            return Err(alternatives(folder, other, one, Conflict::Service(name.clone())));
         } else {
             chosen.push(one);
         }
@@ -89,7 +89,7 @@ fn listed_in_env(folder: &Path, text: &str) -> Option<Vec<PathBuf>> {
 }
 
 /// Files whose services have different names are alternatives too if they give one id to two nodes of a cluster.
-fn check_ids(folder: &Path, merged: &Deployment, chosen: &[&Candidate]) -> Result<(), String> {
+fn check_ids(folder: &Path, merged: &Deployment, chosen: &[&Candidate]) -> Result<(), ProjectError> {
     for cluster in &merged.clusters {
         let mut owners = SortedMap::new();
         for node in &cluster.nodes {
@@ -97,26 +97,20 @@ fn check_ids(folder: &Path, merged: &Deployment, chosen: &[&Candidate]) -> Resul
                 continue;
             };
             if let Some(other) = owners.insert(id, file).filter(|other| other.path != file.path) {
-                return Err(alternatives(folder, other, file, &format!("both have a node with the id {id}")));
+                return Err(alternatives(folder, other, file, Conflict::NodeId(id)));
             }
         }
     }
     Ok(())
 }
 
-fn alternatives(folder: &Path, one: &Candidate, other: &Candidate, why: &str) -> String {
-    format!(
-        "{} has several compose files that are alternatives: {} and {} {why}; give --from the files of one cluster, as \
-         you do for `docker compose -f`",
-        folder.display(),
-        one.path.display(),
-        other.path.display()
-    )
+fn alternatives(folder: &Path, one: &Candidate, other: &Candidate, conflict: Conflict) -> ProjectError {
+    ProjectError::Alternatives { folder: folder.to_owned(), one: one.path.clone(), other: other.path.clone(), conflict }
 }
 
 impl Candidate {
     /// None for an invalid file that does not mention Kafka.
-    fn of(documents: Vec<(PathBuf, Yaml)>) -> Option<Result<Candidate, String>> {
+    fn of(documents: Vec<(PathBuf, Yaml)>) -> Option<Result<Candidate, ComposeError>> {
         let path = documents.first()?.0.clone();
         let (project, again) = match Project::of(&documents).and_then(|one| Ok((one, Project::of(&documents)?))) {
             Ok(both) => both,
@@ -152,4 +146,30 @@ impl Candidate {
         };
         self.services.iter().find(disagrees).map(|(name, _)| name)
     }
+}
+
+/// Why the compose files of a folder do not form one project.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProjectError {
+    #[error(transparent)]
+    Unreadable(#[from] Unreadable),
+    #[error(transparent)]
+    Compose(#[from] ComposeError),
+    #[error(
+        "{} has several compose files that are alternatives: {} and {} {conflict}; give --from the files of one \
+         cluster, as you do for `docker compose -f`",
+        folder.display(),
+        one.display(),
+        other.display()
+    )]
+    Alternatives { folder: PathBuf, one: PathBuf, other: PathBuf, conflict: Conflict },
+}
+
+/// What shows that two compose files are alternatives.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Conflict {
+    #[error("define the service `{0}` differently")]
+    Service(String),
+    #[error("both have a node with the id {0}")]
+    NodeId(u32),
 }

@@ -3,11 +3,12 @@
 use tribunal_common::settings;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::ImageKind;
+use tribunal_language::properties::WrongEscape;
 
-use crate::compose::Project;
+use crate::compose::{ComposeError, Project};
 use crate::images::{Image, Precedence, is_monitoring_name, is_tool_name, is_tool_of_kafka};
 use crate::model::{Cluster, Deployment, Entries, Node, Role, is_unresolved};
-use crate::remarks::{Remarks, joined};
+use crate::remarks::{Remarks, joined, reasons};
 use crate::service::Service;
 use crate::services::Services;
 use crate::shell::Script;
@@ -39,13 +40,13 @@ struct Container<'s> {
 
 const MAX_SERVICES: usize = 1_000;
 
-pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<Services, String> {
+pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<Services, ContainerError> {
     let Some(path) = project.paths.first().map(|path| path.display().to_string()) else {
         return Ok(Services::default());
     };
     let mut services = std::mem::take(&mut project.services);
     if services.len() > MAX_SERVICES {
-        return Err(format!("{path}: a compose project may have at most {MAX_SERVICES} services"));
+        return Err(ContainerError::TooManyServices { path });
     }
     services.values_mut().try_for_each(|service| project.build(service))?;
     let all = services.iter().map(|(name, service)| Container::new(name, service, &mut project));
@@ -63,8 +64,7 @@ pub(crate) fn read(mut project: Project, deployment: &mut Deployment) -> Result<
         }
     }
     if nodes.is_empty() {
-        let why: String = remarks.lines().map(|line| format!("; {line}")).collect();
-        return Err(format!("{path} is a compose file in which no service runs a Kafka broker{why}"));
+        return Err(ContainerError::NoBroker { path, remarks: remarks.lines().collect() });
     }
     let is_own = |one: &&Container<'_>| {
         let is_of_kafka = match ImageKind::of(&one.service.image) {
@@ -129,7 +129,7 @@ fn select<'c>(all: &'c [Container<'c>], project: &Project, remarks: &mut Remarks
 }
 
 impl<'s> Container<'s> {
-    fn new(name: &str, service: &'s Service, project: &mut Project) -> Result<Container<'s>, String> {
+    fn new(name: &str, service: &'s Service, project: &mut Project) -> Result<Container<'s>, ContainerError> {
         let (image, mut variables, mut script) = (Image::of(&service.image), service.variables(), Script::default());
         let mut add = |script: &mut Script, text: &str, project: &mut Project| {
             // The items of a loop then stay unknown, which a remark tells.
@@ -309,7 +309,7 @@ fn config_file(
     script: &Script,
     project: &mut Project,
     remarks: &mut Remarks,
-) -> Result<Option<(String, Entries)>, String> {
+) -> Result<Option<(String, Entries)>, ContainerError> {
     let image = Image::of(&service.image);
     let may_configure = |target: &&String| {
         let last = target.rsplit('/').next().unwrap_or(target);
@@ -374,4 +374,17 @@ impl Hosts {
     fn quorum(&self, from: &Container<'_>, address: &str) -> String {
         self.service(from, address).map_or(address, |service| self.ensembles.get(service).unwrap_or(service)).to_owned()
     }
+}
+
+/// Why the containers of a compose project give no cluster.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ContainerError {
+    #[error(transparent)]
+    Compose(#[from] ComposeError),
+    #[error(transparent)]
+    Properties(#[from] WrongEscape),
+    #[error("{path}: a compose project may have at most {MAX_SERVICES} services")]
+    TooManyServices { path: String },
+    #[error("{path} is a compose file in which no service runs a Kafka broker{}", reasons(remarks))]
+    NoBroker { path: String, remarks: Vec<String> },
 }

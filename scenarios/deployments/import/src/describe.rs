@@ -5,6 +5,7 @@ use tribunal_language::settings::Scope;
 
 use crate::durability;
 use crate::model::{Deployment, Entries, Node, Topic};
+use crate::unsupported::Unsupported;
 use crate::yaml::Yaml;
 
 /// What a heading of `kafka-configs` is about.
@@ -60,7 +61,7 @@ fn listed(list: &str, place: &str) -> Entries {
 }
 
 /// Returns the kind of the file.
-pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Result<&'static str, String> {
+pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Result<&'static str, Unsupported> {
     let (mut topics, mut entities, mut is_skipping) = (Vec::new(), Vec::new(), false);
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()) {
         let place = format!("{path}:{number}");
@@ -97,7 +98,7 @@ pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Resul
     }
     let kind = match (topics.is_empty(), entities.is_empty()) {
         (true, _) if entities.iter().all(|(entity, _)| matches!(entity, Entity::Other)) => {
-            return Err(crate::input::refusal(path, "output of Kafka's tools that describes no topic or broker"));
+            return Err(Unsupported::new(path, "output of Kafka's tools that describes no topic or broker"));
         }
         (true, _) => "kafka-configs --describe",
         (false, true) => "kafka-topics --describe",
@@ -148,7 +149,11 @@ fn partition(name: &str, line: &str, deployment: &mut Deployment) -> Vec<u32> {
 }
 
 /// Returns whether the document is a plan or a current assignment of `kafka-reassign-partitions`.
-pub(crate) fn read_reassignment(path: &str, document: &Yaml, deployment: &mut Deployment) -> Result<bool, String> {
+pub(crate) fn read_reassignment(
+    path: &str,
+    document: &Yaml,
+    deployment: &mut Deployment,
+) -> Result<bool, IncompleteAssignment> {
     let partitions = document["partitions"].items();
     if !partitions.iter().any(|one| one.has_any("topic") && one.has_any("partition") && one.has_any("replicas")) {
         return Ok(false);
@@ -158,9 +163,7 @@ pub(crate) fn read_reassignment(path: &str, document: &Yaml, deployment: &mut De
         match (one["topic"].text(), one["partition"].number(), list.filter(|list| !list.is_empty())) {
             (Some(topic), Some(index), Some(list)) => deployment.topics.push(with_list(topic, index, list)),
             _ => {
-                return Err(format!(
-                    "{path}: item {number} of `partitions` needs a `topic`, a `partition` and broker ids as `replicas`"
-                ));
+                return Err(IncompleteAssignment { path: path.to_owned(), item: number });
             }
         }
     }
@@ -196,4 +199,13 @@ fn add(entity: Entity<'_>, settings: Entries, deployment: &mut Deployment) {
             deployment.remarks.say("quotas and other settings of users, clients, groups and loggers are not read")
         }
     }
+}
+
+/// An item of a reassignment file lacks a field.
+#[derive(Debug, thiserror::Error)]
+#[error("{path}: item {item} of `partitions` needs a `topic`, a `partition` and broker ids as `replicas`")]
+pub(crate) struct IncompleteAssignment {
+    path: String,
+    /// Its number, from 1.
+    item: usize,
 }

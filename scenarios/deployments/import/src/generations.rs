@@ -4,7 +4,7 @@ use tribunal_contract::StableSort;
 use tribunal_language::Aspect;
 use tribunal_language::settings::Scope;
 
-use crate::model::{Cluster, Racks, Role};
+use crate::model::{Cluster, Racks, Role, VersionQuestion};
 use crate::remarks::{counted, joined};
 use crate::version::Version;
 
@@ -24,50 +24,78 @@ pub(crate) struct Tool {
     pub(crate) hint: &'static str,
 }
 
+/// The flag for the version of a tool was given, but no file is the tool's.
+#[derive(Debug, thiserror::Error)]
+#[error("{flag}: none of the files is for {tool}; leave the flag out")]
+pub(crate) struct UnusedFlag {
+    flag: &'static str,
+    tool: &'static str,
+}
+
 impl Tool {
-    /// The error for its flag if no file is the tool's.
-    pub(crate) fn unused(&self) -> String {
-        format!("{}: none of the files is for {}; leave the flag out", self.flag, self.name)
+    /// The error for the tool's flag if no file is the tool's.
+    pub(crate) fn unused(&self) -> UnusedFlag {
+        UnusedFlag { flag: self.flag, tool: self.name }
     }
 
-    /// Reads a cluster as each generation does, oldest first, and returns the newest that accepts the files. If their
-    /// nodes differ, the cluster has a `question`.
-    pub(crate) fn read(
+    /// Reads a cluster as each generation does, and returns the newest that accepts the files. If the generations
+    /// disagree on its nodes, the cluster has a `question`. If all refuse, the error is that of the newest.
+    ///
+    /// `generations` has at least one, and the oldest first.
+    pub(crate) fn read<E>(
         &self,
         path: &str,
         generations: &[Generation],
-        read: impl Fn(Version) -> Result<Cluster, String>,
-    ) -> Result<(Generation, Cluster), String> {
-        let (mut readings, mut refusal) = (Vec::new(), String::new());
+        read: impl Fn(Version) -> Result<Cluster, E>,
+    ) -> Result<(Generation, Cluster), E> {
+        let mut readings = Vec::new();
+        let mut refusal = None;
         for generation in generations {
             match read(generation.version) {
                 Ok(cluster) => readings.push((*generation, cluster)),
-                Err(why) => refusal = why,
+                Err(error) => refusal = Some(error),
             }
         }
-        let (newest, mut cluster) = readings.pop().ok_or(refusal)?;
-        let Tool { name, flag, hint } = self;
-        if readings.iter().any(|(_, older)| layout(older) != layout(&cluster)) {
-            let all = readings.iter().map(|(generation, older)| (generation, older)).chain([(&newest, &cluster)]);
-            let all = Vec::from_iter(all.map(|(generation, one)| format!("{}: {}", generation.name, described(one))));
-            cluster.question = Some(format!(
-                "{path}: the cluster depends on the version of {name} ({}). Give it with {flag} VERSION; {hint}",
-                all.join("; ")
-            ));
-            return Ok((newest, cluster));
+        let Some((_, newest_cluster)) = readings.last() else {
+            return Err(refusal.expect("there is a generation, and it has refused"));
+        };
+        let nodes_differ = readings.iter().any(|(_, cluster)| layout(cluster) != layout(newest_cluster));
+        let question = nodes_differ.then(|| self.question(path, &readings));
+        let (newest, mut cluster) = readings.pop().expect("there is a last reading");
+        match question {
+            Some(question) => cluster.question = Some(question),
+            None => self.remark_differing_settings(newest, &mut cluster, &readings),
         }
+        Ok((newest, cluster))
+    }
+
+    fn question(&self, path: &str, readings: &[(Generation, Cluster)]) -> VersionQuestion {
+        let readings =
+            readings.iter().map(|(generation, cluster)| format!("{}: {}", generation.name, described(cluster)));
+        VersionQuestion {
+            path: path.to_owned(),
+            tool: self.name,
+            flag: self.flag,
+            hint: self.hint,
+            readings: readings.collect(),
+        }
+    }
+
+    /// Lists the simulated settings of `cluster` to which an older generation than `newest` gives another value.
+    fn remark_differing_settings(&self, newest: Generation, cluster: &mut Cluster, older: &[(Generation, Cluster)]) {
+        let Tool { name, flag, .. } = self;
         let heading =
             format!("these settings follow the rules of {name} {}; if yours is older, give {flag}", newest.name);
-        for (older, node) in readings.iter().flat_map(|(_, older)| older.nodes.iter().zip(&cluster.nodes)) {
-            for (setting, entry) in older.settings.0.iter().chain(&node.settings.0) {
-                let differs = older.settings.get(setting) != node.settings.get(setting);
-                if differs && Scope::Broker.uses(setting, &entry.value) == Ok(true) {
+        let same_nodes = older.iter().flat_map(|(_, older)| older.nodes.iter().zip(&cluster.nodes));
+        for (older_node, node) in same_nodes {
+            for (setting, entry) in older_node.settings.0.iter().chain(&node.settings.0) {
+                let differs = older_node.settings.get(setting) != node.settings.get(setting);
+                if differs && matches!(Scope::Broker.uses(setting, &entry.value), Ok(true)) {
                     cluster.remarks.list(&heading, setting);
                     cluster.remarks.assumed.insert(Aspect::Version);
                 }
             }
         }
-        Ok((newest, cluster))
     }
 }
 

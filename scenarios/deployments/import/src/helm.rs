@@ -7,17 +7,19 @@ mod versions;
 use std::path::Path;
 
 use tribunal_contract::StableSort;
+use tribunal_language::properties::WrongEscape;
 
 use self::nodes::cluster;
 use self::settings::old_setting;
 use self::versions::CHART;
+use crate::generations::UnusedFlag;
 use crate::images::Image;
-use crate::input::is_in;
+use crate::input::{Unreadable, is_in};
 use crate::model::{Cluster, Deployment, Topic};
 use crate::release::SIMULATED;
 use crate::remarks::Remarks;
 use crate::version::Version;
-use crate::yaml::Yaml;
+use crate::yaml::{NotACount, Yaml};
 
 /// The values of all files, merged as Helm does.
 #[derive(Default)]
@@ -52,7 +54,7 @@ impl Values {
 
     /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
     /// `is_expected` says that the user has named the chart's version.
-    pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> Result<bool, String> {
+    pub(crate) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> Result<bool, Unreadable> {
         let pinned = versions::pinned(Path::new(path))?;
         let is_override = is_expected || pinned.is_some() || !self.is_empty();
         let candidates = [(document, path.to_lowercase().contains("kafka")), (&document["kafka"], true)];
@@ -64,10 +66,10 @@ impl Values {
     }
 
     /// `given` is the value of `--chart-version`.
-    pub(crate) fn finish(mut self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
+    pub(crate) fn finish(mut self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), HelmError> {
         self.put_base_first();
         let Some(name) = self.files.first().map(|(path, _)| path.clone()) else {
-            return given.map_or(Ok(()), |_| Err(CHART.unused()));
+            return given.map_or(Ok(()), |_| Err(CHART.unused().into()));
         };
         let merged = self.merged(&mut deployment.remarks);
         let (values, path) = (&merged, &Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(" or "));
@@ -211,4 +213,28 @@ fn topics(path: &str, provisioning: &Yaml, remarks: &mut Remarks) -> Vec<Topic> 
         remarks.list("commands that are not read, although they may change topics", format!("provisioning.{key}"));
     }
     provisioning["topics"].items().iter().map(topic).collect()
+}
+
+/// Why the values of Bitnami's chart give no cluster.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HelmError {
+    #[error(transparent)]
+    Count(#[from] NotACount),
+    #[error(transparent)]
+    Escape(#[from] WrongEscape),
+    #[error(transparent)]
+    UnusedFlag(#[from] UnusedFlag),
+    #[error("{path}: with chart {chart_major}, these values {mistake}. For another version, give {}", CHART.flag)]
+    Refused { path: String, chart_major: u32, mistake: Mistake },
+}
+
+/// What a version of the chart refuses in its values.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Mistake {
+    #[error("enable both KRaft and ZooKeeper, which the chart refuses; disable one")]
+    BothModes,
+    #[error("enable neither KRaft nor ZooKeeper; enable one")]
+    NoMode,
+    #[error("start no broker; set {key}")]
+    NoBroker { key: &'static str },
 }

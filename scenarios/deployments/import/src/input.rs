@@ -7,25 +7,29 @@ use std::path::{Path, PathBuf};
 use tribunal_language::files;
 
 /// Reads a file without the colours, line ends and special spaces that terminals and web pages add.
-pub(crate) fn read_text(path: &Path) -> Result<String, String> {
-    files::read_settings(path).map(|text| plain(&text)).map_err(|error| failure(path, &error))
+pub(crate) fn read_text(path: &Path) -> Result<String, Unreadable> {
+    files::read_settings(path).map(|text| plain(&text)).map_err(|source| Unreadable { path: path.to_owned(), source })
 }
 
 /// Reads a file that a deployment may lack. None if it cannot be read; an error if it is there but is not text.
-pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, String> {
+pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Unreadable> {
     // A pipe or device could block.
     if !path.is_file() {
         return Ok(None);
     }
     match files::read_settings(path) {
         Ok(text) => Ok(Some(plain(&text))),
-        Err(error) if error.kind() == ErrorKind::InvalidData => Err(failure(path, &error)),
+        Err(source) if source.kind() == ErrorKind::InvalidData => Err(Unreadable { path: path.to_owned(), source }),
         Err(_) => Ok(None),
     }
 }
 
-fn failure(path: &Path, error: &io::Error) -> String {
-    format!("{}: {error}", path.display())
+/// A file that cannot be read, or is not text.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", path.display())]
+pub(crate) struct Unreadable {
+    path: PathBuf,
+    source: io::Error,
 }
 
 fn plain(text: &str) -> String {
@@ -66,14 +70,6 @@ pub(crate) fn real_path(path: &Path) -> PathBuf {
 /// Whether a file's name says that it changes another one, as `compose.override.yml` does.
 pub(crate) fn has_override_name(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().contains("override"))
-}
-
-pub(crate) fn refusal(path: &str, what: &str) -> String {
-    format!(
-        "{path} is {what}. --from reads compose files, Strimzi resources, kustomizations, Bitnami's Helm values, the \
-         .properties of brokers, producers and consumers, and the output of `kafka-topics --describe`, \
-         `kafka-configs --describe` and `aws kafka describe-cluster`"
-    )
 }
 
 /// Whether a list of words that are separated by spaces has this one.

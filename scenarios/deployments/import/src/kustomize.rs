@@ -1,49 +1,55 @@
 //! Finds the kustomizations that no other one builds on, and takes their Strimzi resources.
 
 mod build;
+mod error;
 mod select;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tribunal_contract::{SortedMap, SortedSet};
 
 use self::build::Build;
-use crate::input::{mentions, real_path, refusal};
+use crate::input::{mentions, real_path};
 use crate::model::Deployment;
-use crate::remarks::joined;
 use crate::strimzi::Resources;
+use crate::unsupported::{Content, Unsupported};
+
+pub(crate) use self::error::KustomizeError;
 
 const NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-
-/// Ends the errors for what only Kustomize itself can do.
-const ADVICE: &str = "import the output of `kubectl kustomize` instead";
 
 pub(crate) fn is_kustomization(path: &Path) -> bool {
     NAMES.iter().any(|name| path.ends_with(name))
 }
 
 /// Adds what the kustomizations build, in place of the files that they read.
-pub(crate) fn read(paths: &[PathBuf], resources: &mut Resources, deployment: &mut Deployment) -> Result<(), String> {
+pub(crate) fn read(
+    paths: &[PathBuf],
+    resources: &mut Resources,
+    deployment: &mut Deployment,
+) -> Result<(), KustomizeError> {
     let all = builds(paths)?;
     let tops = tops(&all);
     let mut owners = SortedMap::new();
     for top in &tops {
-        top.error.clone().map_or(Ok(()), Err)?;
+        if let Some(error) = &top.error {
+            return Err(KustomizeError::Build(Arc::clone(error)));
+        }
         for identity in top.of_cluster().map(|object| object.first_identity()) {
             if owners.insert(identity, &top.path).is_some_and(|other| *other != top.path) {
-                let folders = tops.iter().map(|top| top.path.parent().unwrap_or(&top.path).to_string_lossy());
-                return Err(format!(
-                    "there are several Kustomize overlays of the same resources: {}; give --from the folder of one",
-                    joined(folders, 20)
-                ));
+                let folders = tops.iter().map(|top| top.path.parent().unwrap_or(&top.path).display().to_string());
+                return Err(KustomizeError::SeveralOverlays { folders: folders.collect() });
             }
         }
         resources.forget(&top.read);
     }
-    if let Some(first) = all.first().filter(|_| owners.is_empty() && resources.is_empty()) {
-        let why: String = first.remarks.lines().map(|line| format!("; {line}")).collect();
-        let what = format!("a kustomization without Strimzi's Kafka, KafkaNodePool or KafkaTopic{why}");
-        return Err(refusal(&first.path.to_string_lossy(), &what));
+    if let Some(first) = all.first()
+        && owners.is_empty()
+        && resources.is_empty()
+    {
+        let content = Content::Kustomization { remarks: first.remarks.lines().collect() };
+        return Err(Unsupported { path: first.path.display().to_string(), content }.into());
     }
     for top in tops {
         top.objects.iter().for_each(|object| resources.add(&object.path, &object.yaml));
@@ -53,19 +59,19 @@ pub(crate) fn read(paths: &[PathBuf], resources: &mut Resources, deployment: &mu
     Ok(())
 }
 
-fn builds(paths: &[PathBuf]) -> Result<Vec<Build>, String> {
+/// Builds each kustomization, and limits the work of all of them together.
+fn builds(paths: &[PathBuf]) -> Result<Vec<Build>, KustomizeError> {
+    let mut builds = Vec::new();
     let mut work = 0;
-    let each = paths.iter().map(|path| {
+    for path in paths {
         let build = Build::of(path);
         work += build.work;
-        match work > 4 * build::MAX_WORK {
-            true => {
-                Err(format!("{}: the kustomizations are too large together; give --from one overlay", path.display()))
-            }
-            false => Ok(build),
+        if work > 4 * build::MAX_WORK {
+            return Err(KustomizeError::TooLargeTogether(path.clone()));
         }
-    });
-    each.collect()
+        builds.push(build);
+    }
+    Ok(builds)
 }
 
 /// Those that no other one reads. The members of a cycle stay, so that their error is shown.
@@ -92,7 +98,7 @@ pub(crate) struct Found {
 
 impl Found {
     /// `files` are all files in and below the folder.
-    pub(crate) fn in_folder(folder: &Path, files: &[PathBuf]) -> Result<Found, String> {
+    pub(crate) fn in_folder(folder: &Path, files: &[PathBuf]) -> Result<Found, KustomizeError> {
         let mut all = builds(&Vec::from_iter(files.iter().filter(|path| is_kustomization(path)).cloned()))?;
         let mentions_kafka = |path: &PathBuf| path.is_file() && mentions(path, &["kafka.strimzi.io/", "kind: Kafka"]);
         // Another application's kustomization may be invalid without harm.

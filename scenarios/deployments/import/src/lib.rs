@@ -16,6 +16,7 @@ mod container;
 mod describe;
 mod dockerfile;
 mod durability;
+mod error;
 mod generations;
 mod helm;
 mod images;
@@ -41,6 +42,7 @@ mod tests;
 mod topics;
 mod topology;
 mod unrolling;
+mod unsupported;
 mod variables;
 mod version;
 mod write;
@@ -48,6 +50,8 @@ pub mod yaml;
 
 use std::path::PathBuf;
 
+pub use self::error::ImportError;
+use self::error::StepError;
 pub use self::release::drill_advice;
 pub use self::version::Versions;
 pub use self::write::Written;
@@ -58,27 +62,31 @@ pub fn scenario(
     paths: &[PathBuf],
     chosen_cluster: Option<&str>,
     versions: Versions,
-) -> Result<Written, String> {
+) -> Result<Written, ImportError> {
     scenarios(name, paths, chosen_cluster, versions).map(|(of_cluster, _)| of_cluster)
 }
 
-/// The same, and the scenario of a compose project's own programs. That one has their variables, and so may have passwords.
+/// The scenario of the cluster, and the scenario of a compose project's own programs. That one has their variables, and so may have passwords.
 pub fn scenarios(
     name: &str,
     paths: &[PathBuf],
     chosen_cluster: Option<&str>,
     versions: Versions,
-) -> Result<(Written, Option<Written>), String> {
-    let (mut deployment, services) = reader::read(paths, versions).map_err(|why| remarks::printable(&why))?;
-    let cluster = clusters::choose(&mut deployment, chosen_cluster)?;
-    write::scenario(name, cluster, deployment, &services, write::Purpose::Service)
+) -> Result<(Written, Option<Written>), ImportError> {
+    let (mut deployment, services) = reader::read(paths, versions).map_err(StepError::Read)?;
+    let cluster = clusters::choose(&mut deployment, chosen_cluster).map_err(StepError::Choose)?;
+    let written = write::scenario(name, cluster, deployment, &services, write::Purpose::Service);
+    Ok(written.map_err(StepError::Write)?)
 }
 
 /// The scenario for a test suite that expects this compose project to run. It may have passwords.
-pub fn of_suite(paths: &[PathBuf]) -> Result<Written, String> {
-    let (mut deployment, services) =
-        reader::read(paths, Versions::default()).map_err(|why| remarks::printable(&why))?;
-    let cluster = clusters::choose(&mut deployment, None)?;
-    let (_, of_suite) = write::scenario("hunt", cluster, deployment, &services, write::Purpose::Suite)?;
-    of_suite.filter(|_| !services.all.is_empty()).ok_or_else(|| "there is no compose file among the files".to_owned())
+pub fn of_suite(paths: &[PathBuf]) -> Result<Written, ImportError> {
+    let (mut deployment, services) = reader::read(paths, Versions::default()).map_err(StepError::Read)?;
+    let cluster = clusters::choose(&mut deployment, None).map_err(StepError::Choose)?;
+    let (_, of_suite) =
+        write::scenario("hunt", cluster, deployment, &services, write::Purpose::Suite).map_err(StepError::Write)?;
+    match of_suite {
+        Some(written) if !services.all.is_empty() => Ok(written),
+        _ => Err(StepError::NoComposeFile.into()),
+    }
 }

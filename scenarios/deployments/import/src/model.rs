@@ -41,7 +41,7 @@ pub(crate) struct Cluster {
     /// The number of ZooKeeper's servers, if the files give it otherwise than by `zookeeper.connect`.
     pub(crate) zookeepers: Option<u32>,
     /// The error that asks for what the files leave open. It matters only if this cluster is chosen.
-    pub(crate) question: Option<String>,
+    pub(crate) question: Option<VersionQuestion>,
     pub(crate) topics: Vec<Topic>,
     pub(crate) remarks: Remarks,
 }
@@ -259,4 +259,20 @@ impl Cluster {
 /// Whether the name of a topic, group or rack may have this character.
 pub(crate) fn is_plain(c: char) -> bool {
     c.is_ascii_alphanumeric() || "._-".contains(c)
+}
+
+/// The versions of a tool make different clusters of the same files, so the user must name one.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{path}: the cluster depends on the version of {tool} ({}). Give it with {flag} VERSION; {hint}",
+    readings.join("; ")
+)]
+pub(crate) struct VersionQuestion {
+    pub(crate) path: String,
+    pub(crate) tool: &'static str,
+    pub(crate) flag: &'static str,
+    /// Where users find their version.
+    pub(crate) hint: &'static str,
+    /// For each generation of the tool, its name and the cluster that it makes.
+    pub(crate) readings: Vec<String>,
 }

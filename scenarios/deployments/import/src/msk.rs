@@ -2,12 +2,14 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use tribunal_language::Aspect;
+use tribunal_language::properties::WrongEscape;
 
 use crate::model::{Cluster, Deployment, Entries, Node, Racks, Role};
 use crate::properties;
 use crate::remarks::Remarks;
+use crate::unsupported::Unsupported;
 use crate::version::Version;
-use crate::yaml::Yaml;
+use crate::yaml::{NotACount, Yaml};
 
 /// What Amazon operates by itself, or fixes when it creates a cluster.
 const MANAGED: [Aspect; 3] = [Aspect::BrokerSession, Aspect::Controllers, Aspect::Racks];
@@ -33,12 +35,13 @@ fn get<'y>(object: &'y Yaml, key: &str) -> &'y Yaml {
 
 impl Outputs {
     /// Returns whether the document is MSK's.
-    pub(crate) fn add(&mut self, path: &str, document: &Yaml, remarks: &mut Remarks) -> Result<bool, String> {
+    pub(crate) fn add(&mut self, path: &str, document: &Yaml, remarks: &mut Remarks) -> Result<bool, MskError> {
         if let Some(text) = get(document, "ServerProperties").text() {
             let decoded =
                 BASE64_STANDARD.decode(text.split_whitespace().collect::<String>()).unwrap_or_else(|_| text.into());
             let place = format!("{path}, ServerProperties");
-            let text = tribunal_text::decode(&decoded).map_err(|error| format!("{place}: {error}"))?;
+            let text =
+                tribunal_text::decode(&decoded).map_err(|source| MskError::NotText { place: place.clone(), source })?;
             let settings = properties::entries(&place, &text, remarks)?;
             self.revisions.push((Revision::of(document, "Arn", "Revision"), Node::new(path, settings)));
             return Ok(true);
@@ -63,7 +66,7 @@ impl Outputs {
         }
         match self.clusters.len() > before {
             false if is_serverless => {
-                Err(crate::input::refusal(path, "an MSK Serverless cluster, which does not show its brokers"))
+                Err(Unsupported::new(path, "an MSK Serverless cluster, which does not show its brokers").into())
             }
             is_found => Ok(is_found),
         }
@@ -137,7 +140,7 @@ fn defaults(zones: usize, has_unclean_elections: bool) -> Entries {
     Entries::of(&defaults, "Amazon MSK")
 }
 
-fn cluster(path: &str, name: &str, info: &Yaml) -> Result<Cluster, String> {
+fn cluster(path: &str, name: &str, info: &Yaml) -> Result<Cluster, NotACount> {
     let (group, software) = (get(info, "BrokerNodeGroupInfo"), get(info, "CurrentBrokerSoftwareInfo"));
     let mut cluster = Cluster { name: name.to_owned(), ..Cluster::default() };
     let mut brokers = Node::new(name, Entries::default());
@@ -169,4 +172,17 @@ fn cluster(path: &str, name: &str, info: &Yaml) -> Result<Cluster, String> {
         cluster.has_zookeeper = get(info, "ZookeeperConnectString").is_set() || version.starts_with(['1', '2', '3']);
     }
     Ok(cluster)
+}
+
+/// Why an output of `aws kafka` is not taken.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MskError {
+    #[error(transparent)]
+    Count(#[from] NotACount),
+    #[error(transparent)]
+    Escape(#[from] WrongEscape),
+    #[error(transparent)]
+    Unsupported(#[from] Unsupported),
+    #[error("{place}: {source}")]
+    NotText { place: String, source: std::io::Error },
 }

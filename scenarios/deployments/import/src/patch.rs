@@ -28,8 +28,8 @@ pub(crate) fn merge(into: &mut Yaml, patch: &Yaml) {
 
 /// Applies one operation of a JSON patch (RFC 6902). Kustomize also takes negative indexes, and `replace` for a missing
 /// key, which the libraries for Rust refuse.
-pub(crate) fn operate(document: &mut Yaml, operation: &Yaml) -> Result<(), String> {
-    let text = |key| operation[key].text().ok_or(format!("an operation has no `{key}`"));
+pub(crate) fn operate(document: &mut Yaml, operation: &Yaml) -> Result<(), OperationError> {
+    let text = |key| operation[key].text().ok_or(OperationError::MissingKey(key));
     let (name, path, value) = (text("op")?, text("path")?, &operation["value"]);
     let done = match name {
         "add" => put(document, path, value.clone(), true),
@@ -38,10 +38,10 @@ pub(crate) fn operate(document: &mut Yaml, operation: &Yaml) -> Result<(), Strin
         "remove" => take(document, path).map(drop),
         "replace" => put(document, path, value.clone(), false),
         "test" if find(document, path).map_or(&Yaml::Null, |found| &*found) == value => Some(()),
-        "test" => return Err(format!("`test` finds another value at {path}")),
-        _ => return Err(format!("`{name:.20}` is none of add, copy, move, remove, replace and test")),
+        "test" => return Err(OperationError::TestFailed { path: path.to_owned() }),
+        _ => return Err(OperationError::Unknown(name.to_owned())),
     };
-    done.ok_or(format!("`{name}` of {path} names a path that does not exist"))
+    done.ok_or_else(|| OperationError::NoSuchPath { operation: name.to_owned(), path: path.to_owned() })
 }
 
 fn find<'y>(document: &'y mut Yaml, pointer: &str) -> Option<&'y mut Yaml> {
@@ -87,4 +87,17 @@ fn index(key: &str, length: usize) -> Option<usize> {
 
 fn unescaped(key: &str) -> String {
     key.replace("~1", "/").replace("~0", "~")
+}
+
+/// Why an operation of a JSON patch cannot be applied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OperationError {
+    #[error("an operation has no `{0}`")]
+    MissingKey(&'static str),
+    #[error("`{0:.20}` is none of add, copy, move, remove, replace and test")]
+    Unknown(String),
+    #[error("`{operation}` of {path} names a path that does not exist")]
+    NoSuchPath { operation: String, path: String },
+    #[error("`test` finds another value at {path}")]
+    TestFailed { path: String },
 }

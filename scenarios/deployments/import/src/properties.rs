@@ -3,13 +3,14 @@
 use std::path::Path;
 
 use tribunal_common::settings;
-use tribunal_language::properties;
+use tribunal_language::properties::{self, WrongEscape};
 use tribunal_language::settings::{Scope, is_name};
 
-use crate::input::{is_in, refusal};
+use crate::input::is_in;
 use crate::librdkafka;
 use crate::model::{Deployment, Entries, Node};
 use crate::remarks::Remarks;
+use crate::unsupported::Unsupported;
 
 /// Settings that only a broker or controller has.
 pub(crate) const OF_NODES: &str = "advertised.host.name advertised.listeners broker.id controller.quorum.voters log.dirs node.id \
@@ -33,7 +34,7 @@ const OTHERS: [(&str, &str); 11] = [
 /// Settings of a scenario's producer that Kafka's topics or admin clients have too.
 const NOT_ONLY_OF_PRODUCERS: &str = "compression.type retries";
 
-pub(crate) fn entries(path: &str, text: &str, remarks: &mut Remarks) -> Result<Entries, String> {
+pub(crate) fn entries(path: &str, text: &str, remarks: &mut Remarks) -> Result<Entries, WrongEscape> {
     let parsed = properties::parse(path, text)?;
     let mut entries = Entries::default();
     for properties::Property { line, name, value } in parsed {
@@ -67,13 +68,13 @@ pub(crate) fn is_of_brokers(name: &str) -> bool {
 }
 
 /// Returns the kind of the file.
-pub(crate) fn read(path: &Path, text: &str, deployment: &mut Deployment) -> Result<&'static str, String> {
+pub(crate) fn read(path: &Path, text: &str, deployment: &mut Deployment) -> Result<&'static str, PropertiesError> {
     let shown = path.display().to_string();
     let all = entries(&shown, text, &mut deployment.remarks)?;
     let is_node = all.has_any(OF_NODES);
     let is_other = |starts: &str| starts.split(' ').any(|start| all.0.keys().any(|name| name.starts_with(start)));
     if let Some((_, what)) = OTHERS.iter().find(|(starts, _)| !is_node && is_other(starts)) {
-        return Err(refusal(&shown, what));
+        return Err(Unsupported::new(&shown, what).into());
     }
     let file = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let is_client = all.has_any("bootstrap.servers metadata.broker.list group.id acks");
@@ -92,7 +93,7 @@ pub(crate) fn read(path: &Path, text: &str, deployment: &mut Deployment) -> Resu
     } else {
         "text with no setting of a broker, producer or consumer"
     };
-    client(&shown, &file, all, deployment).ok_or_else(|| refusal(&shown, what))
+    client(&shown, &file, all, deployment).ok_or_else(|| Unsupported::new(&shown, what).into())
 }
 
 fn client(shown: &str, file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&'static str> {
@@ -154,4 +155,13 @@ fn client(shown: &str, file: &str, mut all: Entries, deployment: &mut Deployment
             "settings of all clients"
         }
     })
+}
+
+/// Why a properties file is not taken.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PropertiesError {
+    #[error(transparent)]
+    Escape(#[from] WrongEscape),
+    #[error(transparent)]
+    Unsupported(#[from] Unsupported),
 }

@@ -80,3 +80,8 @@ pub(crate) fn counted(number: impl ToString, noun: &str) -> String {
 pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|c| if "\"'\\".contains(c) { c.to_string() } else { c.escape_debug().to_string() }).collect()
 }
+
+/// The end of an error message with the remarks that may explain it, each after a semicolon.
+pub(crate) fn reasons(remarks: &[String]) -> String {
+    remarks.iter().map(|remark| format!("; {remark}")).collect()
+}

@@ -8,12 +8,13 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::{Aspect, MAX_BROKERS};
 
 use crate::affinity;
-use crate::generations::{Generation, Tool};
+use crate::generations::{Generation, Tool, UnusedFlag};
 use crate::input::is_in;
 use crate::model::{Cluster, Deployment, Node, Racks, Role, Topic};
-use crate::remarks::{Remarks, joined};
+use crate::remarks::Remarks;
+use crate::unsupported::{Content, Unsupported};
 use crate::version::Version;
-use crate::yaml::Yaml;
+use crate::yaml::{NotACount, Yaml};
 
 const STRIMZI: Tool =
     Tool { name: "Strimzi", flag: "--strimzi-version", hint: "it is the tag of the Cluster Operator's image" };
@@ -130,21 +131,16 @@ impl Resources {
     }
 
     /// `given` is the value of `--strimzi-version`.
-    pub(crate) fn finish(self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), String> {
+    pub(crate) fn finish(self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), StrimziError> {
         for (path, kinds) in &self.others {
             if self.all.is_empty() {
-                let found = if kinds.is_empty() { "an empty list".to_owned() } else { joined(kinds, 10) };
-                return Err(crate::input::refusal(
-                    path,
-                    &format!(
-                        "a Kubernetes manifest with {found}, and without Strimzi's Kafka, KafkaNodePool or KafkaTopic"
-                    ),
-                ));
+                let content = Content::Manifest { kinds: kinds.clone() };
+                return Err(Unsupported { path: path.clone(), content }.into());
             }
             kinds.iter().for_each(|kind| deployment.remarks.list("Kubernetes resources that are not read", kind));
         }
         if given.is_some() && self.all.is_empty() {
-            return Err(STRIMZI.unused());
+            return Err(STRIMZI.unused().into());
         }
         let unique = repeated::merged(self.all, &mut deployment.remarks);
         let groups = group(unique.iter(), &mut deployment.remarks)?;
@@ -167,7 +163,10 @@ impl Resources {
 }
 
 /// The resources of each cluster. They come sorted by kind, so a `Kafka` is the first of its group.
-fn group<'r>(all: impl Iterator<Item = &'r Resource>, remarks: &mut Remarks) -> Result<Vec<Vec<&'r Resource>>, String> {
+fn group<'r>(
+    all: impl Iterator<Item = &'r Resource>,
+    remarks: &mut Remarks,
+) -> Result<Vec<Vec<&'r Resource>>, StrimziError> {
     let mut groups: Vec<Vec<&Resource>> = Vec::new();
     for one in all {
         let is_only = groups.len() == 1;
@@ -188,7 +187,7 @@ fn group<'r>(all: impl Iterator<Item = &'r Resource>, remarks: &mut Remarks) -> 
             _ => groups.push(vec![one]),
         }
         if groups.len() > 1_000 {
-            return Err(format!("{}: over 1000 clusters; give the resources of one", one.path));
+            return Err(StrimziError::TooManyClusters { path: one.path.clone() });
         }
     }
     Ok(groups)
@@ -219,7 +218,7 @@ fn is_reserved(name: &str, operator: Version) -> bool {
     !is_allowed && starts.iter().any(|start| name.starts_with(start))
 }
 
-fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> {
+fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, StrimziError> {
     let (first, of_kind) = (members[0], |kind| members.iter().filter(move |one| one.kind() == kind));
     let (kafka, annotations) = (&first.yaml["spec"]["kafka"], &first.yaml["metadata"]["annotations"]);
     let is_enabled = |name| annotations[name].text() == Some("enabled");
@@ -253,7 +252,7 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
         }
         let spec = &pool.yaml["spec"];
         let role = Role::of(&spec["roles"].texts().join(","))
-            .ok_or_else(|| pool.place("spec.roles") + " must have broker, controller or both")?;
+            .ok_or_else(|| StrimziError::NoRole { place: pool.place("spec.roles") })?;
         pools.push((
             pool.name(),
             pool.node_ids(),
@@ -268,12 +267,10 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
             .say("the Kafka resource is missing, and with it the brokers' settings and racks; add it with --from");
     } else if pools.is_empty() {
         if !kafka["replicas"].is_set() {
-            return Err(format!(
-                "{} is in its KafkaNodePool resources; add them with --from. They need its namespace and the label \
-                 strimzi.io/cluster: {}",
-                first.place("the number of brokers"),
-                first.name()
-            ));
+            return Err(StrimziError::MissingPools {
+                place: first.place("the number of brokers"),
+                cluster: first.name().to_owned(),
+            });
         } else if is_enabled("strimzi.io/node-pools") {
             cluster
                 .remarks
@@ -358,4 +355,24 @@ fn topic(resource: &Resource) -> Topic {
         settings: spec["config"].settings(&resource.path),
         ..Topic::default()
     }
+}
+
+/// Why Strimzi's resources give no cluster. A `place` names a file, a key and a resource.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StrimziError {
+    #[error(transparent)]
+    Count(#[from] NotACount),
+    #[error(transparent)]
+    Unsupported(#[from] Unsupported),
+    #[error(transparent)]
+    UnusedFlag(#[from] UnusedFlag),
+    #[error("{path}: over 1000 clusters; give the resources of one")]
+    TooManyClusters { path: String },
+    #[error("{place} must have broker, controller or both")]
+    NoRole { place: String },
+    #[error(
+        "{place} is in its KafkaNodePool resources; add them with --from. They need its namespace and the label \
+         strimzi.io/cluster: {cluster}"
+    )]
+    MissingPools { place: String, cluster: String },
 }

@@ -50,7 +50,7 @@ fn import_paths(
     }
     let paths = Vec::from_iter(given.iter().map(|name| folder.path().join(name)));
     let short = |text: String| text.replace(&format!("{}/", folder.path().display()), "");
-    let (text, said) = crate::scenario("s", &paths, cluster, versions).map_err(short)?;
+    let (text, said) = crate::scenario("s", &paths, cluster, versions).map_err(|error| short(error.to_string()))?;
     let said = short(said);
     Ok(Imported { scenario: Scenario::parse(Source::new("s", &*text)).unwrap(), text, said })
 }

@@ -97,7 +97,7 @@ pub(crate) fn of_file(
     mut text: &str,
     outer: &Variables,
     defaulted: &mut SortedSet<String>,
-) -> Result<Variables, String> {
+) -> Result<Variables, EnvFileTooLarge> {
     let (mut own, mut size) = (Variables::new(), 0);
     while !text.is_empty() {
         let (whole, line) = (text, text.split_inclusive('\n').next().unwrap_or(text));
@@ -119,9 +119,14 @@ pub(crate) fn of_file(
         };
         size += value.len();
         if size > 16 << 20 {
-            return Err("an environment file has over 16 MiB once its variables are expanded".to_owned());
+            return Err(EnvFileTooLarge);
         }
         own.insert(name.to_owned(), value);
     }
     Ok(own)
 }
+
+/// An environment file whose variables expand to too much text.
+#[derive(Debug, thiserror::Error)]
+#[error("an environment file has over 16 MiB once its variables are expanded")]
+pub(crate) struct EnvFileTooLarge;

@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_language::settings::Scope;
-use tribunal_language::{self, Aspect, MAX_BROKERS, ReleaseChange, Scenario, Source};
+use tribunal_language::{self, Aspect, Diagnostics, MAX_BROKERS, ReleaseChange, Scenario, Source};
 
 use crate::assignment::Assignment;
 use crate::librdkafka;
@@ -46,7 +46,7 @@ pub(crate) fn scenario(
     mut deployment: Deployment,
     services: &crate::services::Services,
     purpose: Purpose,
-) -> Result<(Written, Option<Written>), String> {
+) -> Result<(Written, Option<Written>), InvalidScenario> {
     let mut topics =
         topics::merge(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
     let mut internal = topics::take_internal(&mut topics, &mut deployment.remarks);
@@ -396,7 +396,7 @@ impl Writer {
         self.text += &format!("\n[[workload]]\n{}\n{settings}", keys(topic));
     }
 
-    fn finish(self, name: &str, topic: &str) -> Result<(String, String), String> {
+    fn finish(self, name: &str, topic: &str) -> Result<(String, String), InvalidScenario> {
         let tables = format!("{}{}{}", self.head, self.deployment(), self.text);
         let mut lines = self.summary;
         lines.extend(self.filter.remarks.lines().map(|line| format!("note: {line}")));
@@ -406,8 +406,7 @@ impl Writer {
              [[fault]]\nat = \"15s\"\ncrash = {{ broker = \"leader:{topic}/0\" }}\nrestart_after = \"20s\"\n\n\
              [expect]\n# latency = {{ p50 = \"20ms\" }}\n# longest_outage = \"15s\"\n"
         );
-        Scenario::parse(Source::new(name, &*text))
-            .map_err(|wrong| format!("these settings give no valid scenario, so none is written\n{wrong}"))?;
+        Scenario::parse(Source::new(name, &*text)).map_err(InvalidScenario)?;
         if !self.filter.ignored.is_empty() {
             lines.push(format!("ignored: {}", joined(&self.filter.ignored, 30)));
         }
@@ -431,3 +430,8 @@ fn comment(line: &str) -> String {
     }
     text + "\n"
 }
+
+/// The imported settings contradict each other, or the limits of a scenario.
+#[derive(Debug, thiserror::Error)]
+#[error("these settings give no valid scenario, so none is written\n{0}")]
+pub(crate) struct InvalidScenario(Diagnostics);

@@ -98,9 +98,9 @@ impl Yaml {
     }
 
     /// A number of nodes, without which there is no topology.
-    pub(crate) fn count(&self, place: &str, default: Option<u32>) -> Result<u32, String> {
+    pub(crate) fn count(&self, place: &str, default: Option<u32>) -> Result<u32, NotACount> {
         let count = if self.is_set() { self.number() } else { default };
-        count.ok_or_else(|| format!("{place} is not a whole number; write the number of nodes there"))
+        count.ok_or_else(|| NotACount { place: place.to_owned() })
     }
 
     /// A mapping of Kafka's settings.
@@ -132,17 +132,10 @@ pub(crate) fn is_likely(text: &str) -> bool {
 }
 
 /// The documents that are not empty, with a remark for each repeated key. Errors never quote the file.
-pub(crate) fn parse(path: &str, text: &str, remarks: &mut Remarks) -> Result<Vec<Yaml>, String> {
+pub(crate) fn parse(path: &str, text: &str, remarks: &mut Remarks) -> Result<Vec<Yaml>, YamlError> {
     let mut loader =
         Loader { parser: Parser::new_from_str(text), anchors: SortedMap::new(), copied: 0, repeated: Vec::new() };
-    let documents = loader.documents().map_err(|wrong| match wrong {
-        Wrong::TooLarge => format!("{path}: too large or too deeply nested once its aliases are expanded"),
-        Wrong::Syntax(error) if is_template(text) => {
-            let line = error.marker().line();
-            format!("{path}:{line}: this is a template, not YAML; render it first, as `helm template` does")
-        }
-        Wrong::Syntax(error) => format!("{path}:{}: not YAML or JSON: {}", error.marker().line(), error.info()),
-    })?;
+    let documents = loader.documents().map_err(|wrong| wrong.in_file(path, text))?;
     for line in loader.repeated {
         remarks.list("repeated keys, of which the last counts", format!("{path}:{line}"));
     }
@@ -158,9 +151,43 @@ fn is_template(text: &str) -> bool {
     ["{{-", "{{ ", "{{.", "{%"].iter().any(|mark| text.contains(mark))
 }
 
+/// Why a file gives no YAML documents.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum YamlError {
+    #[error("{path}: too large or too deeply nested once its aliases are expanded")]
+    TooLarge { path: String },
+    #[error("{path}:{line}: this is a template, not YAML; render it first, as `helm template` does")]
+    Template { path: String, line: usize },
+    #[error("{path}:{line}: not YAML or JSON: {mistake}")]
+    Syntax { path: String, line: usize, mistake: String },
+}
+
+/// A number of nodes that is missing, or is no number.
+#[derive(Debug, thiserror::Error)]
+#[error("{place} is not a whole number; write the number of nodes there")]
+pub(crate) struct NotACount {
+    /// The file and the key.
+    place: String,
+}
+
+/// An error of the loader, which does not know its file.
 enum Wrong {
     Syntax(ScanError),
     TooLarge,
+}
+
+impl Wrong {
+    /// The error for the file with this path and text.
+    fn in_file(self, path: &str, text: &str) -> YamlError {
+        let path = path.to_owned();
+        match self {
+            Wrong::TooLarge => YamlError::TooLarge { path },
+            Wrong::Syntax(error) if is_template(text) => YamlError::Template { path, line: error.marker().line() },
+            Wrong::Syntax(error) => {
+                YamlError::Syntax { path, line: error.marker().line(), mistake: error.info().to_string() }
+            }
+        }
+    }
 }
 
 impl From<ScanError> for Wrong {

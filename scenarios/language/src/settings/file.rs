@@ -38,7 +38,7 @@ impl Resolver<'_> {
     fn load(&mut self, path: &Path, file: &str, scope: Scope) -> Result<Vec<Property>, String> {
         let text = files::read_settings(path).map_err(|error| format!("{}: {error}", path.display()))?;
         self.cx.settings_bytes += text.len();
-        let entries = properties::parse(file, &text)?;
+        let entries = properties::parse(file, &text).map_err(|error| error.to_string())?;
         self.has_settings |= !entries.is_empty();
         let last: BTreeMap<_, _> = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let (mut used, mut unused) = (Vec::new(), 0);

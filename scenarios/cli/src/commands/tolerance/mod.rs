@@ -110,7 +110,7 @@ impl Subject {
 
     pub(super) fn imported(args: &CheckArgs) -> Result<Subject, Wrong> {
         let imported = tribunal_import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
-        let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
+        let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why: why.to_string() })?;
         let mut subject = Subject::read(Source::new("the imported scenario", text), true)?;
         // What the import has assumed or left out belongs beside the verdict.
         for line in remarks.lines() {

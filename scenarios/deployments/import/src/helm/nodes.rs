@@ -3,12 +3,12 @@
 use tribunal_language::MAX_BROKERS;
 
 use super::settings::old_setting;
-use super::versions::CHART;
+use super::{HelmError, Mistake};
 use crate::affinity;
 use crate::model::{Cluster, Node, Racks, Role};
 use crate::remarks::Remarks;
 use crate::version::Version;
-use crate::yaml::Yaml;
+use crate::yaml::{NotACount, Yaml};
 
 /// The nodes of one StatefulSet.
 pub(super) struct Pool<'v> {
@@ -29,17 +29,15 @@ pub(super) struct Level<'v> {
 pub(super) const NOT_READ: &str = "left out, because this version of the chart does not read them";
 
 /// Fails for values that this version refuses.
-pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Cluster, String> {
+pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Cluster, HelmError> {
     let has_kraft = chart.major >= 32 || values["kraft"]["enabled"].flag().unwrap_or(chart.major >= 22);
     let has_own_zookeeper = values["zookeeper"]["enabled"].flag().unwrap_or(chart.major < 22);
     let has_zookeeper = chart.major < 32 && (has_own_zookeeper || values["externalZookeeper"]["servers"].is_set());
     let is_on = |pool: &str, key: &str| values[pool][key].flag() == Some(true);
     let is_migrating = ["broker", "controller"].iter().any(|pool| is_on(pool, "zookeeperMigrationMode"));
-    let refusal = |what: &str| {
-        format!("{path}: with chart {}, these values {what}. For another version, give {}", chart.major, CHART.flag)
-    };
+    let refusal = |mistake| HelmError::Refused { path: path.to_owned(), chart_major: chart.major, mistake };
     if has_kraft && has_zookeeper && !is_migrating {
-        return Err(refusal("enable both KRaft and ZooKeeper, which the chart refuses; disable one"));
+        return Err(refusal(Mistake::BothModes));
     }
     let level = |prefix: &'static str| Level { prefix, values: &values[prefix.trim_end_matches('.')] };
     let pools = if chart.major < 24 {
@@ -77,13 +75,13 @@ pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Clust
     }
     if !cluster.nodes.iter().any(Node::is_broker) {
         let key = if chart.major < 24 { "replicaCount" } else { "broker.replicaCount" };
-        return Err(refusal(&format!("start no broker; set {key}")));
+        return Err(refusal(Mistake::NoBroker { key }));
     }
     let sets_own_mode = |node: &Node| node.settings.has_any("process.roles zookeeper.connect");
     let has_unread =
         ["existingConfigmap", "extraEnvVarsCM", "extraEnvVarsSecret"].iter().any(|key| values[key].is_set());
     if !has_kraft && !has_zookeeper && !has_unread && !cluster.nodes.iter().any(sets_own_mode) {
-        return Err(refusal("enable neither KRaft nor ZooKeeper; enable one"));
+        return Err(refusal(Mistake::NoMode));
     }
     remark_other_versions(values, chart, has_kraft, &mut cluster.remarks);
     Ok(cluster)
@@ -129,7 +127,7 @@ impl Pool<'_> {
         self.chart.major >= 24
     }
 
-    fn count(&self, default: u32, remarks: &mut Remarks) -> Result<u32, String> {
+    fn count(&self, default: u32, remarks: &mut Remarks) -> Result<u32, NotACount> {
         let scaler = &self.own.values["autoscaling"]["hpa"];
         let (mut key, mut replicas) = (self.own.name("replicaCount"), &self.own.values["replicaCount"]);
         if self.chart.major >= 28 && scaler["enabled"].flag() == Some(true) {
@@ -145,7 +143,7 @@ impl Pool<'_> {
     }
 
     /// One of its nodes. `role` is the pool's, unless the settings give another.
-    fn node(&self, role: Role, has_kraft: bool, remarks: &mut Remarks) -> Result<Node, String> {
+    fn node(&self, role: Role, has_kraft: bool, remarks: &mut Remarks) -> Result<Node, HelmError> {
         let mut settings = self.settings(remarks)?;
         let (name, voters) = match self.chart.major {
             32.. => ("controller.quorum.bootstrap.servers", &self.top["controller"]["quorumBootstrapServers"]),

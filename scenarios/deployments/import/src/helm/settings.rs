@@ -1,6 +1,7 @@
 //! The settings that a version of Bitnami's chart gives to the nodes of a pool.
 
 use tribunal_common::settings;
+use tribunal_language::properties::WrongEscape;
 use tribunal_language::settings::Scope;
 
 use super::nodes::{Level, NOT_READ, Pool};
@@ -26,7 +27,7 @@ const READ: &str = "auth broker config controller extraConfig extraConfigYaml ex
 const NO_KEY: &str = "left out, because the chart has no such key";
 
 impl<'v> Pool<'v> {
-    pub(super) fn settings(&self, remarks: &mut Remarks) -> Result<Entries, String> {
+    pub(super) fn settings(&self, remarks: &mut Remarks) -> Result<Entries, WrongEscape> {
         let mut all = self.of_old_keys(remarks);
         all.extend(self.of_variables(remarks));
         all.extend(self.of_files(remarks)?);
@@ -96,7 +97,7 @@ impl<'v> Pool<'v> {
     }
 
     /// The keys that the chart writes into `server.properties`, of which a later one wins.
-    fn of_files(&self, remarks: &mut Remarks) -> Result<Entries, String> {
+    fn of_files(&self, remarks: &mut Remarks) -> Result<Entries, WrongEscape> {
         let since = |major, minor| self.chart.is_at_least(major, minor);
         let keys = [
             ("config", true, "existingConfigmap config"),

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::settings::old_setting;
 use crate::generations::{Generation, Tool};
+use crate::input::Unreadable;
 use crate::version::Version;
 use crate::yaml::{self, Yaml};
 
@@ -65,7 +66,7 @@ pub(super) fn has_old_key(values: &Yaml) -> bool {
 }
 
 /// The version of Bitnami's chart that the `Chart.yaml` beside a file of values depends on. A range counts if it has one major version.
-pub(super) fn pinned(values: &Path) -> Result<Option<Version>, String> {
+pub(super) fn pinned(values: &Path) -> Result<Option<Version>, Unreadable> {
     let text = crate::input::read_optional(&values.with_file_name("Chart.yaml"))?;
     Ok(text.and_then(|text| pinned_in(&text)))
 }

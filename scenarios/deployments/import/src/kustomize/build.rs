@@ -1,11 +1,13 @@
 //! Builds a kustomization as `kustomize build` does, as far as Strimzi's resources go. Other resources are only listed.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tribunal_contract::SortedSet;
 
+use super::NAMES;
+use super::error::{BuildError, EntryError};
 use super::select::{Object, Target};
-use super::{ADVICE, NAMES};
 use crate::input::{is_in, read_text, real_path};
 use crate::patch;
 use crate::remarks::Remarks;
@@ -28,7 +30,7 @@ const NOT_BUILT: &str = "parts of a kustomization that are not built; if they ad
 pub(super) struct Build {
     pub(super) path: PathBuf,
     pub(super) objects: Vec<Object>,
-    pub(super) error: Option<String>,
+    pub(super) error: Option<Arc<BuildError>>,
     pub(super) is_component: bool,
     /// The real paths of the files that were read, also if the build has failed.
     pub(super) read: SortedSet<PathBuf>,
@@ -43,7 +45,7 @@ pub(super) struct Build {
 impl Build {
     pub(super) fn of(path: &Path) -> Build {
         let (mut build, mut objects) = (Build { path: path.to_owned(), ..Build::default() }, Vec::new());
-        build.error = build.kustomization(path, &mut objects).err();
+        build.error = build.kustomization(path, &mut objects).err().map(Arc::new);
         Build { objects, ..build }
     }
 
@@ -52,12 +54,9 @@ impl Build {
     }
 
     /// Adds a kustomization's resources to `objects`, and then changes all of them. Only a component starts with any.
-    fn kustomization(&mut self, path: &Path, objects: &mut Vec<Object>) -> Result<(), String> {
+    fn kustomization(&mut self, path: &Path, objects: &mut Vec<Object>) -> Result<(), BuildError> {
         if self.open.contains(&real_path(path)) || self.open.len() >= MAX_DEPTH {
-            return Err(format!(
-                "{}: the kustomizations form a cycle, or are over {MAX_DEPTH} deep; correct their `resources`",
-                path.display()
-            ));
+            return Err(BuildError::TooDeep { path: path.to_owned(), limit: MAX_DEPTH });
         }
         let own = self.load(path)?.into_iter().next().unwrap_or_default();
         self.is_component |= self.open.is_empty() && own["kind"].text() == Some("Component");
@@ -76,11 +75,12 @@ impl Build {
     }
 
     /// Adds an entry of `resources`, `bases` or `components`.
-    fn add(&mut self, from: &Path, key: &str, entry: &str, objects: &mut Vec<Object>) -> Result<(), String> {
+    fn add(&mut self, from: &Path, key: &str, entry: &str, objects: &mut Vec<Object>) -> Result<(), BuildError> {
         let path = beside(from, entry);
         if path.is_dir() {
             let file = NAMES.iter().map(|name| path.join(name)).find(|file| file.is_file());
-            let file = file.ok_or(format!("{}: the folder {entry} has no kustomization.yaml", from.display()))?;
+            let file = file
+                .ok_or_else(|| BuildError::NoKustomization { named_by: from.to_owned(), folder: entry.to_owned() })?;
             let mut own = if key == "components" { std::mem::take(objects) } else { Vec::new() };
             self.kustomization(&file, &mut own)?;
             objects.append(&mut own);
@@ -96,7 +96,7 @@ impl Build {
                 } else if is_resource(&yaml) {
                     objects.push(Object { path: path.display().to_string(), yaml, former: Vec::new() });
                 } else {
-                    return Err(format!("{}: a document has no `kind`, so it is no resource", path.display()));
+                    return Err(BuildError::NoKind(path));
                 }
             }
         }
@@ -104,8 +104,8 @@ impl Build {
     }
 
     /// Applies the keys in Kustomize's order.
-    fn transform(&mut self, path: &Path, own: &Yaml, objects: &mut Vec<Object>) -> Result<(), String> {
-        let place = |key| move |why| format!("{}: {key}: {why}", path.display());
+    fn transform(&mut self, path: &Path, own: &Yaml, objects: &mut Vec<Object>) -> Result<(), BuildError> {
+        let place = |key| move |error| BuildError::Entry { path: path.to_owned(), key, source: Box::new(error) };
         for entry in own["configurations"].texts() {
             let all = self.named(path, entry)?;
             let mut references = all.iter().flat_map(|one| one["nameReference"].items());
@@ -140,11 +140,11 @@ impl Build {
     }
 
     /// Applies an entry of one of the three lists of patches.
-    fn patch(&mut self, from: &Path, entry: &Yaml, objects: &mut Vec<Object>) -> Result<(), String> {
+    fn patch(&mut self, from: &Path, entry: &Yaml, objects: &mut Vec<Object>) -> Result<(), EntryError> {
         let is_inline = |text: &&str| text.contains(['\n', '{']);
         let patches = match (entry["patch"].text().or(entry.text().filter(is_inline)), entry["path"].text()) {
             (Some(text), _) => yaml::parse("an inline patch", text, &mut self.remarks)?,
-            (None, name) => self.named(from, name.or(entry.text()).ok_or("an entry needs `path` or `patch`")?)?,
+            (None, name) => self.named(from, name.or(entry.text()).ok_or(EntryError::NoPatch)?)?,
         };
         let target = entry["target"].map().map(|_| Target::of(&entry["target"])).transpose()?;
         for change in &patches {
@@ -153,7 +153,7 @@ impl Build {
                     let is_chosen = |at: &usize| is_of_cluster(&objects[*at].yaml) && target.selects(&objects[*at]);
                     (0..objects.len()).filter(is_chosen).collect()
                 }
-                (None, Yaml::List(_)) => return Err("a JSON patch needs a `target`".to_owned()),
+                (None, Yaml::List(_)) => return Err(EntryError::NoTarget),
                 (None, _) if is_of_cluster(change) => vec![named_by(change, objects)?],
                 (None, _) => Vec::new(),
             };
@@ -173,15 +173,18 @@ impl Build {
         Ok(())
     }
 
-    fn change(&mut self, object: &mut Object, change: &Yaml, may_rename: bool) -> Result<(), String> {
+    fn change(&mut self, object: &mut Object, change: &Yaml, may_rename: bool) -> Result<(), EntryError> {
         let name = object.name().to_owned();
         // This records its present name, which the patch may change.
         object.rename("name", name.clone());
         if let Yaml::List(operations) = change {
             let kind = object.kind().to_owned();
             for operation in operations {
-                patch::operate(&mut object.yaml, operation)
-                    .map_err(|why| format!("{why} in {kind} {name}; correct the patch"))?;
+                patch::operate(&mut object.yaml, operation).map_err(|source| EntryError::Operation {
+                    kind: kind.clone(),
+                    name: name.clone(),
+                    source,
+                })?;
                 // A few `copy` operations can double a resource many times.
                 self.spend(object.yaml.size().map_or(MAX_WORK, |size| size / 64))?;
             }
@@ -196,13 +199,12 @@ impl Build {
     }
 
     /// Fails for `replacements` and `transformers` that may change what is imported.
-    fn refuse_other_changes(&mut self, path: &Path, own: &Yaml, objects: &[Object]) -> Result<(), String> {
+    fn refuse_other_changes(&mut self, path: &Path, own: &Yaml, objects: &[Object]) -> Result<(), BuildError> {
         let of_cluster = || objects.iter().filter(|object| is_of_cluster(&object.yaml));
         if of_cluster().next().is_none() {
             return Ok(());
         }
-        let refusal =
-            |key| format!("{}: `{key}` may change Kafka's resources, and is not built; {ADVICE}", path.display());
+        let refusal = |key| BuildError::NotBuilt { path: path.to_owned(), key };
         for key in ["replacements", "transformers"] {
             for entry in own[key].items() {
                 let documents = match entry["path"].text().or(entry.text()) {
@@ -229,18 +231,16 @@ impl Build {
     }
 
     /// The documents of a file that a kustomization names.
-    fn named(&mut self, from: &Path, name: &str) -> Result<Vec<Yaml>, String> {
+    fn named(&mut self, from: &Path, name: &str) -> Result<Vec<Yaml>, BuildError> {
         let path = beside(from, name);
         // Only regular files are opened, since a pipe or device could block.
-        match path.is_file() {
-            true => self.load(&path),
-            false => {
-                Err(format!("{} is named by a kustomization, but is no file; add it, or {ADVICE}", path.display()))
-            }
+        if !path.is_file() {
+            return Err(BuildError::NoFile(path));
         }
+        self.load(&path)
     }
 
-    fn load(&mut self, path: &Path) -> Result<Vec<Yaml>, String> {
+    fn load(&mut self, path: &Path) -> Result<Vec<Yaml>, BuildError> {
         self.read.insert(real_path(path));
         let text = read_text(path)?;
         self.spend(text.len() + 4096)?;
@@ -249,12 +249,12 @@ impl Build {
         Ok(documents)
     }
 
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    fn spend(&mut self, bytes: usize) -> Result<(), BuildError> {
         self.work += bytes;
-        match self.work > MAX_WORK {
-            true => Err(format!("{}: over 64 MiB with its patches and the files that it names", self.path.display())),
-            false => Ok(()),
+        if self.work > MAX_WORK {
+            return Err(BuildError::TooLarge(self.path.clone()));
         }
+        Ok(())
     }
 }
 
@@ -269,7 +269,7 @@ fn is_remote(entry: &str) -> bool {
 }
 
 /// The position of the resource that a patch without a target names.
-fn named_by(patch: &Yaml, objects: &[Object]) -> Result<usize, String> {
+fn named_by(patch: &Yaml, objects: &[Object]) -> Result<usize, EntryError> {
     let mut found = Vec::from_iter((0..objects.len()).filter(|at| objects[*at].is_named_by(patch)));
     if found.len() > 1 || patch["metadata"]["namespace"].is_set() {
         found.retain(|at| objects[*at].has_had_namespace_of(patch));
@@ -277,21 +277,18 @@ fn named_by(patch: &Yaml, objects: &[Object]) -> Result<usize, String> {
     let [kind, name] = [&patch["kind"], &patch["metadata"]["name"]].map(|value| value.text().unwrap_or_default());
     match found[..] {
         [at] => Ok(at),
-        _ => Err(format!(
-            "the patch of {kind} `{name}` fits {} local resources; correct its name and namespace, or {ADVICE}",
-            found.len()
-        )),
+        _ => Err(EntryError::NotOneResource { kind: kind.to_owned(), name: name.to_owned(), count: found.len() }),
     }
 }
 
 /// Applies an entry of `replicas`.
-fn scale(entry: &Yaml, objects: &mut [Object]) -> Result<(), String> {
-    let name = entry["name"].text().ok_or("an entry needs `name` and `count`")?;
+fn scale(entry: &Yaml, objects: &mut [Object]) -> Result<(), EntryError> {
+    let name = entry["name"].text().ok_or(EntryError::NoName)?;
     // A cluster may share its name with a workload or one of its pools, which the entry then means.
     let kinds = ["Deployment ReplicaSet ReplicationController StatefulSet", "KafkaNodePool", "Kafka", "KafkaTopic"];
     let is_meant = |kinds: &str, object: &Object| object.has_had_name(name) && is_in(kinds, object.kind());
     let kinds = kinds.into_iter().find(|kinds| objects.iter().any(|object| is_meant(kinds, object)));
-    let kinds = kinds.ok_or(format!("no local resource has the name `{name}`; correct it, or {ADVICE}"))?;
+    let kinds = kinds.ok_or_else(|| EntryError::NoSuchResource(name.to_owned()))?;
     for object in objects.iter_mut().filter(|object| is_meant(kinds, object)) {
         let keys = if kinds == "Kafka" { &["spec", "kafka", "replicas"][..] } else { &["spec", "replicas"] };
         *object.yaml.entry(keys) = entry["count"].clone();

@@ -2,6 +2,7 @@
 
 use regex_lite::Regex;
 
+use super::error::EntryError;
 use crate::yaml::Yaml;
 
 /// A resource during a build.
@@ -67,11 +68,11 @@ pub(super) struct Target<'y> {
 }
 
 impl Target<'_> {
-    pub(super) fn of(yaml: &Yaml) -> Result<Target<'_>, String> {
+    pub(super) fn of(yaml: &Yaml) -> Result<Target<'_>, EntryError> {
         let pattern = |key| {
             let text = yaml[key].text().filter(|text| !text.is_empty());
             let compiled = text.map(|text| Regex::new(&format!("^(?:{text})$"))).transpose();
-            compiled.map_err(|why| format!("the target's `{key}` is no regular expression: {why}"))
+            compiled.map_err(|source| EntryError::Pattern { key, source })
         };
         let patterns = ["group", "version", "kind", "name", "namespace"].map(pattern);
         Ok(Target { patterns: patterns.into_iter().collect::<Result<_, _>>()?, yaml })

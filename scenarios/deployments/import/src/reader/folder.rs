@@ -6,25 +6,26 @@ use tribunal_contract::SortedSet;
 use walkdir::{DirEntry, WalkDir};
 
 use super::Reader;
-use crate::compose_files;
-use crate::input::{ascii_of, is_in, is_undecodable, mentions, read_text, real_path, refusal};
-use crate::remarks::{Remarks, joined};
-use crate::{Versions, kustomize, yaml};
+use super::error::FolderError;
+use crate::input::{ascii_of, is_in, is_undecodable, mentions, read_text, real_path};
+use crate::remarks::Remarks;
+use crate::unsupported::Unsupported;
+use crate::{Versions, compose_files, kustomize, yaml};
 
 const MAX_ENTRIES: usize = 5_000;
 /// Folders with copies of files, or with those of other projects.
 const GENERATED: &str = "node_modules target vendor";
 
 /// The files in and below a folder that a reader knows, in the order in which they merge.
-pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) -> Result<Vec<PathBuf>, FolderError> {
     let (mut chosen, mut projects, mut values) = (Vec::new(), Vec::new(), Vec::new());
     let all = walk(folder)?;
     let found = kustomize::Found::in_folder(folder, &all)?;
     for path in all.iter().filter(|path| !found.has_read(path)).cloned() {
         let mut reader = Reader { versions, ..Reader::default() };
         match reader.file(&path) {
-            Err(why) if is_damaged(&path, versions) => {
-                return Err(format!("{why}; correct it, or give --from the other files"));
+            Err(error) if is_damaged(&path, versions) => {
+                return Err(FolderError::DamagedFile(Box::new(error)));
             }
             Err(_) => {}
             Ok(()) if reader.resources.are_foreign() || !reader.kustomizations.is_empty() => {}
@@ -35,17 +36,12 @@ pub(crate) fn files(folder: &Path, versions: Versions, remarks: &mut Remarks) ->
         }
     }
     if values.len() > 1 {
-        return Err(format!(
-            "{} has several files of Helm values, which may be alternatives: {}; give --from the files of one cluster, in \
-             the order in which they merge",
-            folder.display(),
-            joined(values.iter().map(|path| path.to_string_lossy()), 10)
-        ));
+        return Err(FolderError::SeveralHelmValues { folder: folder.to_owned(), files: values });
     }
     let (projects, included) = compose_files::of_project(folder, projects)?;
     let chosen = [projects, values, found.tops.clone(), chosen].concat();
     if chosen.is_empty() {
-        return Err(refusal(&folder.to_string_lossy(), "a folder in which no file describes a cluster"));
+        return Err(Unsupported::new(&folder.to_string_lossy(), "a folder in which no file describes a cluster").into());
     }
     let taken = SortedSet::from_iter(chosen.iter().map(|path| real_path(path)).chain(included).chain(found.taken));
     for path in all.iter().filter(|path| !taken.contains(&real_path(path))) {
@@ -75,20 +71,15 @@ fn has_ending(path: &Path, endings: &str) -> bool {
 }
 
 /// The files that are not hidden, by name. Links to folders are not followed, because they may form a cycle.
-fn walk(top: &Path) -> Result<Vec<PathBuf>, String> {
+fn walk(top: &Path) -> Result<Vec<PathBuf>, FolderError> {
     let is_wanted = |entry: &DirEntry| !entry.is_hidden() && !is_in(GENERATED, &entry.file_name().to_string_lossy());
-    let unreadable = |error: walkdir::Error| {
-        let why = error.io_error().map(ToString::to_string).unwrap_or_default();
-        format!("{}: {why}; give --from the files of the cluster", error.path().unwrap_or(top).display())
-    };
+    let unreadable =
+        |source: walkdir::Error| FolderError::Unlisted { path: source.path().unwrap_or(top).to_owned(), source };
     let mut files = Vec::new();
     let entries = WalkDir::new(top).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_wanted);
     for (seen, entry) in entries.enumerate() {
         if seen == MAX_ENTRIES {
-            return Err(format!(
-                "{} has over {MAX_ENTRIES} files; give --from the folder or the files of the cluster",
-                top.display()
-            ));
+            return Err(FolderError::TooManyFiles { folder: top.to_owned(), limit: MAX_ENTRIES });
         }
         let path = entry.map_err(unreadable)?.into_path();
         if path.is_file() {

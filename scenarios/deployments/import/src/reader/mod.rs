@@ -1,18 +1,22 @@
 //! Gives each file to the reader of its format.
 
+mod error;
 mod folder;
 
 use std::path::{Path, PathBuf};
 
 use tribunal_contract::{SortedSet, StableSort};
 
-use crate::input::{read_text, real_path, refusal};
+use crate::input::{read_text, real_path};
 use crate::model::Deployment;
+use crate::unsupported::Unsupported;
 use crate::version::Versions;
 use crate::yaml::{self, Yaml};
 use crate::{compose, container, describe, durability, helm, kustomize, msk, properties, services, strimzi};
 
-pub(crate) fn read(paths: &[PathBuf], versions: Versions) -> Result<(Deployment, services::Services), String> {
+pub(crate) use self::error::ReadError;
+
+pub(crate) fn read(paths: &[PathBuf], versions: Versions) -> Result<(Deployment, services::Services), ReadError> {
     let mut reader = Reader { versions, ..Reader::default() };
     reader.paths(paths).and_then(|()| reader.finish())
 }
@@ -31,7 +35,7 @@ struct Reader {
 }
 
 impl Reader {
-    fn paths(&mut self, paths: &[PathBuf]) -> Result<(), String> {
+    fn paths(&mut self, paths: &[PathBuf]) -> Result<(), ReadError> {
         let mut files = Vec::new();
         for path in paths {
             match path.is_dir() {
@@ -53,12 +57,12 @@ impl Reader {
         unknown.into_iter().next().map_or(Ok(()), |(_, why)| Err(why))
     }
 
-    fn file(&mut self, path: &Path) -> Result<(), String> {
+    fn file(&mut self, path: &Path) -> Result<(), ReadError> {
         self.text(path, &read_text(path)?)
     }
 
     /// Reads the text of a file, in the format that its name and contents suggest.
-    fn text(&mut self, path: &Path, text: &str) -> Result<(), String> {
+    fn text(&mut self, path: &Path, text: &str) -> Result<(), ReadError> {
         let shown = path.display().to_string();
         if kustomize::is_kustomization(path) {
             self.kustomizations.push(path.to_owned());
@@ -69,7 +73,7 @@ impl Reader {
         let format = if !is_yaml && describe::is_output(text) {
             describe::read(&shown, text, &mut self.deployment)?
         } else if let Some(what) = other_format(&extension, text) {
-            return Err(refusal(&shown, what));
+            return Err(Unsupported::new(&shown, what).into());
         } else if is_yaml || extension != "properties" && yaml::is_likely(text) {
             return self.documents(path, &shown, text);
         } else {
@@ -79,7 +83,7 @@ impl Reader {
         Ok(())
     }
 
-    fn documents(&mut self, path: &Path, shown: &str, text: &str) -> Result<(), String> {
+    fn documents(&mut self, path: &Path, shown: &str, text: &str) -> Result<(), ReadError> {
         let (documents, mut format) = (yaml::parse(shown, text, &mut self.deployment.remarks)?, None);
         for (document, number) in documents.iter().zip(1..) {
             format = Some(if strimzi::is_resource(document) {
@@ -100,13 +104,13 @@ impl Reader {
             });
         }
         let format = format.ok_or_else(|| {
-            refusal(shown, documents.first().map_or("an empty file", |first| other_yaml(shown, first)))
+            Unsupported::new(shown, documents.first().map_or("an empty file", |first| other_yaml(shown, first)))
         })?;
         self.deployment.sources.push(format!("{shown} ({format})"));
         Ok(())
     }
 
-    fn finish(mut self) -> Result<(Deployment, services::Services), String> {
+    fn finish(mut self) -> Result<(Deployment, services::Services), ReadError> {
         self.outputs.finish(&mut self.deployment);
         kustomize::read(&self.kustomizations, &mut self.resources, &mut self.deployment)?;
         self.resources.finish(self.versions.strimzi_version, &mut self.deployment)?;

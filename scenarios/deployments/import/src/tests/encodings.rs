@@ -11,7 +11,7 @@ fn import(given: &str, tree: &[(&str, &[u8])]) -> Result<(String, String), Strin
     for (name, bytes) in tree {
         std::fs::write(folder.path().join(name), bytes).unwrap();
     }
-    crate::scenario("s", &[folder.path().join(given)], None, Versions::default())
+    crate::scenario("s", &[folder.path().join(given)], None, Versions::default()).map_err(|error| error.to_string())
 }
 
 fn utf_16(text: &str) -> Vec<u8> {

@@ -129,7 +129,8 @@ fn a_folder_gives_the_files_that_describe_a_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let with = |name: &str, text: &str| {
         std::fs::write(folder.path().join(name), text).unwrap();
-        crate::scenario("s", &[folder.path().to_owned()], None, super::Versions::default()).map(|(_, said)| said)
+        let imported = crate::scenario("s", &[folder.path().to_owned()], None, super::Versions::default());
+        imported.map(|(_, said)| said).map_err(|error| error.to_string())
     };
     let compose = "services: {k: {image: apache/kafka}}";
     assert!(with("README.md", "acks=1").unwrap_err().contains("no file describes a cluster"));
