@@ -1,8 +1,11 @@
 //! Everything that ARCHITECTURE.md, the design notes and the crates' front pages name exists.
 
-use std::collections::BTreeSet;
+mod imports;
+
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use self::imports::{Sources, shortest_cycle};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is a folder of the repository").to_owned()
@@ -123,66 +126,105 @@ fn only_searches_and_commands_use_a_hunt() {
     }
 }
 
-/// The first name of each path that follows `prefix`, also within braces.
-fn first_names<'t>(text: &'t str, prefix: &str) -> Vec<&'t str> {
-    let name =
-        |path: &'t str| path.trim_start().split(|one: char| !one.is_alphanumeric() && one != '_').next().unwrap();
-    let paths = text.split(prefix).skip(1).flat_map(|rest| match rest.strip_prefix('{') {
-        Some(group) => group.split(';').next().unwrap().split(',').collect(),
-        None => vec![rest],
-    });
-    paths.map(name).collect()
-}
-
-/// The names of the items that a file defines outside any block.
-fn own_items(text: &str) -> Vec<&str> {
-    let lines = text.lines().map(|line| line.trim_start_matches("pub ").trim_start_matches("pub(crate) "));
-    let kinds = ["const ", "enum ", "fn ", "static ", "struct ", "trait ", "type "];
-    let defining = lines.filter_map(|line| Some((line, kinds.into_iter().find(|kind| line.starts_with(kind))?)));
-    defining.map(|(line, kind)| first_names(line, kind)[0]).collect()
-}
-
-/// The pairs of top-level modules of which the first names the second, directly or by an import of `lib.rs`. That file is a module
-/// too, as far as it defines items itself.
-fn module_imports(tree: &[String], source: &str) -> BTreeSet<(String, String)> {
-    let files = Vec::from_iter(tree.iter().filter_map(|path| path.strip_prefix(source)?.strip_suffix(".rs")));
-    let modules = BTreeSet::from_iter(files.iter().map(|file| file.split('/').next().unwrap()));
-    let front = read(&root().join(source).join("lib.rs"));
-    let is_used = |line: &&str| !line.trim_start().starts_with("//") && !line.starts_with("pub use ");
-    let front_code = Vec::from_iter(front.lines().filter(is_used)).join("\n");
-    let used_by_front = modules.iter().filter(|module| front_code.contains(&format!("{module}::")));
-    let mut imports = BTreeSet::from_iter(used_by_front.map(|module| ("lib".to_owned(), module.to_string())));
-    for file in files.iter().filter(|file| **file != "lib") {
-        let text = read(&root().join(format!("{source}{file}.rs")));
-        let code = Vec::from_iter(text.lines().filter(|line| !line.trim_start().starts_with("//"))).join("\n");
-        let (own, depth) = (file.split('/').next().unwrap(), file.trim_end_matches("/mod").split('/').count());
-        let names = [first_names(&code, "crate::"), first_names(&code, &"super::".repeat(depth))].concat();
-        if names.iter().any(|name| own_items(&front).contains(name)) {
-            imports.insert((own.to_owned(), "lib".to_owned()));
-        }
-        for module in modules.iter().filter(|module| **module != own) {
-            let through_front = first_names(&front, &format!("::{module}::"));
-            if names.iter().any(|name| name == module || !name.is_empty() && through_front.contains(name)) {
-                imports.insert((own.to_owned(), module.to_string()));
-            }
-        }
-    }
-    imports
-}
+/// Modules that are as large as a crate, and whose own modules therefore form no cycle either. Each has its crate's folder.
+const LARGE_MODULES: [(&str, &str); 4] =
+    [("scenarios/cli", "commands"), ("reports", "figures"), ("reports", "files"), ("reports", "pages")];
 
 #[test]
 fn top_level_modules_do_not_import_each_other() {
     let tree = tree();
-    for name in ["programs/clusters", "programs/hunt", "deployments/import", "programs/service"] {
-        let mut imports = module_imports(&tree, &format!("scenarios/{name}/src/"));
-        assert!(imports.len() >= 10, "{name} has only {imports:?}");
-        // An import is part of no cycle if nothing leads to it, or nothing follows it.
-        for _ in 0..imports.len() {
-            let (importing, imported): (BTreeSet<_>, BTreeSet<_>) = imports.iter().cloned().unzip();
-            imports.retain(|(from, to)| imported.contains(from) && importing.contains(to));
+    let manifests = tree.iter().filter(|path| path.starts_with("scenarios/") || path.starts_with("reports/"));
+    let crates = Vec::from_iter(manifests.filter_map(|path| path.strip_suffix("/Cargo.toml")));
+    assert!(crates.len() >= 10, "only {crates:?}");
+    let mut cycles = Vec::new();
+    for folder in crates {
+        let sources = Sources::read(&root().join(folder).join("src"));
+        if let Some(cycle) = shortest_cycle(&sources.imports_within(&[])) {
+            cycles.push(format!("{folder}: {cycle}"));
         }
-        assert!(imports.is_empty(), "these imports of scenarios/{name} form a cycle: {imports:?}");
+        for (_, module) in LARGE_MODULES.into_iter().filter(|(owner, _)| *owner == folder) {
+            let imports = sources.imports_within(&[module]);
+            assert!(!imports.is_empty(), "{folder} has no module `{module}` with imports");
+            if let Some(cycle) = shortest_cycle(&imports) {
+                cycles.push(format!("{folder}, in `{module}`: {cycle}"));
+            }
+        }
     }
+    assert!(cycles.is_empty(), "modules import each other. The shortest cycle of each crate:\n{}", cycles.join("\n"));
+}
+
+/// The shortest cycle among the modules of `parent`, in a crate of these files.
+fn cycle_of(files: &[(&str, &str)], parent: &[&str]) -> Option<String> {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    shortest_cycle(&Sources::read(folder.path()).imports_within(parent))
+}
+
+/// The cycle of a crate in which `b` imports `a`, and `a/inner.rs` has this text.
+fn cycle_with(inner: &str) -> Option<String> {
+    let files = [
+        ("lib.rs", "mod a; mod b; pub use self::{a::A, b::{B as Renamed}}; pub struct Own(b::B);"),
+        ("a.rs", "mod inner; pub struct A;"),
+        ("a/inner.rs", inner),
+        ("b/mod.rs", "use super::A; pub struct B;"),
+    ];
+    cycle_of(&files, &[])
+}
+
+#[test]
+fn a_cycle_is_found_however_its_import_is_written() {
+    for import in [
+        "use crate::b::B;",
+        "use crate::{a::{self, A}, b::{self}};",
+        "use crate::Renamed;",
+        "use super::super::b::*;",
+        "mod deeper { use super::super::super::b::B; }",
+        "fn f(_: Vec<crate::b::B>) {}",
+        "fn f() { assert!(g(super::super::b::h::<u8>())); }",
+        "macro_rules! m { () => { use $crate::{a::A, b::B}; }; }",
+    ] {
+        assert_eq!(cycle_with(import).as_deref(), Some("a -> b (in a/inner.rs), b -> a (in b/mod.rs)"), "{import}");
+    }
+}
+
+#[test]
+fn the_root_is_a_module_if_its_own_items_are_used() {
+    let cycle = "(root) -> b (in lib.rs), b -> a (in b/mod.rs), a -> (root) (in a/inner.rs)";
+    assert_eq!(cycle_with("use crate::Own;").as_deref(), Some(cycle));
+}
+
+#[test]
+fn tests_and_comments_form_no_cycle() {
+    for text in [
+        "#[cfg(test)] mod tests { use crate::b::B; }",
+        "/// See [`crate::b::B`].\nconst NAME: &str = \"crate::b\";",
+        "use super::A; use other::b::B; pub(in crate::a) struct C;",
+    ] {
+        assert_eq!(cycle_with(text), None, "{text}");
+    }
+    let files = [
+        ("lib.rs", "mod a; mod b;"),
+        ("a.rs", "#[cfg(test)] mod fixtures;"),
+        ("a/fixtures.rs", "use crate::b;"),
+        ("b.rs", "use crate::a;"),
+    ];
+    assert_eq!(cycle_of(&files, &[]), None);
+}
+
+#[test]
+fn a_cycle_within_a_large_module_is_found() {
+    let files = [
+        ("lib.rs", "mod large; pub use large::B;"),
+        ("large.rs", "mod a; mod b; pub use b::B;"),
+        ("large/a.rs", "use crate::B;"),
+        ("large/b.rs", "use super::a;"),
+    ];
+    assert_eq!(cycle_of(&files, &[]), None);
+    assert_eq!(cycle_of(&files, &["large"]).as_deref(), Some("a -> b (in large/a.rs), b -> a (in large/b.rs)"));
 }
 
 #[test]
