@@ -2,7 +2,7 @@
 
 use tribunal_protocol::{ApiKey, ErrorCode};
 
-use crate::nearest::suggestion;
+use crate::nearest::UnknownName;
 use crate::syntax::units::string_value;
 
 /// An API of Kafka's protocol.
@@ -84,19 +84,19 @@ string_value! {
     ApiKey, "an API, such as \"Produce\"",
         |text| {
             let names = ApiKey::ALL.map(ApiKey::name);
-            ApiKey::ALL.into_iter().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
+            ApiKey::ALL.into_iter().find(|api| api.name() == text).ok_or_else(|| UnknownName::new(text, &names))
         },
         |api: &ApiKey| api.name();
     Api, "an API, such as \"Produce\"",
         |text| {
             let names = Vec::from_iter(Api::all().map(Api::name));
-            Api::all().find(|api| api.name() == text).ok_or_else(|| suggestion(text, &names))
+            Api::all().find(|api| api.name() == text).ok_or_else(|| UnknownName::new(text, &names))
         },
         |api: &Api| api.name();
     ErrorCode, "an error, such as \"NOT_LEADER_OR_FOLLOWER\"",
         |text| {
             let named = ErrorCode::ALL.into_iter().find(|error| error.name() == text && error.is_error());
-            named.ok_or_else(|| suggestion(text, &ErrorCode::ALL.map(ErrorCode::name)))
+            named.ok_or_else(|| UnknownName::new(text, &ErrorCode::ALL.map(ErrorCode::name)))
         },
         |error: &ErrorCode| error.name();
 }

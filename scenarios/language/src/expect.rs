@@ -10,6 +10,7 @@ use tribunal_model::{Excuse, Property};
 use tribunal_protocol::{ApiKey, ErrorCode};
 
 use crate::expect::objectives::Objectives;
+use crate::nearest::UnknownName;
 use crate::syntax::keys::{Context, Keys, Value, Visitor, defaults, read_inline, tables, write_inline};
 use crate::syntax::units::{string_value, word_value};
 
@@ -324,7 +325,7 @@ fn error_name(error: CountedError) -> &'static str {
     }
 }
 
-fn parse_error(text: &str) -> Result<CountedError, String> {
+fn parse_error(text: &str) -> Result<CountedError, UnknownName> {
     let all = || {
         ErrorCode::ALL
             .into_iter()
@@ -334,12 +335,12 @@ fn parse_error(text: &str) -> Result<CountedError, String> {
     };
     all()
         .find(|error| error_name(*error) == text)
-        .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(all().map(error_name))))
+        .ok_or_else(|| UnknownName::new(text, &Vec::from_iter(all().map(error_name))))
 }
 
-fn parse_excuse(text: &str) -> Result<Excuse, String> {
+fn parse_excuse(text: &str) -> Result<Excuse, UnknownName> {
     let optional = || Excuse::ALL.iter().copied().filter(|rule| rule.can_be_named());
     optional()
         .find(|rule| rule.name() == text)
-        .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(optional().map(Excuse::name))))
+        .ok_or_else(|| UnknownName::new(text, &Vec::from_iter(optional().map(Excuse::name))))
 }

@@ -69,25 +69,33 @@ pub use faults::{
     Family, Fault, HuntKind, HuntSpace, Length, Need, Profile, ScenarioFault, Scene, Symptom, TopicShape, millis,
 };
 pub use feature::Feature;
+pub use live::VariableNameError;
 pub use live::circumstance::Circumstance;
 pub use live::filter::Filter;
+pub use live::images::ContainersError;
 pub use live::images::{Containers, FILL_IN, Image, ImageKind};
 pub use live::{App, Delivery, Guarantee, Identity, Live, RegistryOutage, Serve, Server, TopicSchema, variable_name};
+pub use names::BugError;
 pub use names::parse_bug;
+pub use plan::UnfitScenario;
 pub use plan::{Branch, Plan};
 pub use reference::{faults, reference};
 pub use scenario::{Places, Scenario, is_world_name};
 pub use sweep::{Sweep, SweepPoint};
 pub use syntax::diagnostic::{Diagnostic, DiagnosticRecord, Diagnostics};
+pub use syntax::key_by_name::InvalidValue;
 pub use syntax::setting_table::Unwritten;
 pub use syntax::source::{Position, Source};
 pub use syntax::units::{
     After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_seed, parse_seeds, parse_size, parse_span,
 };
+pub use syntax::units::{DecimalError, SeedError, SeedsError, SizeError, SpanError};
+pub use target::PartitionError;
 pub use target::{ClientKind, Partition, Target, parse_partition};
 pub use template::template;
 pub use tribunal_model::Property;
 pub use tribunal_records::Compression;
+pub use workload::ClientError;
 pub use workload::group::{Assignor, Commit, Group, Protocol};
 pub use workload::listener::{Failures, Listener};
 pub use workload::records::{Columns, FileRecord, MAX_RECORDS, StartDate, checksum, parse_records};

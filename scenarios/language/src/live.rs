@@ -122,14 +122,19 @@ impl Live {
     }
 }
 
+/// A text that is no name of an environment variable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("write only a variable's name, such as KAFKA_BROKERS")]
+pub struct VariableNameError;
+
 /// Reads the name of an environment variable.
 ///
 /// # Errors
 /// If it is none.
-pub fn variable_name(text: &str) -> Result<String, String> {
+pub fn variable_name(text: &str) -> Result<String, VariableNameError> {
     let is_name =
         !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter));
-    is_name.then(|| text.to_owned()).ok_or_else(|| "write only a variable's name, such as KAFKA_BROKERS".to_owned())
+    is_name.then(|| text.to_owned()).ok_or(VariableNameError)
 }
 
 /// Flags of `tribunal serve`, so that a file reproduces a run without them.
@@ -581,13 +586,18 @@ impl fmt::Display for Identity {
     }
 }
 
-pub(crate) fn parse_identity(text: &str) -> Result<Identity, String> {
+/// A text that names no part of a record.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("write \"key\", \"value\", \"header:NAME\" or \"json:FIELD\"")]
+pub(crate) struct IdentityError;
+
+pub(crate) fn parse_identity(text: &str) -> Result<Identity, IdentityError> {
     match (text, text.split_once(':').filter(|(_, name)| !name.is_empty())) {
         ("key", _) => Ok(Identity::Key),
         ("value", _) => Ok(Identity::Value),
         (_, Some(("header", name))) => Ok(Identity::Header(name.to_owned())),
         (_, Some(("json", field))) => Ok(Identity::Json(field.to_owned())),
-        _ => Err("write \"key\", \"value\", \"header:NAME\" or \"json:FIELD\"".to_owned()),
+        _ => Err(IdentityError),
     }
 }
 

@@ -8,12 +8,24 @@ use super::nearest::nearest;
 ///
 /// # Errors
 /// If there is no such bug; the text has the nearest one.
-pub fn parse_bug(id: &str) -> Result<Bug, String> {
-    if let Some(bug) = Bug::from_id(id).filter(|bug| bug.is_checker_only()) {
-        return Err(format!("only the model checker plants this bug: tribunal check --bug {}", bug.id()));
+pub fn parse_bug(id: &str) -> Result<Bug, BugError> {
+    match Bug::from_id(id) {
+        Some(bug) if bug.is_checker_only() => Err(BugError::OnlyInChecker(bug)),
+        Some(bug) => Ok(bug),
+        None => Err(nearest(id, Bug::of_scenarios().map(Bug::id)).map_or(BugError::Unknown, BugError::Near)),
     }
-    Bug::from_id(id).ok_or_else(|| match nearest(id, Bug::of_scenarios().map(Bug::id)) {
-        Some(near) => format!("unknown bug; did you mean {near}?"),
-        None => "unknown bug; `tribunal list bugs` lists them".into(),
-    })
+}
+
+/// Why a text names no bug that a run can plant.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BugError {
+    /// Only the model checker plants this bug.
+    #[error("only the model checker plants this bug: tribunal check --bug {}", .0.id())]
+    OnlyInChecker(Bug),
+    /// No bug has the id, and this id is near to it.
+    #[error("unknown bug; did you mean {0}?")]
+    Near(&'static str),
+    /// No bug has the id, or one near to it.
+    #[error("unknown bug; `tribunal list bugs` lists them")]
+    Unknown,
 }

@@ -24,11 +24,38 @@ pub fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> Opti
 
 /// The label of a diagnostic for an unknown word: the nearest known word, or all of them if there are few.
 pub fn suggestion(word: &str, known: &[&str]) -> String {
-    match nearest(word, known.iter().copied()) {
-        Some(name) => format!("did you mean `{name}`?"),
-        None if known.is_empty() => "there are none".into(),
-        None if known.len() <= 12 => format!("known: {}", known.join(", ")),
-        None => "no such name".into(),
+    UnknownName::new(word, known).to_string()
+}
+
+/// A word that is none of the known names. Its text helps to find the right one.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UnknownName {
+    /// This known name is near to the word.
+    #[error("did you mean `{0}`?")]
+    Near(String),
+    /// No name is known.
+    #[error("there are none")]
+    NoneKnown,
+    /// No name is near, and these few are all.
+    #[error("known: {}", .0.join(", "))]
+    NotAmong(Vec<String>),
+    /// No name is near, and there are too many to list.
+    #[error("no such name")]
+    NotAmongMany,
+}
+
+impl UnknownName {
+    /// The error for a word that is not in `known`.
+    pub fn new(word: &str, known: &[&str]) -> UnknownName {
+        const MOST_LISTED: usize = 12;
+        match nearest(word, known.iter().copied()) {
+            Some(name) => UnknownName::Near(name.to_owned()),
+            None if known.is_empty() => UnknownName::NoneKnown,
+            None if known.len() <= MOST_LISTED => {
+                UnknownName::NotAmong(known.iter().map(|name| name.to_string()).collect())
+            }
+            None => UnknownName::NotAmongMany,
+        }
     }
 }
 

@@ -151,11 +151,10 @@ impl Scenario {
             check::setup(cx, &scenario.setup());
         }
         if let (Some(scenario), Some(sweep), true) = (&mut scenario, sweep, swept) {
-            let first = |wrong: Diagnostics| wrong.0.first().map_or_else(String::new, |wrong| wrong.message.clone());
             let clients = cx.clients;
             scenario.sweep = sweep.resolve(cx, |source| {
                 let mut cx = Context { clients, ..Context::new(source, false) };
-                Scenario::read(&mut cx, false).map(drop).map_err(first)
+                Scenario::read(&mut cx, false).map(drop)
             });
         }
         match scenario {

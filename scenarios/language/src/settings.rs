@@ -7,6 +7,7 @@
 mod brokers;
 mod client_files;
 mod defaults;
+mod error;
 mod file;
 pub(crate) mod libraries;
 pub(crate) mod names;
@@ -21,6 +22,7 @@ use crate::syntax::keys::Context;
 use crate::syntax::setting_table::Configurable;
 use crate::{Cluster, Expect, Live, Protocol, Topic, Workload};
 
+pub use self::error::SettingError;
 pub use self::names::{Scope, is_name, of_topics};
 pub use crate::syntax::setting_table::{Overrides, Settings};
 
@@ -168,7 +170,7 @@ impl Resolver<'_> {
         self.apply(path, scope, table, all);
     }
 
-    fn meaning(&self, scope: Scope, name: &str, value: &str) -> Result<Meaning, String> {
+    fn meaning(&self, scope: Scope, name: &str, value: &str) -> Result<Meaning, SettingError> {
         Ok(match scope.meaning(name, value)? {
             meaning if matches!(scope, Scope::Broker | Scope::Topic) => meaning,
             Meaning::Key("partitioner", _) if !self.predicts_kafka => Meaning::Ignored,
@@ -191,7 +193,7 @@ impl Resolver<'_> {
     fn given(&mut self, path: &str, scope: Scope, table: &mut impl Configurable) -> Givens {
         let (settings, file) = table.settings();
         let mut all = self.read_file(path, file.take(), scope).unwrap_or_else(|why| {
-            self.cx.error_at(&format!("{path}.settings_file"), "cannot read the settings", why);
+            self.cx.error_at(&format!("{path}.settings_file"), "cannot read the settings", why.to_string());
             Givens::new()
         });
         for (name, value) in std::mem::take(&mut settings.0) {
@@ -204,9 +206,11 @@ impl Resolver<'_> {
                 Err(why) => self.refuse(name, given, why),
                 // A suggestion costs far more than reading a name.
                 Ok(Meaning::Unknown) if self.cx.is_full() => {}
-                Ok(Meaning::Unknown) => {
-                    self.cx.error(given.range.clone(), format!("unknown setting `{name}`"), scope.suggestion(name))
-                }
+                Ok(Meaning::Unknown) => self.cx.error(
+                    given.range.clone(),
+                    format!("unknown setting `{name}`"),
+                    scope.unknown(name).to_string(),
+                ),
                 Ok(Meaning::Ignored) => drop(self.ignored.insert(name.clone())),
                 Ok(_) => return true,
             }
@@ -215,9 +219,9 @@ impl Resolver<'_> {
         all
     }
 
-    fn refuse(&mut self, name: &str, given: &Given, why: String) {
+    fn refuse(&mut self, name: &str, given: &Given, why: impl std::fmt::Display) {
         let origin = given.origin.as_ref().map_or(String::new(), |origin| format!(" in {origin}"));
-        self.cx.error(given.range.clone(), format!("a wrong value of `{name}`{origin}"), why);
+        self.cx.error(given.range.clone(), format!("a wrong value of `{name}`{origin}"), why.to_string());
     }
 
     fn apply(&mut self, path: &str, scope: Scope, table: &mut impl Configurable, mut all: Givens) {

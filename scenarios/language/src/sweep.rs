@@ -11,6 +11,7 @@ use toml::de::DeValue;
 use tribunal_contract::StableSort;
 
 use super::nearest::nearest;
+use crate::Diagnostics;
 use crate::syntax::keys::{Context, Keys, Value, Visitor};
 use crate::syntax::source::Source;
 use crate::syntax::units::quote;
@@ -107,9 +108,9 @@ impl Value for Text {
 const MAX_TEXT: usize = 16 << 20;
 
 impl SweepKeys {
-    /// The sweep, if the file has one. `check` parses the scenario at each value; its error is the label of the
+    /// The sweep, if the file has one. `check` parses the scenario at each value; its first error is the label of the
     /// mistake.
-    pub(crate) fn resolve(&self, cx: &mut Context, check: impl Fn(Source) -> Result<(), String>) -> Option<Sweep> {
+    pub(crate) fn resolve(&self, cx: &mut Context, check: impl Fn(Source) -> Result<(), Diagnostics>) -> Option<Sweep> {
         if !cx.has("sweep") {
             return None;
         }
@@ -130,7 +131,8 @@ impl SweepKeys {
             let at = format!("sweep.values[{n}]");
             let texts = self.texts(cx, &at, value)?;
             let source = replaced(&cx.source, &places, &texts);
-            if let Err(why) = check(source.clone()) {
+            if let Err(wrong) = check(source.clone()) {
+                let why = wrong.0.into_iter().next().map(|first| first.message).unwrap_or_default();
                 cx.error_at(&at, format!("with {} = {} the scenario is wrong", self.name(), value.whole), why);
             }
             points.push(SweepPoint { value: label(&texts), source });

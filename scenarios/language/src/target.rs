@@ -1,11 +1,14 @@
 //! Targets: the nodes that a fault strikes, by id or by their role at that moment.
 
+mod parse;
+
+use self::parse::parse_target;
+pub use self::parse::{PartitionError, parse_partition};
 use std::fmt;
 
 use toml::Spanned;
 use toml::de::DeValue;
 
-use super::nearest::suggestion;
 use crate::syntax::keys::{Context, Value};
 use crate::syntax::units::string_value;
 
@@ -177,114 +180,9 @@ impl fmt::Display for Target {
     }
 }
 
-/// Parses a partition such as `orders/0`.
-pub fn parse_partition(text: &str) -> Result<Partition, String> {
-    let wrong = || "a partition is a topic and a number, such as \"orders/0\"".to_owned();
-    let (topic, index) = text.trim().rsplit_once('/').ok_or_else(wrong)?;
-    let index = index.parse::<u32>().map_err(|_| wrong())?;
-    if topic.is_empty() { Err(wrong()) } else { Ok(Partition { topic: topic.to_owned(), index }) }
-}
-
 /// Whether a text is a valid name of a rack.
 pub(crate) fn rack_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
-}
-
-/// Parses a target such as `leader:orders/0`.
-pub(crate) fn parse_target(text: &str) -> Result<Target, String> {
-    let text = text.trim();
-    if let Some((role, partition)) = text.split_once(':') {
-        if role.trim() == "rack" {
-            return match rack_name(partition.trim()) {
-                true => Ok(Target::Rack(partition.trim().to_owned())),
-                false => Err("a rack has a name, such as \"rack:a\"".to_owned()),
-            };
-        }
-        if role.trim() == "producers" {
-            return Ok(Target::Producers(Some(partition.trim().to_owned())));
-        }
-        if role.trim() == "app" {
-            return match partition.trim() {
-                "" => Err("which application? such as \"app:payments\"".to_owned()),
-                name => Ok(Target::App(name.to_owned())),
-            };
-        }
-        if let role @ ("coordinator" | "members") = role.trim() {
-            let group = partition.trim().to_owned();
-            return match (group.is_empty(), role) {
-                (true, _) => Err(format!("of which group? such as \"{role}:payments\"")),
-                (false, "members") => Ok(Target::Members(group)),
-                (false, _) => Ok(Target::Coordinator(group)),
-            };
-        }
-        let make = match role.trim() {
-            "leader" => Target::Leader,
-            "follower" => Target::Follower,
-            "followers" => Target::Followers,
-            "isr" => Target::Isr,
-            role => {
-                let roles =
-                    ["leader", "follower", "followers", "isr", "rack", "coordinator", "members", "producers", "app"];
-                return Err(suggestion(role, &roles));
-            }
-        };
-        return parse_partition(partition).map(make);
-    }
-    let words: Vec<&str> = text.split_whitespace().collect();
-    match words[..] {
-        ["all"] => Ok(Target::All),
-        ["any"] => Ok(Target::Any),
-        ["clients"] => Ok(Target::Clients),
-        ["controller"] => Ok(Target::Controller),
-        ["controller", number] => number.parse().map(Target::Voter).map_err(|_| format!("`{number}` is not a number")),
-        ["controllers"] => Ok(Target::Voters),
-        ["standby", "controller"] => Ok(Target::Standby),
-        ["producers"] => Ok(Target::Producers(None)),
-        ["subject"] => Ok(Target::Subject),
-        ["broker", id] => id.parse().map(Target::Broker).map_err(|_| format!("`{id}` is not a broker id")),
-        ["client", kind, index] => {
-            let kind = match kind {
-                "consumer" => ClientKind::Consumer,
-                "producer" => ClientKind::Producer,
-                kind => return Err(suggestion(kind, &["producer", "consumer"])),
-            };
-            index.parse().map(|index| Target::Client(kind, index)).map_err(|_| format!("`{index}` is not a number"))
-        }
-        ["member", index, "of", group] => {
-            let index = index.parse().map_err(|_| format!("`{index}` is not a number"))?;
-            Ok(Target::Member(group.to_owned(), index))
-        }
-        ["member", ..] => Err("which one? such as \"member 0 of payments\"".into()),
-        ["coordinator" | "members", ..] => Err(format!("of which group? such as \"{}:payments\"", words[0])),
-        ["leader" | "follower" | "followers" | "isr", ..] => {
-            Err(format!("needs a partition, such as \"{}:orders/0\"", words[0]))
-        }
-        ["app", ..] => Err("needs its name, such as \"app:payments\"".into()),
-        ["rack", ..] => Err("needs its name or number, such as \"rack:a\"".into()),
-        ["client", ..] => Err("needs its name or number, such as \"client producer 0\"".into()),
-        ["broker", ..] => Err("needs its name or number, such as \"broker 2\"".into()),
-        _ => Err(suggestion(
-            text,
-            &[
-                "broker 1",
-                "leader:…",
-                "follower:…",
-                "controller",
-                "controller 1",
-                "standby controller",
-                "coordinator:…",
-                "client producer 0",
-                "member 0 of …",
-                "members:…",
-                "producers",
-                "app:…",
-                "subject",
-                "any",
-                "all",
-                "clients",
-            ],
-        )),
-    }
 }
 
 string_value! {

@@ -22,7 +22,7 @@ use crate::workload::registry::Registries;
 use crate::workload::share_group::ShareGroup;
 
 pub(crate) use self::client::CLIENT_KEY;
-pub use self::client::{Client, Library};
+pub use self::client::{Client, ClientError, Library};
 pub use self::consumer::{Consumer, From, Isolation, Partitions};
 pub use self::outbox::{Outbox, Store};
 pub use self::producer::{Acks, Partitioner, Producer, RecordKeys, Serializer};

@@ -145,7 +145,7 @@ pub(crate) struct OneSeed {
 }
 
 fn parse_one_seed(text: &str) -> Result<Seeds, String> {
-    let start = parse_seed(text)?;
+    let start = parse_seed(text).map_err(|error| error.to_string())?;
     let end = start.checked_add(1).ok_or("only `run`, `replay` and `shrink` take the greatest seed")?;
     Ok(Seeds { start, end })
 }
@@ -557,7 +557,7 @@ impl ReplayArgs {
     }
 }
 
-fn parse_any_bug(id: &str) -> Result<Bug, String> {
+fn parse_any_bug(id: &str) -> Result<Bug, tribunal_language::BugError> {
     Bug::from_id(id).map_or_else(|| parse_bug(id), Ok)
 }
 

@@ -161,7 +161,7 @@ fn parse_part(text: &str) -> Result<Part, String> {
 }
 
 pub(super) fn parse_budget(text: &str) -> Result<Duration, String> {
-    match parse_span(text)?.as_nanos() {
+    match parse_span(text).map_err(|error| error.to_string())?.as_nanos() {
         0 => Err("the time must be more than 0".into()),
         nanos => Ok(Duration::from_nanos(nanos)),
     }

@@ -227,7 +227,7 @@ fn a_changed_program_is_hunted_again_and_its_wrong_result_is_found() {
     check(&folder, "", &["merge", "first", "target/tribunal/hunt"], 96, &["different versions of module"]);
     let mut other = record(&folder);
     other.tribunal = "0.0.1".to_owned();
-    assert!(record(&folder).merge(other).unwrap_err().contains("another of 0.0.1"));
+    assert!(record(&folder).merge(other).unwrap_err().to_string().contains("another of 0.0.1"));
 }
 
 #[test]

@@ -145,7 +145,7 @@ impl Filter {
                         self.remarks.list(format!("changed to the limit of {allowed}"), placed(name, entry));
                     }
                 }
-                (Err(why), None) => self.unusable(name, entry, &why),
+                (Err(why), None) => self.unusable(name, entry, &why.to_string()),
                 (Ok(true), _) => waiting.push((name, entry)),
             }
         }

@@ -27,7 +27,7 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
     }
     for (index, name) in live.serve.bootstrap_env.iter().flatten().enumerate() {
         if let Err(help) = variable_name(name) {
-            cx.error_at(&format!("serve.bootstrap_env[{index}]"), "this is no environment variable", help);
+            cx.error_at(&format!("serve.bootstrap_env[{index}]"), "this is no environment variable", help.to_string());
         }
     }
     for (index, app) in live.apps.iter().enumerate() {

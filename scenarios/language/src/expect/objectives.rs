@@ -47,10 +47,9 @@ tables! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Share(pub u64);
 
-fn parse_share(text: &str) -> Result<Share, String> {
+fn parse_share(text: &str) -> Result<Share, ShareError> {
     let percent = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
-    let percent =
-        percent.filter(|percent| (0.0001..=100.0).contains(percent)).ok_or("write more than \"0%\", up to \"100%\"")?;
+    let percent = percent.filter(|percent| (0.0001..=100.0).contains(percent)).ok_or(ShareError)?;
     Ok(Share((percent * 1e4).round() as u64))
 }
 
@@ -112,3 +111,8 @@ impl Objectives {
         all.filter_map(|(measure, allowed)| Some(Objective { measure, allowed: allowed? })).collect()
     }
 }
+
+/// A text that is no percentage in the allowed range.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("write more than \"0%\", up to \"100%\"")]
+struct ShareError;

@@ -9,7 +9,7 @@ use tribunal_contract::Span;
 
 use crate::faults::random_draw::RandomDraw;
 use crate::faults::{Action, EachType, Fault, FaultType};
-use crate::nearest::suggestion;
+use crate::nearest::UnknownName;
 use crate::syntax::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
 use crate::syntax::units::{SpanRange, string_value};
 
@@ -76,9 +76,9 @@ impl FaultKind {
         FaultKind::all().iter().map(|kind| kind.name).collect()
     }
 
-    fn parse(name: &str) -> Result<FaultKind, String> {
+    fn parse(name: &str) -> Result<FaultKind, UnknownName> {
         let named = FaultKind::all().into_iter().find(|kind| kind.name == name);
-        named.ok_or_else(|| suggestion(name, &FaultKind::names()))
+        named.ok_or_else(|| UnknownName::new(name, &FaultKind::names()))
     }
 }
 

@@ -7,6 +7,7 @@ use regex_lite::Regex;
 use toml::Spanned;
 use toml::de::DeValue;
 
+use super::IdentityError;
 use crate::live::{Identity, parse_identity};
 use crate::syntax::keys::{Context, Value};
 use crate::syntax::units::string_value;
@@ -48,18 +49,32 @@ impl Filter {
     }
 }
 
-fn parse_condition(text: &str) -> Result<Condition, String> {
-    const HELP: &str =
-        "write a part, one of == != < <= > >= ~, and a value, with spaces between: \"json:amount >= 100\"";
-    let (part, rest) = text.trim().split_once(' ').ok_or(HELP)?;
-    let (operator, operand) = rest.trim().split_once(' ').ok_or(HELP)?;
+/// Why a text is no condition.
+#[derive(Debug, thiserror::Error)]
+enum ConditionError {
+    #[error("write a part, one of == != < <= > >= ~, and a value, with spaces between: \"json:amount >= 100\"")]
+    Form,
+    #[error(transparent)]
+    Part(#[from] IdentityError),
+    #[error("quote a value that has spaces, and write several conditions as a list")]
+    Spaces,
+    #[error("`{operator}` needs a number")]
+    NoNumber { operator: String },
+    #[error("this is no regular expression: {0}")]
+    Pattern(#[from] regex_lite::Error),
+}
+
+/// Parses a condition such as `json:amount >= 100`: a part of a record, an operator, and a value that may be quoted.
+fn parse_condition(text: &str) -> Result<Condition, ConditionError> {
+    let (part, rest) = text.trim().split_once(' ').ok_or(ConditionError::Form)?;
+    let (operator, operand) = rest.trim().split_once(' ').ok_or(ConditionError::Form)?;
     let operand = operand.trim();
     let quoted = ['"', '\''].into_iter().find_map(|mark| operand.strip_prefix(mark)?.strip_suffix(mark));
     if quoted.is_none() && operand.contains(' ') {
-        return Err("quote a value that has spaces, and write several conditions as a list".to_owned());
+        return Err(ConditionError::Spaces);
     }
     let operand = quoted.unwrap_or(operand);
-    let number = || operand.parse().map_err(|_| format!("`{operator}` needs a number"));
+    let number = || operand.parse().map_err(|_| ConditionError::NoNumber { operator: operator.to_owned() });
     let test = match operator {
         "==" => Test::Equals(operand.to_owned()),
         "!=" => Test::Differs(operand.to_owned()),
@@ -67,8 +82,8 @@ fn parse_condition(text: &str) -> Result<Condition, String> {
         "<=" => Test::Compares(number()?, Ordering::is_le),
         ">" => Test::Compares(number()?, Ordering::is_gt),
         ">=" => Test::Compares(number()?, Ordering::is_ge),
-        "~" => Test::Matches(Regex::new(operand).map_err(|why| format!("this is no regular expression: {why}"))?),
-        _ => return Err(HELP.to_owned()),
+        "~" => Test::Matches(Regex::new(operand)?),
+        _ => return Err(ConditionError::Form),
     };
     Ok(Condition { text: text.to_owned(), part: parse_identity(part)?, test })
 }

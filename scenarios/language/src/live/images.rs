@@ -24,14 +24,16 @@ impl Containers {
     }
 }
 
-impl std::str::FromStr for Containers {
-    type Err = &'static str;
+/// A text that names no way to run containers.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("choose stand-in or docker")]
+pub struct ContainersError;
 
-    fn from_str(text: &str) -> Result<Containers, &'static str> {
-        [Containers::Docker, Containers::StandIn]
-            .into_iter()
-            .find(|one| one.name() == text)
-            .ok_or("choose stand-in or docker")
+impl std::str::FromStr for Containers {
+    type Err = ContainersError;
+
+    fn from_str(text: &str) -> Result<Containers, ContainersError> {
+        [Containers::Docker, Containers::StandIn].into_iter().find(|one| one.name() == text).ok_or(ContainersError)
     }
 }
 

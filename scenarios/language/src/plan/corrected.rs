@@ -4,14 +4,30 @@ use std::collections::BTreeMap;
 
 use tribunal_model::Property;
 
-use crate::{Consumer, Group, Offset, Plan, Producer, Scenario, Source, Workload};
+use crate::{Consumer, Diagnostic, Group, Offset, Plan, Producer, Scenario, Source, Workload};
+
+/// Why a plan cannot take the settings of a scenario.
+#[derive(Debug, thiserror::Error)]
+pub enum UnfitScenario {
+    /// The scenario has no client like a workload of the plan.
+    #[error("the scenario has no such client of {topic} as workload {workload}")]
+    NoSuchClient {
+        /// The workload's topic.
+        topic: String,
+        /// Its number in the plan, from 1.
+        workload: usize,
+    },
+    /// With the settings, the plan has this mistake.
+    #[error("{}", .0.message)]
+    InvalidPlan(Box<Diagnostic>),
+}
 
 impl Plan {
     /// This plan's faults and load, with the cluster, topics, client settings and expectations of a scenario.
     ///
     /// # Errors
     /// If the plan needs something that the scenario lacks, with the reason.
-    pub fn with_settings_of(&self, scenario: &Scenario) -> Result<Plan, String> {
+    pub fn with_settings_of(&self, scenario: &Scenario) -> Result<Plan, UnfitScenario> {
         let mut fresh = Plan::generate(scenario, self.seed);
         // With another timing the plan could pass by chance.
         fresh.cluster.timing = self.cluster.timing;
@@ -20,7 +36,7 @@ impl Plan {
             // Workloads have no names, so of several on one topic the most similar one is meant.
             let alike =
                 fresh.workloads.iter().filter_map(|other| Some((distance(own, other), with_load_of(own, other)?)));
-            let missing = || format!("the scenario has no such client of {} as workload {}", own.topic(), index + 1);
+            let missing = || UnfitScenario::NoSuchClient { topic: own.topic().to_string(), workload: index + 1 };
             let (_, workload) = alike.min_by_key(|(distance, ..)| *distance).ok_or_else(missing)?;
             workloads.push(workload);
         }
@@ -41,7 +57,7 @@ impl Plan {
         let wrong = Plan::parse(Source::new(self.path.clone(), plan.to_toml()))
             .err()
             .and_then(|wrong| wrong.0.into_iter().next());
-        wrong.map_or(Ok(plan), |wrong| Err(wrong.message))
+        wrong.map_or(Ok(plan), |wrong| Err(UnfitScenario::InvalidPlan(Box::new(wrong))))
     }
 
     /// The lines of this plan's tables that another plan lacks, and the keys that only the other one has.

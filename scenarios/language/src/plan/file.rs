@@ -34,7 +34,7 @@ struct PlantedBug(Bug);
 string_value! {
     Hash, "a trace hash, such as \"0x9f3c51e03dd20a77\"", |text| match parse_seed(text) {
         Ok(hash) => Ok(Hash(hash)),
-        Err(_) => Err(format!("`{text}` is not a hash: 0x and 16 hexadecimal digits")),
+        Err(_) => Err(HashError(text.to_owned())),
     }, |hash: &Hash| {
         format!("{:#018x}", hash.0)
     };
@@ -262,6 +262,11 @@ fn once(fault: ScenarioFault) -> Option<crate::Fault> {
         ScenarioFault::Random(_) => None,
     }
 }
+
+/// A text that is no trace hash.
+#[derive(Debug, thiserror::Error)]
+#[error("`{0}` is not a hash: 0x and 16 hexadecimal digits")]
+struct HashError(String);
 
 #[cfg(test)]
 mod tests {

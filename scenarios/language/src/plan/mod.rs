@@ -13,6 +13,7 @@ mod unsimulated;
 use tribunal_common::Bug;
 
 pub use contents::{Branch, Plan};
+pub use corrected::UnfitScenario;
 pub use file::{FORMAT, is_plan};
 
 pub use crate::faults::random_draw::MAX_RANDOM_FAULTS;

@@ -4,6 +4,7 @@ use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support, items};
 
 use self::Form::{Is, Limit, Millis, Near, Other, Word};
+use super::SettingError;
 use crate::nearest::nearest;
 use crate::syntax::units::{LONGEST, quote};
 
@@ -306,24 +307,24 @@ impl Scope {
         self.rows().map(|row| row.0).chain(self.passed()).chain(self.of_kafka().iter().map(|known| known.name))
     }
 
-    pub(super) fn suggestion(self, name: &str) -> String {
-        nearest(name, self.names())
-            .map_or("this table has no such setting".to_owned(), |near| format!("did you mean `{near}`?"))
+    /// The error for a name that is no setting of this scope.
+    pub(super) fn unknown(self, name: &str) -> SettingError {
+        SettingError::Unknown { near: nearest(name, self.names()) }
     }
 
     /// Whether a setting has an effect in the simulator. The error says what is wrong with its value.
-    pub fn uses(self, name: &str, value: &str) -> Result<bool, String> {
+    pub fn uses(self, name: &str, value: &str) -> Result<bool, SettingError> {
         Ok(!matches!(self.meaning(name, value)?, Meaning::Ignored | Meaning::Unknown | Meaning::Unsimulated))
     }
 
     /// Checks a value that a fault gives to a setting of real brokers.
-    pub(crate) fn check_altered(self, name: &str, value: &str) -> Result<&'static settings::Setting, String> {
-        let known = self.known(name).ok_or_else(|| self.suggestion(name))?;
+    pub(crate) fn check_altered(self, name: &str, value: &str) -> Result<&'static settings::Setting, SettingError> {
+        let known = self.known(name).ok_or_else(|| self.unknown(name))?;
         if self.is_portable(known, value) {
             return Ok(known);
         }
-        known.check(value)?;
-        Err("a run cannot take this value; it sets addresses, folders, security and plugins itself".to_owned())
+        known.check(value).map_err(SettingError::RefusedByBroker)?;
+        Err(SettingError::NotPortable)
     }
 
     /// The key that a setting becomes.
@@ -342,7 +343,7 @@ impl Scope {
             && !(settings::is_of_deployment(known.name) || known.may_be_secret(value) || known.needs_plugin(value))
     }
 
-    pub(super) fn meaning(self, name: &str, value: &str) -> Result<Meaning, String> {
+    pub(super) fn meaning(self, name: &str, value: &str) -> Result<Meaning, SettingError> {
         if self == Scope::Producer
             && let Some(partitioner) = super::client_files::partitioner(name, value)
         {
@@ -367,25 +368,22 @@ impl Scope {
             return Ok(if is_known { Meaning::Ignored } else { Meaning::Unknown });
         }
         if value.len() > crate::syntax::setting_table::MAX_LENGTH {
-            return Err("too long: a value may have 1 KiB".to_owned());
+            return Err(SettingError::TooLong);
         }
-        known.map_or(Ok(()), |known| known.check(value))?;
-        let number = || value.parse::<u64>().map_err(|_| "expected a whole number that is not negative".to_owned());
+        known.map_or(Ok(()), |known| known.check(value)).map_err(SettingError::RefusedByBroker)?;
+        let number = || value.parse::<u64>().map_err(|_| SettingError::NotANumber);
         let Some(&(_, key, form)) = row else {
             match known.map(|known| known.support) {
                 _ if !is_passed && known.is_some_and(|known| fits_field(known, value)) => return Ok(Meaning::Passed),
                 _ if !is_passed => return Ok(Meaning::Implied),
-                Some(Support::Field(_, set)) => set(&mut BrokerConfig::new(1, vec![1]), value)?,
-                _ if number()? > MOST => return Err(format!("must be at most {MOST}")),
+                Some(Support::Field(_, set)) => set(&mut BrokerConfig::new(1, vec![1]), value)
+                    .map_err(|why| SettingError::RefusedByBroker(why.into()))?,
+                _ if number()? > MOST => return Err(SettingError::Above(MOST)),
                 _ => {}
             }
             // A timer of zero would fire for ever without time passing.
             let is_period = name.contains("interval.ms") || name.contains("backoff");
-            return if is_period && number()? == 0 {
-                Err("must be at least 1".to_owned())
-            } else {
-                Ok(Meaning::Passed)
-            };
+            return if is_period && number()? == 0 { Err(SettingError::ZeroPeriod) } else { Ok(Meaning::Passed) };
         };
         let text = match form {
             Is => Some(value.to_lowercase()),

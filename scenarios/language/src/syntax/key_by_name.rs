@@ -8,7 +8,7 @@ use crate::syntax::keys::{Context, Entry, Keys, Value, Visitor};
 use crate::syntax::source::Source;
 
 /// Sets an optional key. An error says what is wrong with the value.
-pub(crate) fn set(table: &mut impl Keys, key: &str, text: &str) -> Result<(), String> {
+pub(crate) fn set(table: &mut impl Keys, key: &str, text: &str) -> Result<(), InvalidValue> {
     let mut setter = Setter { key, text, result: Ok(()) };
     table.keys(&mut setter);
     setter.result
@@ -19,7 +19,7 @@ macro_rules! settable {
     ($($type:ident),*) => {$(
         impl $type {
             /// Sets an optional key to a value in TOML. An error says what is wrong with the value.
-            pub fn set_key(&mut self, key: &str, text: &str) -> Result<(), String> {
+            pub fn set_key(&mut self, key: &str, text: &str) -> Result<(), $crate::InvalidValue> {
                 $crate::syntax::key_by_name::set(self, key, text)
             }
         }
@@ -28,17 +28,17 @@ macro_rules! settable {
 pub(crate) use settable;
 
 /// Reads a value from its text in TOML.
-pub(crate) fn parse<T: Value>(text: &str) -> Result<T, String> {
+pub(crate) fn parse<T: Value>(text: &str) -> Result<T, InvalidValue> {
     let mut cx = Context::new(Source::new("", ""), true);
     let value = DeValue::parse(text).ok().and_then(|value| T::read(&mut cx, "value", &value));
     let label = cx.diagnostics.0.pop().map(|wrong| wrong.label).filter(|label| !label.is_empty());
-    value.ok_or_else(|| label.unwrap_or_else(|| format!("expected {}", T::FORM)))
+    value.ok_or_else(|| label.map_or(InvalidValue::Expected(T::FORM), InvalidValue::Diagnosed))
 }
 
 struct Setter<'s> {
     key: &'s str,
     text: &'s str,
-    result: Result<(), String>,
+    result: Result<(), InvalidValue>,
 }
 
 impl Visitor for Setter<'_> {
@@ -75,4 +75,15 @@ impl Visitor for Getter<'_> {
     fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
     fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
     fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+}
+
+/// Why a text is no value of a key.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidValue {
+    /// Reading it gave a diagnostic with this label.
+    #[error("{0}")]
+    Diagnosed(String),
+    /// It does not have this form.
+    #[error("expected {0}")]
+    Expected(&'static str),
 }

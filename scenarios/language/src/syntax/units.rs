@@ -1,5 +1,6 @@
 //! The values of a file: durations, ranges, rates, sizes and names.
 
+mod errors;
 mod quantities;
 
 use std::fmt;
@@ -11,12 +12,14 @@ use tribunal_common::{CleanupPolicy, FlushPolicy, ObsKind, RarePath, TruncationM
 use tribunal_contract::Span;
 use tribunal_model::Property;
 
+use self::errors::{SizeRangeError, SpanRangeError};
+use self::quantities::{parse_bandwidth, show_rate};
 use super::keys::{Context, Value, wrong_type};
-use crate::nearest::suggestion;
-use crate::syntax::units::quantities::{parse_bandwidth, show_rate};
+use crate::nearest::UnknownName;
 
-pub(crate) use crate::syntax::units::quantities::parse_rate;
-pub use crate::syntax::units::quantities::{parse_size, parse_span};
+pub use self::errors::{DecimalError, SeedError, SeedsError, SizeError, SpanError};
+pub(crate) use self::quantities::parse_rate;
+pub use self::quantities::{parse_size, parse_span};
 
 /// A time that may be negative, in nanoseconds: the offset of a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -114,31 +117,38 @@ pub(crate) fn show_span(span: Span) -> String {
 }
 
 /// Parses a range such as `1ms..4ms`. A single duration is a range of only that.
-pub(crate) fn parse_span_range(text: &str) -> Result<SpanRange, String> {
-    let Some((min, max)) = text.split_once("..") else { return parse_span(text).map(SpanRange::exactly) };
+pub(crate) fn parse_span_range(text: &str) -> Result<SpanRange, SpanRangeError> {
+    let Some((min, max)) = text.split_once("..") else { return Ok(SpanRange::exactly(parse_span(text)?)) };
     let (min, max) = (parse_span(min)?, parse_span(max.trim_start_matches('='))?);
-    if min > max {
-        Err(format!("the range ends ({max:?}) before it begins ({min:?})"))
-    } else {
-        Ok(SpanRange { min, max })
-    }
+    if min > max { Err(SpanRangeError::Backward { min, max }) } else { Ok(SpanRange { min, max }) }
+}
+
+/// Parses a range such as `50..2KiB`. A single size is a range of only that.
+fn parse_size_range(text: &str) -> Result<SizeRange, SizeRangeError> {
+    let parse_end = |text| {
+        let bytes = parse_size(text)?;
+        u32::try_from(bytes).map_err(|_| SizeRangeError::TooLarge(bytes))
+    };
+    let (min, max) = text.split_once("..").unwrap_or((text, text));
+    let range = SizeRange { min: parse_end(min)?, max: parse_end(max)? };
+    if range.min > range.max { Err(SizeRangeError::Backward) } else { Ok(range) }
 }
 
 /// Parses a seed: decimal, or hexadecimal after `0x`.
-pub fn parse_seed(text: &str) -> Result<u64, String> {
+pub fn parse_seed(text: &str) -> Result<u64, SeedError> {
     let text = text.trim();
     let parsed = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(hex) => u64::from_str_radix(hex, 16),
         None => text.parse(),
     };
-    parsed.map_err(|_| format!("`{text}` is not a seed: a number below 2^64, decimal or 0x and hexadecimal"))
+    parsed.map_err(|_| SeedError(text.to_owned()))
 }
 
 /// Parses seeds such as `0..20`, with the end excluded.
-pub fn parse_seeds(text: &str) -> Result<Seeds, String> {
-    let (start, end) = text.split_once("..").ok_or("seeds are a range such as 0..20, the end not included")?;
+pub fn parse_seeds(text: &str) -> Result<Seeds, SeedsError> {
+    let (start, end) = text.split_once("..").ok_or(SeedsError::NoRange)?;
     let seeds = Seeds { start: parse_seed(start)?, end: parse_seed(end)? };
-    if seeds.count() == 0 { Err(format!("there is no seed in {text}")) } else { Ok(seeds) }
+    if seeds.count() == 0 { Err(SeedsError::Empty(text.to_owned())) } else { Ok(seeds) }
 }
 
 impl fmt::Display for Seeds {
@@ -163,17 +173,17 @@ pub(crate) fn quote(text: &str) -> String {
 }
 
 /// Reads a string with a parser whose error becomes the label of the mistake.
-pub(crate) fn read_str<T>(
+pub(crate) fn read_str<T, E: fmt::Display>(
     cx: &mut Context,
     value: &Spanned<DeValue<'_>>,
     form: &str,
-    parse: impl FnOnce(&str) -> Result<T, String>,
+    parse: impl FnOnce(&str) -> Result<T, E>,
 ) -> Option<T> {
     let Some(text) = value.get_ref().as_str() else { return wrong_type(cx, value, form) };
     match parse(text) {
         Ok(parsed) => Some(parsed),
         Err(why) => {
-            cx.error(value.span(), format!("expected {form}, found {}", quote(text)), why);
+            cx.error(value.span(), format!("expected {form}, found {}", quote(text)), why.to_string());
             None
         }
     }
@@ -204,7 +214,7 @@ pub(crate) fn read_int(
 
 /// Whether the value is this word. Anything else is a mistake.
 pub(crate) fn read_word(cx: &mut Context, value: &Spanned<DeValue<'_>>, form: &str, word: &str) -> bool {
-    read_str(cx, value, form, |text| if text == word { Ok(()) } else { Err(suggestion(text, &[word])) }).is_some()
+    read_str(cx, value, form, |text| if text == word { Ok(()) } else { Err(UnknownName::new(text, &[word])) }).is_some()
 }
 
 macro_rules! string_value {
@@ -231,7 +241,7 @@ macro_rules! word_value {
             fn read(cx: &mut $crate::syntax::keys::Context, _: &str, value: &toml::Spanned<toml::de::DeValue<'_>>) -> Option<Self> {
                 $crate::syntax::units::read_str(cx, value, $form, |text| match text {
                     $($word => Ok($variant),)*
-                    _ => Err($crate::nearest::suggestion(text, &[$($word),*])),
+                    _ => Err($crate::nearest::UnknownName::new(text, &[$($word),*])),
                 })
             }
             fn write(&self) -> Option<String> {
@@ -244,7 +254,7 @@ macro_rules! word_value {
 pub(crate) use word_value;
 
 string_value! {
-    String, "a text", |text| Ok(text.to_owned()), |text: &String| text.clone();
+    String, "a text", str::parse::<String>, |text: &String| text.clone();
     Span, "a duration, such as \"3s\"", parse_span, |span: &Span| show_span(*span);
     SpanRange, "a duration or a range of them, such as \"1ms..4ms\"", parse_span_range, |range: &SpanRange| {
         let (min, max) = (show_span(range.min), show_span(range.max));
@@ -265,15 +275,15 @@ string_value! {
         |after: &After| match after { After::Span(span) => show_span(*span), After::Never => "never".into() };
     Property, "the name of a property",
         |text| Property::from_name(text).filter(|property| !property.is_of_program())
-            .ok_or_else(|| suggestion(text, &Property::OF_CLUSTER.iter().map(|p| p.name()).collect::<Vec<_>>())),
+            .ok_or_else(|| UnknownName::new(text, &Property::OF_CLUSTER.iter().map(|p| p.name()).collect::<Vec<_>>())),
         |property: &Property| property.name().to_owned();
     RarePath, "the name of a rare path",
         |text| RarePath::from_name(text)
-            .ok_or_else(|| suggestion(text, &RarePath::ALL.iter().map(|path| path.name()).collect::<Vec<_>>())),
+            .ok_or_else(|| UnknownName::new(text, &RarePath::ALL.iter().map(|path| path.name()).collect::<Vec<_>>())),
         |path: &RarePath| path.name().to_owned();
     ObsKind, "the name of an observation",
         |text| ObsKind::from_name(text)
-            .ok_or_else(|| suggestion(text, &ObsKind::ALL.iter().map(|kind| kind.name()).collect::<Vec<_>>())),
+            .ok_or_else(|| UnknownName::new(text, &ObsKind::ALL.iter().map(|kind| kind.name()).collect::<Vec<_>>())),
         |kind: &ObsKind| kind.name().to_owned();
 }
 
@@ -326,19 +336,15 @@ impl Value for i32 {
 impl Value for u64 {
     const FORM: &'static str = "a number, or a size such as \"64KiB\"";
     fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<u64> {
-        if value.get_ref().is_str() {
-            return read_str(
-                cx,
-                value,
-                Self::FORM,
-                if ["bandwidth", "byte_rate", "throttle", "throughput"].iter().any(|end| path.ends_with(end)) {
-                    parse_bandwidth
-                } else {
-                    parse_size
-                },
-            );
+        if !value.get_ref().is_str() {
+            return read_int(cx, value, Self::FORM, 0..=i64::MAX).map(|n| n as u64);
         }
-        read_int(cx, value, Self::FORM, 0..=i64::MAX).map(|n| n as u64)
+        let is_per_second = ["bandwidth", "byte_rate", "throttle", "throughput"].iter().any(|end| path.ends_with(end));
+        if is_per_second {
+            read_str(cx, value, Self::FORM, parse_bandwidth)
+        } else {
+            read_str(cx, value, Self::FORM, parse_size)
+        }
     }
     fn write(&self) -> Option<String> {
         Some(self.to_string())
@@ -351,12 +357,7 @@ impl Value for SizeRange {
         if !value.get_ref().is_str() {
             return read_int(cx, value, Self::FORM, 0..=1 << 30).map(|n| SizeRange { min: n as u32, max: n as u32 });
         }
-        read_str(cx, value, Self::FORM, |text| {
-            let (min, max) = text.split_once("..").unwrap_or((text, text));
-            let small = |text| parse_size(text).and_then(|n| u32::try_from(n).map_err(|_| format!("{n} is too much")));
-            let (min, max) = (small(min)?, small(max)?);
-            if min > max { Err("the range ends before it begins".into()) } else { Ok(SizeRange { min, max }) }
-        })
+        read_str(cx, value, Self::FORM, parse_size_range)
     }
     fn write(&self) -> Option<String> {
         Some(if self.min == self.max { self.min.to_string() } else { quote(&format!("{}..{}", self.min, self.max)) })

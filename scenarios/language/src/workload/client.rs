@@ -55,43 +55,70 @@ impl Library {
     }
 }
 
-impl FromStr for Client {
-    type Err = String;
+/// Why a text names no client.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ClientError {
+    /// `driver` is not followed by a command.
+    #[error("give a command with closed quotes, such as driver:./my-driver")]
+    NoCommand,
+    /// No library has the name.
+    #[error("the clients are {}, tribunal and driver:COMMAND", LIBRARIES.map(|known| known.1).join(", "))]
+    UnknownLibrary,
+    /// What follows the library's name is neither a version nor a path.
+    #[error(
+        "a version has three numbers, such as {name}:{default}, and the path of a build a slash, such as {name}:./build"
+    )]
+    InvalidVersion {
+        /// The library's name.
+        name: &'static str,
+        /// Its default version.
+        default: &'static str,
+    },
+}
 
-    fn from_str(text: &str) -> Result<Client, String> {
+impl FromStr for Client {
+    type Err = ClientError;
+
+    /// Parses `tribunal`, `driver:COMMAND`, or a library's name, which a colon and a version or a path may follow.
+    fn from_str(text: &str) -> Result<Client, ClientError> {
         let (name, rest) = text.split_once(':').map_or((text, None), |(name, rest)| (name, Some(rest)));
         match (name, rest) {
-            ("tribunal", None) => return Ok(Client::Own),
-            ("driver", Some(command)) if shlex::split(command).is_some_and(|words| !words.is_empty()) => {
-                return Ok(Client::Command(command.to_owned()));
-            }
-            ("driver", _) => return Err("give a command with closed quotes, such as driver:./my-driver".to_owned()),
-            _ => {}
-        }
-        let Some(&(library, _, default)) = LIBRARIES.iter().find(|known| known.1 == name) else {
-            return Err(format!(
-                "the clients are {}, tribunal and driver:COMMAND",
-                LIBRARIES.map(|known| known.1).join(", ")
-            ));
-        };
-        if let Some(path) = rest.filter(|path| {
-            path.contains('/') && !path.starts_with(|c: char| c.is_ascii_digit())
-                || path.ends_with(".jar")
-                || *path == "."
-        }) {
-            return Ok(Client::Local(library, path.to_owned()));
-        }
-        // A version becomes a part of a folder's name and of a package manager's arguments.
-        let version = rest.map_or(default, |version| version.strip_prefix('v').unwrap_or(version));
-        let is_plain = version.len() <= 64 && version.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
-        if is_plain && version.starts_with(|c: char| c.is_ascii_digit()) && version.split('.').count() >= 3 {
-            Ok(Client::Library(library, version.to_owned()))
-        } else {
-            Err(format!(
-                "a version has three numbers, such as {name}:{default}, and the path of a build a slash, such as {name}:./build"
-            ))
+            ("tribunal", None) => Ok(Client::Own),
+            ("driver", Some(command)) if is_command(command) => Ok(Client::Command(command.to_owned())),
+            ("driver", _) => Err(ClientError::NoCommand),
+            _ => library_client(name, rest),
         }
     }
+}
+
+/// The client of the library of this name. `build` is a version or a path. Without it, the default version is meant.
+fn library_client(name: &str, build: Option<&str>) -> Result<Client, ClientError> {
+    let known = LIBRARIES.iter().find(|known| known.1 == name);
+    let &(library, name, default) = known.ok_or(ClientError::UnknownLibrary)?;
+    let version = match build {
+        Some(path) if is_path(path) => return Ok(Client::Local(library, path.to_owned())),
+        Some(version) => version.strip_prefix('v').unwrap_or(version),
+        None => default,
+    };
+    if !is_version(version) {
+        return Err(ClientError::InvalidVersion { name, default });
+    }
+    Ok(Client::Library(library, version.to_owned()))
+}
+
+fn is_command(text: &str) -> bool {
+    shlex::split(text).is_some_and(|words| !words.is_empty())
+}
+
+fn is_path(text: &str) -> bool {
+    let has_folder = text.contains('/') && !text.starts_with(|c: char| c.is_ascii_digit());
+    has_folder || text.ends_with(".jar") || text == "."
+}
+
+fn is_version(text: &str) -> bool {
+    // A version becomes a part of a folder's name and of a package manager's arguments.
+    let is_plain = text.len() <= 64 && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+    is_plain && text.starts_with(|c: char| c.is_ascii_digit()) && text.split('.').count() >= 3
 }
 
 impl fmt::Display for Client {

@@ -5,11 +5,11 @@ use toml::de::DeValue;
 use tribunal_contract::Span;
 
 use super::{CLIENT_KEY, Client};
-use crate::nearest::suggestion;
+use crate::nearest::UnknownName;
 use crate::syntax::key_by_name::settable;
 use crate::syntax::keys::{Context, Keys, Value, Visitor};
 use crate::syntax::setting_table::{Configurable, Settings, configurable};
-use crate::syntax::units::{parse_span, read_word, show_span, string_value, word_value};
+use crate::syntax::units::{SpanError, parse_span, read_word, show_span, string_value, word_value};
 
 /// Clients that read partitions of a topic. Each client reads all of the partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -169,13 +169,7 @@ impl Value for Partitions {
 
 string_value! {
     From, "\"earliest\", \"latest\", \"max-timestamp\", or how old records may be, such as \"5s\"",
-        |text| match text {
-            "earliest" => Ok(From::Earliest),
-            "latest" => Ok(From::Latest),
-            "max-timestamp" => Ok(From::MaxTimestamp),
-            text if text.starts_with(|c: char| c.is_ascii_digit()) => parse_span(text).map(From::ByDuration),
-            text => Err(suggestion(text, &["earliest", "latest", "max-timestamp"])),
-        },
+        parse_from,
         |from: &From| match from {
             From::Earliest => "earliest".to_owned(),
             From::Latest => "latest".to_owned(),
@@ -186,3 +180,24 @@ string_value! {
 
 configurable!(Consumer);
 settable!(Consumer);
+
+/// Why a text names no place at which a consumer starts.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum FromError {
+    #[error(transparent)]
+    Age(SpanError),
+    #[error(transparent)]
+    Word(UnknownName),
+}
+
+fn parse_from(text: &str) -> Result<From, FromError> {
+    match text {
+        "earliest" => Ok(From::Earliest),
+        "latest" => Ok(From::Latest),
+        "max-timestamp" => Ok(From::MaxTimestamp),
+        age if age.starts_with(|c: char| c.is_ascii_digit()) => {
+            parse_span(age).map(From::ByDuration).map_err(FromError::Age)
+        }
+        word => Err(FromError::Word(UnknownName::new(word, &["earliest", "latest", "max-timestamp"]))),
+    }
+}

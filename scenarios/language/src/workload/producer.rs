@@ -8,7 +8,7 @@ use tribunal_contract::Span;
 use tribunal_records::Compression;
 
 use super::{CLIENT_KEY, Client, Outbox};
-use crate::nearest::suggestion;
+use crate::nearest::UnknownName;
 use crate::syntax::key_by_name::settable;
 use crate::syntax::keys::{Context, Keys, Value, Visitor};
 use crate::syntax::setting_table::{Configurable, Settings, configurable};
@@ -349,7 +349,7 @@ impl Value for Acks {
             "all" | "-1" => Ok(Acks::All),
             "1" => Ok(Acks::Leader),
             "0" => Ok(Acks::None),
-            _ => Err(suggestion(text, &["all", "1", "0"])),
+            _ => Err(UnknownName::new(text, &["all", "1", "0"])),
         })
     }
     fn write(&self) -> Option<String> {

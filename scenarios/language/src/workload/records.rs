@@ -197,7 +197,7 @@ impl File<'_> {
         let timestamp_ms = match spelling.parse(stamp) {
             Ok(timestamp_ms) => timestamp_ms,
             Err(why) => {
-                self.wrong_cell(line, stamp, format!("`{stamp}` is not a timestamp"), &why);
+                self.wrong_cell(line, stamp, format!("`{stamp}` is not a timestamp"), &why.to_string());
                 return None;
             }
         };
@@ -305,7 +305,7 @@ mod tests {
             ("Nov 22, 2026 10:11 PM", 1_795_385_460_000),
             ("Sun, 22 Nov 2026 23:11:00 +0100", 1_795_385_460_000),
         ] {
-            assert_eq!(Spelling::Common(None).parse(text), Ok(millis), "{text}");
+            assert_eq!(Spelling::Common(None).parse(text).ok(), Some(millis), "{text}");
         }
         for text in [
             "2026-02-30T00:00:00Z",

@@ -15,11 +15,11 @@ pub fn seeds(own: Range<u64>) -> Range<u64> {
 fn chosen(own: Range<u64>, variable: impl Fn(&str) -> Option<String>) -> Range<u64> {
     let wrong = |name: &str, text: &str, why: String| -> ! { panic!("{name}={text}: {why}") };
     if let Some(text) = variable("TRIBUNAL_SEED") {
-        let seed = parse_seed(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEED", &text, why));
+        let seed = parse_seed(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEED", &text, why.to_string()));
         return seed..seed.saturating_add(1);
     }
     let Some(text) = variable("TRIBUNAL_SEEDS") else { return own };
-    let seeds = parse_seeds(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEEDS", &text, why));
+    let seeds = parse_seeds(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEEDS", &text, why.to_string()));
     seeds.start..seeds.end
 }
 

@@ -69,7 +69,7 @@ impl FaultType for AlterBroker {
             let why = match Scope::Broker.check_altered(name, value) {
                 Ok(known) if known.is_dynamic || self.at_restart => continue,
                 Ok(_) => "Kafka reads it only at its start: add `at_restart = true`, and restart the broker".to_owned(),
-                Err(why) => why,
+                Err(why) => why.to_string(),
             };
             checks.refuse(&format!("settings.{name}"), format!("cannot alter `{name}`"), why);
             if checks.has_enough_mistakes() {

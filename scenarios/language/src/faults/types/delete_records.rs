@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::faults::checks::Checks;
 use crate::faults::random::FaultKind;
 use crate::faults::{Family, Fault, FaultType, HuntKind, HuntSpace, Length, Need, Profile, Scene, Symptom};
-use crate::nearest::suggestion;
+use crate::nearest::UnknownName;
 use crate::syntax::keys::{Context, Keys, Value, Visitor, inline_table};
 use crate::syntax::units::{quote, read_int, read_str};
 use crate::target::{Partition, Target};
@@ -35,6 +35,15 @@ pub enum Before {
     Share(u32),
 }
 
+/// Why a text names no offset before which records are deleted.
+#[derive(Debug, thiserror::Error)]
+enum BeforeError {
+    #[error("a share is from \"0%\" to \"100%\"")]
+    Share,
+    #[error(transparent)]
+    Word(UnknownName),
+}
+
 impl Value for Before {
     const FORM: &'static str = "an offset, \"high-watermark\", or a share such as \"50%\"";
     fn read(cx: &mut Context, _: &str, value: &Spanned<DeValue<'_>>) -> Option<Before> {
@@ -44,10 +53,10 @@ impl Value for Before {
         read_str(cx, value, Self::FORM, |text| match text.strip_suffix('%') {
             Some(share) => match share.parse() {
                 Ok(share @ 0..=100) => Ok(Before::Share(share)),
-                _ => Err("a share is from \"0%\" to \"100%\"".to_owned()),
+                _ => Err(BeforeError::Share),
             },
             None if text == "high-watermark" => Ok(Before::HighWatermark),
-            None => Err(suggestion(text, &["high-watermark"])),
+            None => Err(BeforeError::Word(UnknownName::new(text, &["high-watermark"]))),
         })
     }
     fn write(&self) -> Option<String> {

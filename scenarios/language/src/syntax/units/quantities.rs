@@ -2,6 +2,7 @@
 
 use tribunal_contract::Span;
 
+use super::errors::{BandwidthError, DecimalError, PeriodError, RateError, SizeError, SpanError};
 use super::{LONGEST, Rate, show_span};
 
 /// The spellings of each unit of time, the one that is written first, and its nanoseconds. `M` could be a month.
@@ -15,111 +16,132 @@ const UNITS: [(&[&str], u64); 7] = [
     (&["d", "day", "days"], 86_400_000_000_000),
 ];
 
-const COMMA: &str = "a comma is ambiguous: write 1.5 for a fraction, and 1500 or 1_500 for thousands";
-
 /// Parses a duration such as `3s`, `1.5 ms`, `2 minutes` or `1m30s`.
-pub fn parse_span(mut text: &str) -> Result<Span, String> {
+pub fn parse_span(text: &str) -> Result<Span, SpanError> {
     if text.contains(',') {
-        return Err(COMMA.into());
+        return Err(SpanError::Comma);
     }
     let mut total = 0;
+    let mut rest = text;
     loop {
-        let unit = text.find(char::is_alphabetic).unwrap_or(text.len());
-        let end = text[unit..].find(|c: char| c.is_ascii_digit()).map_or(text.len(), |next| unit + next);
-        total += single_span(&text[..end])?.0;
-        text = &text[end..];
+        let (term, after) = split_first_term(rest);
+        total += single_span(term)?.0;
         if total > LONGEST.0 {
-            return Err("longer than a year".into());
+            return Err(SpanError::TooLong);
         }
-        if text.is_empty() {
+        if after.is_empty() {
             return Ok(Span(total));
         }
+        rest = after;
     }
 }
 
-fn single_span(text: &str) -> Result<Span, String> {
+/// Splits a duration after its first unit: `1m30s` gives `1m` and `30s`.
+fn split_first_term(text: &str) -> (&str, &str) {
+    let unit_at = text.find(char::is_alphabetic).unwrap_or(text.len());
+    let next_number = text[unit_at..].find(|c: char| c.is_ascii_digit());
+    text.split_at(next_number.map_or(text.len(), |offset| unit_at + offset))
+}
+
+/// Parses one number with its unit of time, such as `1.5 ms`.
+fn single_span(text: &str) -> Result<Span, SpanError> {
     let text = text.trim();
     if text.starts_with('-') {
-        return Err("a time cannot be negative".into());
+        return Err(SpanError::Negative);
     }
     let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_').unwrap_or(text.len());
-    let (number, unit) = (text[..unit_at].replace('_', ""), text[unit_at..].trim());
+    let number = text[..unit_at].replace('_', "");
+    let unit = text[unit_at..].trim();
     if number.is_empty() {
-        return Err("a duration is a number and a unit".into());
+        return Err(SpanError::NoNumber);
     }
-    let Some(&(_, nanos)) =
-        UNITS.iter().find(|(names, _)| unit != "M" && names.iter().any(|name| name.eq_ignore_ascii_case(unit)))
-    else {
-        return Err(if unit.is_empty() {
-            format!("needs a unit: ns, us, ms, s, m or h, such as \"{number}s\"")
-        } else {
-            format!("unknown unit `{unit}`; units are ns, us, ms, s, m and h")
-        });
-    };
-    let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
+    if unit.is_empty() {
+        return Err(SpanError::NoUnit(number));
+    }
+    let unit_nanos = nanos_of_unit(unit).ok_or_else(|| SpanError::UnknownUnit(unit.to_owned()))?;
+    let nanos = multiply_exactly(&number, unit_nanos)?;
+    if nanos > LONGEST.0 { Err(SpanError::TooLong) } else { Ok(Span(nanos)) }
+}
+
+fn nanos_of_unit(unit: &str) -> Option<u64> {
+    if unit == "M" {
+        return None;
+    }
+    let is_spelling = |name: &&str| name.eq_ignore_ascii_case(unit);
+    UNITS.iter().find(|(names, _)| names.iter().any(is_spelling)).map(|(_, nanos)| *nanos)
+}
+
+/// The nanoseconds of `number` units, without rounding. `number` has only digits and points. The result saturates.
+fn multiply_exactly(number: &str, unit_nanos: u64) -> Result<u64, SpanError> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if fraction.contains('.') || whole.is_empty() {
-        return Err(format!("`{number}` is not a number"));
+        return Err(SpanError::NotANumber(number.to_owned()));
     }
-    let mut total = whole.parse::<u64>().ok().and_then(|n| n.checked_mul(nanos)).unwrap_or(u64::MAX);
-    let mut part = nanos;
+    let mut nanos = whole.parse::<u64>().unwrap_or(u64::MAX).saturating_mul(unit_nanos);
+    // The nanoseconds for which a 1 stands in the current decimal place.
+    let mut place_nanos = unit_nanos;
     for digit in fraction.bytes() {
-        if part % 10 != 0 {
-            return Err("finer than a nanosecond".into());
+        if !place_nanos.is_multiple_of(10) {
+            return Err(SpanError::TooFine);
         }
-        part /= 10;
-        total = total.saturating_add(part * u64::from(digit - b'0'));
+        place_nanos /= 10;
+        nanos = nanos.saturating_add(place_nanos * u64::from(digit - b'0'));
     }
-    if total > LONGEST.0 { Err("longer than a year".into()) } else { Ok(Span(total)) }
+    Ok(nanos)
 }
 
 /// The decimal number at the start of a text, as numerator and denominator, and the unit after it.
-fn decimal(text: &str) -> Result<(u128, u128, &str), String> {
+fn decimal(text: &str) -> Result<(u128, u128, &str), DecimalError> {
     let text = text.trim();
     if text.contains(',') {
-        return Err(COMMA.into());
+        return Err(DecimalError::Comma);
     }
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || "+._".contains(c));
     let number = text[..text.len() - unit.len()].replace('_', "");
     let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
     match format!("{whole}{fraction}").parse::<u64>() {
         Ok(digits) if fraction.len() <= 9 => Ok((digits.into(), 10_u128.pow(fraction.len() as u32), unit.trim())),
-        _ => Err(format!("`{text}` does not begin with a number from 0 to 2^64")),
+        _ => Err(DecimalError::NoNumber(text.to_owned())),
     }
 }
 
-/// Splits `200/s`, `200 per second` or `5/10s` into the amount and the time.
-fn per_time(text: &str) -> Option<Result<(&str, Span), String>> {
-    let (amount, time) = text.split_once('/').or_else(|| text.split_once(" per "))?;
-    let one = if time.trim().starts_with(|c: char| c.is_ascii_digit()) { "" } else { "1" };
-    Some(match parse_span(&format!("{one}{time}")) {
-        Ok(Span::ZERO) => Err("the time cannot be zero".into()),
-        time => time.map(|time| (amount.trim(), time)),
-    })
+/// Splits `200/s`, `200 per second` or `5/10s` into the amount and the time. `None` if the text names no time.
+fn per_time(text: &str) -> Result<Option<(&str, Span)>, PeriodError> {
+    let Some((amount, time)) = text.split_once('/').or_else(|| text.split_once(" per ")) else { return Ok(None) };
+    let has_number = time.trim().starts_with(|c: char| c.is_ascii_digit());
+    let period = if has_number { parse_span(time)? } else { parse_span(&format!("1{time}"))? };
+    if period == Span::ZERO { Err(PeriodError::Zero) } else { Ok(Some((amount.trim(), period))) }
 }
 
 /// Parses a rate such as `200/s`, `0.5/s`, `10k/min` or `5 records/10s`.
-pub(crate) fn parse_rate(text: &str) -> Result<Rate, String> {
-    let (amount, per) = per_time(text).ok_or("a rate is a number and a unit of time, such as \"200/s\"")??;
+pub(crate) fn parse_rate(text: &str) -> Result<Rate, RateError> {
+    let (amount, period) = per_time(text)?.ok_or(RateError::NoPeriod)?;
     if amount.starts_with('-') {
-        return Err("a rate cannot be negative".into());
+        return Err(RateError::Negative);
     }
-    let (count, scale, unit) = decimal(amount)?;
-    let noun =
-        ["record", "message", "msg", "event"].iter().find_map(|noun| unit.trim_end_matches('s').strip_suffix(noun));
-    let count = count
-        * match noun.unwrap_or(unit).trim() {
-            "" => 1,
-            "k" | "K" => 1_000,
-            "M" => 1_000_000,
-            _ => return Err(format!("a rate counts records, not `{unit}`; their size is `value_size`")),
-        };
-    let (count, scale) = if count.is_multiple_of(scale) { (count / scale, 1) } else { (count, scale) };
-    let per = Span(per.0.saturating_mul(scale as u64));
+    let (numerator, denominator, unit) = decimal(amount)?;
+    let numerator = numerator * records_of_unit(unit)?;
+    // A rate counts whole records, so a fraction lengthens the period: 0.5/s becomes 5/10s.
+    let is_whole = numerator.is_multiple_of(denominator);
+    let count = if is_whole { numerator / denominator } else { numerator };
+    let per = if is_whole { period } else { Span(period.0.saturating_mul(denominator as u64)) };
     match u32::try_from(count) {
-        Ok(0) => Err("a rate cannot be zero".into()),
-        Ok(_) if per > LONGEST => Err("too many decimal places".into()),
+        Ok(0) => Err(RateError::Zero),
+        Ok(_) if per > LONGEST => Err(RateError::TooFine),
         Ok(count) if u64::from(count) <= per.0 => Ok(Rate { count, per }),
-        _ => Err("more than one a nanosecond".into()),
+        _ => Err(RateError::TooFast),
+    }
+}
+
+/// The number of records for which the unit of a rate stands, such as 1,000 for `k msgs`.
+fn records_of_unit(unit: &str) -> Result<u128, RateError> {
+    let singular = unit.trim_end_matches('s');
+    let before_noun = ["record", "message", "msg", "event"].iter().find_map(|noun| singular.strip_suffix(noun));
+    match before_noun.unwrap_or(unit).trim() {
+        "" => Ok(1),
+        "k" | "K" => Ok(1_000),
+        "M" => Ok(1_000_000),
+        _ => Err(RateError::NotRecords(unit.to_owned())),
     }
 }
 
@@ -129,10 +151,10 @@ pub(super) fn show_rate(rate: &Rate) -> String {
 }
 
 /// Parses a size in bytes such as `64KiB`, `1.5 MB` or `1Gi`. Fractions of a byte are dropped.
-pub fn parse_size(text: &str) -> Result<u64, String> {
+pub fn parse_size(text: &str) -> Result<u64, SizeError> {
     let (count, scale, unit) = decimal(text)?;
     let factor: u128 = match unit.to_ascii_lowercase().as_str() {
-        "" | "b" | "byte" | "bytes" if scale > 1 => return Err("a number of bytes has no decimal point".into()),
+        "" | "b" | "byte" | "bytes" if scale > 1 => return Err(SizeError::FractionOfByte),
         "" | "b" | "byte" | "bytes" => 1,
         "kib" | "ki" => 1 << 10,
         "mib" | "mi" => 1 << 20,
@@ -142,20 +164,21 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
         "mb" => 1_000_000,
         "gb" => 1_000_000_000,
         "tb" => 1_000_000_000_000,
-        _ => return Err(format!("unknown unit `{unit}`; units are B, KiB, MiB, GiB, kB, MB and GB")),
+        _ => return Err(SizeError::UnknownUnit(unit.to_owned())),
     };
-    u64::try_from(count * factor / scale).map_err(|_| format!("`{}` is too large", text.trim()))
+    u64::try_from(count * factor / scale).map_err(|_| SizeError::TooLarge(text.trim().to_owned()))
 }
 
 /// Parses bytes per second: `1MB/s`, `8Mbit/s`, `8Mbps`, or a size alone.
-pub(super) fn parse_bandwidth(text: &str) -> Result<u64, String> {
-    let (amount, per) = per_time(text).unwrap_or(Ok((text.trim(), Span::from_secs(1))))?;
+pub(super) fn parse_bandwidth(text: &str) -> Result<u64, BandwidthError> {
+    let (amount, per) = per_time(text)?.unwrap_or((text.trim(), Span::from_secs(1)));
     let bytes = match ["bps", "bit", "bits", "Bit"].iter().find_map(|bits| amount.strip_suffix(bits)) {
         Some(bits) => parse_size(&format!("{bits}B"))? / 8,
-        None if amount.ends_with('b') => return Err("`b` is ambiguous: write MB for bytes, or Mbit for bits".into()),
+        None if amount.ends_with('b') => return Err(BandwidthError::BitsOrBytes),
         None => parse_size(amount.strip_suffix("ps").unwrap_or(amount))?,
     };
-    u64::try_from(u128::from(bytes) * 1_000_000_000 / u128::from(per.0)).map_err(|_| format!("`{text}` is too large"))
+    let per_second = u128::from(bytes) * 1_000_000_000 / u128::from(per.0);
+    u64::try_from(per_second).map_err(|_| SizeError::TooLarge(text.to_owned()).into())
 }
 
 #[cfg(test)]
@@ -180,6 +203,6 @@ mod tests {
     fn ambiguous_units_are_refused() {
         assert!(["1,500s", "1m30", "1M", "300d300d"].iter().all(|text| parse_span(text).is_err()));
         assert!(["1Mb/s", "1MB/0s", "1.500"].iter().all(|text| parse_bandwidth(text).is_err()));
-        assert!(parse_rate("1MB/s").unwrap_err().contains("counts records"));
+        assert!(parse_rate("1MB/s").unwrap_err().to_string().contains("counts records"));
     }
 }

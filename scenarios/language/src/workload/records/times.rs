@@ -52,19 +52,18 @@ impl Spelling<'_> {
         }))
     }
 
-    /// Milliseconds since the Unix epoch. The error is a sentence.
-    pub(super) fn parse(self, text: &str) -> Result<i64, String> {
+    /// Milliseconds since the Unix epoch.
+    pub(super) fn parse(self, text: &str) -> Result<i64, TimeError> {
         let text = text.trim();
         let millis = match (self, text.strip_suffix(".0").unwrap_or(text).parse::<i64>()) {
-            (Spelling::Given(format), _) => given(format, text).map_err(|error| error.to_string())?,
+            (Spelling::Given(format), _) => given(format, text)?,
             (_, Ok(seconds)) if LIKELY_SECONDS.contains(&seconds) => {
-                let help = "or set `columns.timestamp_format = \"%s\"`";
-                return Err(format!("these are seconds, it seems: in milliseconds it is {seconds}000; {help}"));
+                return Err(TimeError::LikelySeconds(seconds));
             }
             (_, Ok(millis)) => millis,
             (Spelling::Common(order), Err(_)) => common(order, text)?,
         };
-        if (0..=LAST_MILLIS).contains(&millis) { Ok(millis) } else { Err("from 1970 to 2199".to_owned()) }
+        if (0..=LAST_MILLIS).contains(&millis) { Ok(millis) } else { Err(TimeError::OutOfRange) }
     }
 }
 
@@ -73,19 +72,16 @@ fn given(format: &str, text: &str) -> Result<i64, jiff::Error> {
     Ok(parsed.to_timestamp().or_else(|_| Offset::UTC.to_timestamp(parsed.to_datetime()?))?.as_millisecond())
 }
 
-fn common(order: Option<[&str; 2]>, text: &str) -> Result<i64, String> {
+fn common(order: Option<[&str; 2]>, text: &str) -> Result<i64, TimeError> {
     let found = match (date(text, &DATES), order) {
         (Some(found), _) => Some(found),
         (None, Some(order)) => date(text, &order),
         (None, None) if date(text, &DAY_FIRST) == date(text, &MONTH_FIRST) => date(text, &DAY_FIRST),
-        (None, None) => {
-            let help = "set `columns.timestamp_format`, such as \"%d/%m/%Y %H:%M:%S\" or \"%m/%d/%Y %H:%M:%S\"";
-            return Err(format!("ambiguous: no row tells the day from the month; {help}"));
-        }
+        (None, None) => return Err(TimeError::AmbiguousOrder),
     };
-    let (date, rest) = found.ok_or(FORMS)?;
-    let (time, offset) = clock(rest.trim_start_matches(['T', 't', ' ', ',', ':'])).ok_or(FORMS)?;
-    offset.to_timestamp(date.to_datetime(time)).map(|time| time.as_millisecond()).map_err(|error| error.to_string())
+    let (date, rest) = found.ok_or(TimeError::UnknownForm)?;
+    let (time, offset) = clock(rest.trim_start_matches(['T', 't', ' ', ',', ':'])).ok_or(TimeError::UnknownForm)?;
+    Ok(offset.to_timestamp(date.to_datetime(time))?.as_millisecond())
 }
 
 /// The date at the start of a text, and the rest. A year has four digits.
@@ -112,4 +108,21 @@ fn clock(text: &str) -> Option<(Time, Offset)> {
     };
     // jiff accepts offsets of more than a day.
     (offset.seconds().abs() < 24 * 3600).then_some((parsed.to_time().ok()?, offset))
+}
+
+/// Why a text is no timestamp.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TimeError {
+    #[error("{0}")]
+    Invalid(#[from] jiff::Error),
+    #[error("{FORMS}")]
+    UnknownForm,
+    #[error("these are seconds, it seems: in milliseconds it is {0}000; or set `columns.timestamp_format = \"%s\"`")]
+    LikelySeconds(i64),
+    #[error(
+        "ambiguous: no row tells the day from the month; set `columns.timestamp_format`, such as \"%d/%m/%Y %H:%M:%S\" or \"%m/%d/%Y %H:%M:%S\""
+    )]
+    AmbiguousOrder,
+    #[error("from 1970 to 2199")]
+    OutOfRange,
 }

@@ -230,7 +230,7 @@ impl Setup<'_> {
 
 impl Change {
     /// An error says why a key does not take the value.
-    pub(super) fn apply(&self, plan: &mut Plan) -> Result<(), String> {
+    pub(super) fn apply(&self, plan: &mut Plan) -> Result<(), tribunal_language::InvalidValue> {
         let (key, value) = (self.key, &self.value);
         self.places.iter().try_for_each(|place| match *place {
             Place::Cluster => plan.cluster.set_key(key, value),
