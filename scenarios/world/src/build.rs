@@ -22,7 +22,7 @@ pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober, transfer_time};
 pub use self::settings::{apply_settings, broker_settings, conditions};
 pub(super) use self::settings::{
-    bandwidth, buffer_memory, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
+    bandwidth, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
 };
 
 /// The node of the admin, which creates the topics.

@@ -27,7 +27,7 @@
 //! | clients that fuzz every API | `fuzz/mod.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/jobs.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | faults that did not happen, and runs without records | `faults/deviations.rs`, `phases/untested.rs`, `run/untested.rs` |
-//! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
+//! | key figures, and the findings and remedies from `tribunal-explain` | `phases/key_figures.rs`, `phases/answer.rs`, `run/remedies.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
 //! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `phases/real.rs` |
@@ -46,7 +46,6 @@ mod checks;
 mod cluster;
 pub mod external;
 mod faults;
-mod findings;
 mod fuzz;
 pub mod hosted;
 mod node;
@@ -64,8 +63,6 @@ pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use build::{apply_settings, broker_config, broker_settings, conditions, consumer_sessions, producers};
 pub use checks::activities::{Activities, Activity, Occurrence};
 pub use faults::triggers::{Fired, Scene};
-pub use findings::cautions::longer_stalls_of_java;
-pub use findings::remedy;
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};
 pub use recording::observation_log::{ObservationLog, RunDetails, tell};

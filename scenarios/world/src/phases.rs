@@ -5,6 +5,7 @@ mod catch_up;
 mod client_nodes;
 mod external;
 mod guests;
+mod key_figures;
 mod library_incidents;
 mod liveness;
 mod long;

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use toml_edit::Array;
+use tribunal_explain::remedy::Place;
 use tribunal_language::{Aspect, Cluster, Diagnostics, Scenario, Source, Topic, Workload};
 use tribunal_reports::words::list;
-use tribunal_world::remedy::Place;
 
 use crate::chosen::Chosen;
 use crate::draft::{Draft, table};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use tribunal_explain::remedy::Remedy;
 use tribunal_language::Topic;
 use tribunal_reports::words::{count, list};
-use tribunal_world::remedy::Remedy;
 
 use crate::base::Base;
 use crate::changes::{Edit, Goal};
@@ -229,13 +229,13 @@ pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
             ("request.timeout.ms", true) if stated.is_of_clients() => Remedy::RequestTimeout,
             _ => return None,
         },
-        Edit::Replicas(_) | Edit::ForZones(Goal::OutlastZone) => Remedy::ThreeReplicas,
+        Edit::Replicas(_) | Edit::ForZones(Goal::OutlastZone) => Remedy::MoreReplicas,
         Edit::Reassign(_) => return Some("a reassignment copies each partition to its new brokers"),
         Edit::ForZones(Goal::AcknowledgeInTwoZones) => return Some("with two zones, writes stop while either is away"),
         Edit::OffsetsTopic => Remedy::OffsetsReplicas,
         Edit::TransactionLog => Remedy::TransactionReplicas,
         Edit::Controllers if base.has_zookeeper() => return None,
-        Edit::Controllers => Remedy::ThreeControllers,
+        Edit::Controllers => Remedy::MoreControllers,
         Edit::SpreadBrokers => Remedy::SpreadBrokers,
         Edit::SpreadControllers => Remedy::SpreadControllers,
         Edit::Flush => Remedy::Flush,

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use tribunal_contract::StableSort;
+use tribunal_explain::remedy::{Place, Remedy};
 use tribunal_language::{Aspect, Cluster, Commit, Scenario, Topic};
-use tribunal_world::remedy::{Place, Remedy};
 
 use crate::base::Base;
 use crate::causes::Cause;

@@ -1,8 +1,8 @@
 //! A scenario file that is being edited.
 
 use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
+use tribunal_explain::remedy::Place;
 use tribunal_language::{Diagnostics, Fault, Scenario, Source};
-use tribunal_world::remedy::Place;
 
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
 #[derive(Clone, Debug, Default)]

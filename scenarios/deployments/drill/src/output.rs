@@ -294,7 +294,7 @@ impl Report<'_> {
         let (base, mut runs) = (&self.runner.drill.base, self.rows.tried().map(|row| &row.worst().measured.run.notes));
         let mut shared = runs.next().cloned().unwrap_or_default();
         runs.for_each(|notes| shared.retain(|note| notes.contains(note)));
-        shared.extend(tribunal_world::longer_stalls_of_java(&base.scenario.workloads));
+        shared.extend(tribunal_explain::cautions::longer_stalls_of_java(&base.scenario.workloads));
         let sound = match &self.sound_steps()[..] {
             [] => "note: your settings are those of the sound cluster, so it has the same figures".to_owned(),
             steps => format!("note: the sound cluster is yours with {}", steps.join("; ")),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_world::remedy::Remedy;
+use tribunal_explain::remedy::Remedy;
 use tribunal_world::run::RunError;
 
 use crate::causes;

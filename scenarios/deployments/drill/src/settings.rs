@@ -5,10 +5,10 @@ use std::path::Path;
 
 use toml_edit::{InlineTable, Value};
 use tribunal_common::settings;
+use tribunal_explain::remedy::Place;
 use tribunal_language::settings::{Scope, Settings};
 use tribunal_language::{Commit, Scenario, Workload};
 use tribunal_language::{parse_size, parse_span, properties};
-use tribunal_world::remedy::Place;
 
 use crate::base::Base;
 use crate::draft::{Draft, inner};

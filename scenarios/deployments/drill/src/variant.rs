@@ -5,9 +5,9 @@ mod replicas;
 use std::collections::BTreeSet;
 
 use toml_edit::{Array, Value};
+use tribunal_explain::remedy::{Key, Place, Remedy, Setup, Strength};
 use tribunal_language::settings::Settings;
 use tribunal_language::{Aspect, Scenario};
-use tribunal_world::remedy::{Place, Remedy, Setup, Shorten};
 
 use crate::base::Base;
 use crate::changes::{Change, Edit};
@@ -181,9 +181,9 @@ impl Editor<'_> {
     }
 
     fn tune(&mut self, remedy: Remedy) -> Option<()> {
-        let Scenario { cluster, topics, workloads, .. } = &self.draft.parse("").ok()?;
-        for change in (Setup { cluster, topics, workloads, concerns: &|_| true }).changes(remedy, Shorten::ToUsual) {
-            let whose = self.set_in(change.places.into_iter(), change.key, change.value.parse().ok()?);
+        for change in Setup::of(&self.draft.parse("").ok()?).edits(remedy, Strength::Usual) {
+            let Key::Own(key) = change.key else { return None };
+            let whose = self.set_in(change.places.into_iter(), key, change.value.parse().ok()?);
             self.steps.push(match remedy {
                 Remedy::BrokerSession if !self.base.has_zookeeper() => format!("{} on the controllers", change.text),
                 _ => format!("{} {whose}", change.text.replace(BROKER_SESSION, ZOOKEEPER_SESSION)),

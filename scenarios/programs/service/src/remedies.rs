@@ -4,10 +4,10 @@
 //! (`checks/evidence.rs`), and without a delivery or a verifier the requests alone.
 
 use tribunal_contract::StableSort;
+use tribunal_explain::remedy::Remedy;
 use tribunal_language::{RequestEvent, RequestFault};
 use tribunal_model::Property;
 use tribunal_protocol::ErrorCode;
-use tribunal_world::remedy::Remedy;
 
 use crate::run::observed::{Observed, Request};
 

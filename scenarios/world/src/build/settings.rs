@@ -166,10 +166,6 @@ pub(crate) fn transaction_timeout(group: &Group, given: &Settings) -> Span {
     given.span("transaction.timeout.ms").unwrap_or(group.max_poll_interval)
 }
 
-pub(crate) fn buffer_memory(producer: &tribunal_language::Producer) -> u64 {
-    producer.settings.get("buffer.memory").unwrap_or(ProducerConfig::new(Vec::new()).buffer_memory)
-}
-
 fn set_spans<const N: usize>(given: &Settings, fields: [(&str, &mut Span); N]) {
     fields.into_iter().for_each(|(name, field)| *field = given.span(name).unwrap_or(*field));
 }

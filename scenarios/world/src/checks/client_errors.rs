@@ -1,8 +1,9 @@
 //! Counts the errors that clients get.
 
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_explain::evidence::LibraryMessages;
 use tribunal_language::{AtMost, CountedError};
-use tribunal_model::libraries::{LIBRARY_ERROR, error_name};
+use tribunal_model::libraries::LIBRARY_ERROR;
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
 use tribunal_reports::ClientError;
 
@@ -65,31 +66,6 @@ impl SeenError {
             CountedError::Named(named) => named.code() == self.code,
         };
         bound.error.is_some_and(is_meant) && bound.request.is_none_or(|api| self.operation == Operation::Response(api))
-    }
-}
-
-/// The first messages of the errors without a code of Kafka, by operation.
-#[derive(Clone, Debug, Default)]
-pub struct LibraryMessages(SortedMap<&'static str, Vec<String>>);
-
-impl LibraryMessages {
-    const MOST: usize = 3;
-
-    /// Keeps the start of a message, unless the operation has enough, or has one that differs only in digits.
-    pub fn note(&mut self, operation: &'static str, message: &str) {
-        let (known, message) =
-            (self.0.entry(operation).or_default(), format!("\"{:.160}\"", message.lines().next().unwrap_or_default()));
-        let words = |text: &str| text.replace(char::is_numeric, "");
-        if known.len() < Self::MOST && known.iter().all(|earlier| words(earlier) != words(&message)) {
-            known.push(message);
-        }
-    }
-
-    pub(crate) fn name(&self, operation: &str, code: i16) -> String {
-        self.0
-            .get(operation)
-            .filter(|_| code == LIBRARY_ERROR)
-            .map_or(error_name(code).to_owned(), |all| all.join(" or "))
     }
 }
 

@@ -27,11 +27,11 @@ use std::time::Duration;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_explain::evidence::Proxied;
 use tribunal_language::Plan;
 use tribunal_model::{Case, Invariants, ModelConfig, Names, Property, RunEvent, Sampled, Violation};
 
 pub use self::bounds::ProcessState;
-use crate::findings::produce_log::Proxied;
 
 const PRODUCER_EXPIRATION: &str = "producer.id.expiration.ms";
 

@@ -344,7 +344,7 @@ impl RecordedChecks {
 
     /// The cases that each excuse has covered.
     pub fn excused(&self) -> Vec<ExcuseRecord> {
-        crate::findings::subjects::excuse_records(self.0.checks.excused())
+        tribunal_explain::subjects::excuse_records(self.0.checks.excused())
     }
 
     /// Returns the violations, with the anomalies of the clients' history, and the observation that showed each.

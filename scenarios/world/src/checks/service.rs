@@ -90,7 +90,7 @@ pub(crate) fn has_preferred_elections(plan: &Plan) -> bool {
 pub(crate) fn describe_producers(plan: &Plan, service: &mut Service) {
     service.set_retry_backoff(greatest_backoff(plan));
     for producer in producers(plan).filter(|producer| producer.client.is_some()) {
-        service.add_library_buffer(build::buffer_memory(producer), producer.batch_size);
+        service.add_library_buffer(tribunal_explain::remedy::buffer_memory(producer), producer.batch_size);
     }
 }
 

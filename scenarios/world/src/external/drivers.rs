@@ -1,6 +1,5 @@
 //! The clients of a plan that run through real client libraries. `tribunal-clusters` has their drivers.
 
-use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::{Action, Client, From, Plan, Workload};
 
@@ -32,19 +31,6 @@ pub struct DrivenClient {
     pub workload: Workload,
     /// `client.rack`.
     pub rack: Option<tribunal_protocol::Str>,
-}
-
-/// Where the reports of libraries differ from their requests and the brokers' responses.
-#[derive(Debug, Default)]
-pub struct LibraryEvidence {
-    /// The partitions of records that a library has reported as delivered, and no broker as stored.
-    pub unstored: Vec<TopicIdPartition>,
-    /// Whether a call of a producer has not completed after the last fault.
-    pub has_stalled: bool,
-    /// The properties that drivers have reported. Their own sentences name the client.
-    pub violated: Vec<tribunal_model::Property>,
-    /// A sentence for each kind of difference.
-    pub details: Vec<String>,
 }
 
 /// Something that the application of a driven client has suffered.

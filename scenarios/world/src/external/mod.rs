@@ -26,24 +26,28 @@ use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::ReportError;
 use tribunal_sim::Fault;
 
-pub use self::drivers::{DrivenClient, LibraryEvidence, LibraryIncident, Work, driven_clients, driver_refusal};
-pub use self::processes::{HostChange, Nodes, ProcessControl, Processes, SharedLinks};
-pub use self::program::{AppChange, Program, Serving, Signal, aimed_at_app};
-pub use self::schemas::LoadedSchema;
-pub(crate) use self::support::{is_checked, is_observed, notes};
-pub use crate::apps::calls::{ClientCall, Content};
-pub use crate::apps::seeks::Seeks;
 use crate::capabilities::Capabilities;
-pub use crate::checks::client_errors::{LibraryMessages, SeenError};
-pub use crate::checks::examination::running::RunningReplica;
-pub use crate::checks::external::{ExternalChecks, ProcessState};
-pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
 use crate::hosted::{Host, Hub, Listener, Local, Simulator, Socket};
-pub use crate::phases::Control;
 use crate::phases::Run;
 use crate::requests::Armed;
 use crate::run::{How, Trial};
 use crate::{App, Duty, Extras};
+
+pub use self::drivers::{DrivenClient, LibraryIncident, Work, driven_clients, driver_refusal};
+pub use self::processes::{HostChange, Nodes, ProcessControl, Processes, SharedLinks};
+pub use self::program::{Program, Serving, aimed_at_app};
+pub use self::schemas::LoadedSchema;
+pub(crate) use self::support::{is_checked, is_observed, notes};
+pub use crate::apps::calls::{ClientCall, Content};
+pub use crate::apps::seeks::Seeks;
+pub use crate::checks::client_errors::SeenError;
+pub use crate::checks::examination::running::RunningReplica;
+pub use crate::checks::external::{ExternalChecks, ProcessState};
+pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
+pub use crate::phases::Control;
+pub use tribunal_explain::evidence::LibraryEvidence;
+pub use tribunal_explain::evidence::LibraryMessages;
+pub use tribunal_explain::evidence::{AppChange, Signal};
 
 /// The name of the node that stands for the clients of a user's program.
 pub const FOREIGN: &str = "foreign clients";

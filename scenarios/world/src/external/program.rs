@@ -1,6 +1,7 @@
 //! A user's program as the client of a run.
 
 use tribunal_contract::{Span, Time};
+use tribunal_explain::evidence::Signal;
 use tribunal_language::{Action, After, Fault, RequestFault, Stop};
 use tribunal_model::{Property, PropertyKind};
 
@@ -38,28 +39,6 @@ impl Serving {
             _ => !matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness),
         }
     }
-}
-
-/// What has happened to an instance of an app.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AppChange {
-    /// It has ended with an error, without a signal.
-    Failed,
-    /// It has started again, or its pause has ended.
-    Running,
-    /// It has got a signal.
-    Signalled(Signal),
-}
-
-/// What a fault does to a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Signal {
-    /// SIGKILL.
-    Kill,
-    /// SIGSTOP.
-    Pause,
-    /// SIGTERM.
-    Terminate,
 }
 
 /// A command, the apps of a scenario, and whoever uses the console.

@@ -1,12 +1,11 @@
 //! The faults that did not happen as they were written. Every verdict names them.
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_explain::evidence::{Happened, Weakening};
 use tribunal_language::{Action, Fault, Plan};
 use tribunal_reports::words::list;
 
 use crate::faults::Faults;
-use crate::faults::fault_log::Happened;
-use crate::faults::weakening::Weakening;
 
 const SWITCH: &str = "`fault_atlas = false` in [cluster] turns that protection off";
 
@@ -56,7 +55,7 @@ impl Faults {
             let why_missed = |index: &usize| match happened[*index] {
                 None if armed.contains(index) => Some("no request matched it".to_owned()),
                 None => Some("its trigger did not come true before the faults ended".to_owned()),
-                Some(one) => without_target(&plan.faults[*index].action, one),
+                Some(one) => one.without_target(&plan.faults[*index].action),
             };
             let why_absent = |index: &usize| match happened[*index] {
                 Some(one) if one.is_left_out() => Some("was left out to protect data".to_owned()),
@@ -107,28 +106,4 @@ impl Faults {
 /// Whether it only ends other faults of requests.
 fn is_release(fault: &Fault) -> bool {
     matches!(&fault.action, Action::Request(request) if request.release == Some(true))
-}
-
-/// Why a fault whose time has come found nothing to act on.
-pub(crate) fn without_target(action: &Action, one: &Happened) -> Option<String> {
-    let targets = action.targets();
-    let unresolved = targets.iter().zip(&one.meant).find(|(_, nodes)| nodes.is_empty());
-    match (action, &one.meant[..], unresolved) {
-        _ if one.processes == Some(None) => Some(format!("`{}` is down", targets[0])),
-        (Action::Partition(_), ..) => {
-            one.links.is_empty().then(|| "its targets match no node at the moment".to_owned())
-        }
-        (.., Some((target, _))) => Some(format!("`{target}` means no broker at the moment")),
-        (_, [a, b], _) if a == b && a.len() == 1 => {
-            Some(format!("{} and {} are not two different nodes now", targets[0], targets[1]))
-        }
-        (Action::Corrupt(what), ..)
-            if what.how != tribunal_language::Corruption::RecoveryPoint
-                && one.nodes.is_empty()
-                && one.spared.is_empty() =>
-        {
-            Some(format!("`{}` has no records yet", targets[0]))
-        }
-        _ => None,
-    }
 }

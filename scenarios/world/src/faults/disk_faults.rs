@@ -86,7 +86,7 @@ impl Faults {
             self.impose_disk_error(kernel, KernelFault::DiskFail { node, op, error, repeat }, lasts);
         } else if op == DiskOp::Sync && self.atlas.allows(kernel, node, Damage::Unclean) {
             // A failed append stops the broker too, and loses nothing that it has acknowledged.
-            self.log.weaken(node, super::weakening::Weakening::FailedAppend);
+            self.log.weaken(node, tribunal_explain::evidence::Weakening::FailedAppend);
             self.expect_halt(kernel, node);
             self.impose_disk_error(kernel, KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat }, lasts);
         }

@@ -2,75 +2,10 @@
 //! never changes a run.
 
 use tribunal_contract::{NodeId, Span, Time};
+use tribunal_explain::evidence::{Happened, Turn, Weakening};
 use tribunal_language::{Plan, Stop};
 
-use crate::faults::weakening::Weakening;
 use crate::run::Struck;
-
-/// A fault that happened.
-#[derive(Clone, Debug)]
-pub(crate) struct Happened {
-    /// The index of the fault in the plan.
-    pub(crate) fault: usize,
-    pub(crate) began: Time,
-    /// When its last scheduled task was done, or when the cluster was healed. None if it has no duration or is not
-    /// over.
-    pub(crate) ended: Option<Time>,
-    /// The nodes that each of its targets resolved to.
-    pub(crate) meant: Vec<Vec<NodeId>>,
-    /// The directed links that it cut.
-    pub(crate) links: Vec<(NodeId, NodeId)>,
-    /// The nodes that it struck.
-    pub(crate) nodes: Vec<NodeId>,
-    /// The targeted nodes that the atlas spared.
-    pub(crate) spared: Vec<NodeId>,
-    /// Those of `nodes` to which it did less than it says.
-    pub(crate) weakened: Vec<(NodeId, Weakening)>,
-    /// Its stops, if it makes them after its beginning, as a rolling restart does.
-    pub(crate) turns: Vec<Turn>,
-    /// The time and the instance of each stop in the rolling restart of an app.
-    pub(crate) app_turns: Vec<(Time, String)>,
-    /// Whether it is a reassignment, or the new creation of a topic, that was left out.
-    pub(crate) moves_nothing: bool,
-    /// For a fault of an app: the processes that it has signalled, if any ran.
-    pub(crate) processes: Option<Option<String>>,
-    /// Why it had nothing to disturb, although it was injected.
-    pub(crate) hit_nothing: Option<String>,
-    /// Whether it has left the cluster as it was. A fault that has hit a broker without the scenario's partitions has not.
-    pub(crate) changed_nothing: bool,
-    /// Whether the console has ended it.
-    pub(crate) is_withdrawn: bool,
-    /// The number of its tasks that are still scheduled.
-    pub(crate) pending_tasks: u32,
-}
-
-/// One stop in a series.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Turn {
-    pub(crate) at: Time,
-    pub(crate) node: NodeId,
-    pub(crate) stop: Stop,
-    pub(crate) down: Span,
-    /// What happened in place of `stop`.
-    pub(crate) weakened: Option<Weakening>,
-}
-
-impl Happened {
-    /// Whether the protection of data has turned it into a pause, for all of its nodes.
-    pub(crate) fn has_only_paused(&self) -> bool {
-        !self.nodes.is_empty() && self.nodes.iter().all(|node| self.weakened.contains(&(*node, Weakening::Paused)))
-    }
-
-    /// Whether it has two sides, with one of these nodes on each.
-    pub(crate) fn joins(&self, a: NodeId, b: NodeId) -> bool {
-        matches!(&self.meant[..], [one, other] if one.contains(&a) && other.contains(&b) || one.contains(&b) && other.contains(&a))
-    }
-
-    /// Whether the atlas left out all of it.
-    pub(crate) fn is_left_out(&self) -> bool {
-        self.moves_nothing || self.nodes.is_empty() && !self.spared.is_empty()
-    }
-}
 
 /// All faults that happened, in order of time.
 #[derive(Clone, Debug, Default)]

@@ -1,22 +1,13 @@
 //! `stall_disk` and `slow_disk`, which also hold up the appends of a broker, as they do on Kafka.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::{Action, Plan, SlowDisk, StallDisk};
+use tribunal_language::{Plan, SlowDisk, StallDisk};
 use tribunal_sim::Fault;
 
 use crate::external::HostChange;
 use crate::faults::actions::Injection;
 use crate::faults::served::change_host;
 use crate::faults::{Faults, SimKernel};
-
-/// Whether an action holds up a broker's appends, even those that need no sync.
-pub(crate) fn holds_appends(plan: &Plan, action: &Action) -> bool {
-    let concerns_writes = match action {
-        Action::StallDisk(stall) => stall.writes != Some(false),
-        _ => action.delays_disk(),
-    };
-    concerns_writes && plan.cluster.predicts_kafka()
-}
 
 impl Faults {
     pub(super) fn stall_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, stall: &StallDisk) {

@@ -3,11 +3,11 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
+use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan, Reassign};
 use tribunal_protocol::Str;
 
 use crate::build::ADMIN;
-use crate::faults::fault_log::Happened;
 use crate::faults::{Faults, SimKernel};
 use crate::node::Node;
 

@@ -1,11 +1,11 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
 use tribunal_contract::{NodeId, Span};
+use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, After, Fault, Plan, Power, Stop, Target, Workload};
 
 use crate::external::{HostChange, Signal, aimed_at_app};
 use crate::faults::clients::turns;
-use crate::faults::fault_log::Happened;
 use crate::faults::{Faults, SimKernel, Task};
 
 /// Returns whether the node has a host of simulated processes.

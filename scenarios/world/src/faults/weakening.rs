@@ -1,23 +1,13 @@
 //! What happens instead of damage that the atlas does not allow: the broker is just as unavailable, and keeps its data.
 
 use tribunal_contract::{NodeId, Span};
+use tribunal_explain::evidence::Weakening;
 use tribunal_language::Plan;
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::capabilities::Feature;
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel};
-
-/// How a fault did less to a broker than it says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Weakening {
-    /// It stopped, and its disk lost nothing.
-    KeptData,
-    /// It was paused, because after a restart it might not have been elected over a damaged replica.
-    Paused,
-    /// Its disk failed to append instead of to sync.
-    FailedAppend,
-}
 
 impl Faults {
     /// Takes a broker down with all its data. A host that `loses_power` goes silent, whereas another one refuses connections.

@@ -1,16 +1,16 @@
-//! The key figures and the findings of a run.
+//! The answer of a run: hands what the run has collected to `tribunal-explain`, as plain data.
 
-use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, SortedMap};
+use tribunal_contract::{NodeId, SortedMap, Span};
+use tribunal_explain::evidence::{Failure, LibraryMessages, Measures};
+use tribunal_explain::{FinishedRun, acceptance};
 use tribunal_language::{Producer, Workload};
-use tribunal_model::{Account, Deliveries, Promises, Property, SendCounts, Wait, WaitLog};
-use tribunal_reports::{Answer, BlockedCall, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
+use tribunal_model::{Property, Wait, WaitLog};
+use tribunal_reports::{Answer, KeyFigures, NodePlacement, Outage, ReportError, RunFolder, WaitsRecord};
 
-use super::Run;
-use super::vanished::Vanished;
-use crate::findings::{Facts, LOSSES, Measures, cautions};
+use super::{Run, named_properties};
+use crate::build;
 use crate::recording::records::seconds;
-use crate::run::Violation;
+use crate::run::{Violation, counts};
 
 impl<'p> Run<'p> {
     /// Makes the run work out its answer.
@@ -30,78 +30,8 @@ impl<'p> Run<'p> {
         self.nodes.producers.iter().copied().zip(workloads).collect()
     }
 
-    /// `None` if nobody wants them, or if `--until` or a recording has left out a part of the history. Notes in `measures` what findings quote.
-    pub(super) fn key_figures(
-        &mut self,
-        promises: &Promises,
-        sends: Option<SendCounts>,
-        readers: &[Account],
-        vanished: Vanished,
-        measures: &mut Measures,
-    ) -> Option<KeyFigures> {
-        if !self.output.wants_answer || self.is_cut_short() && self.limit.is_none() || self.served.is_partial {
-            return None;
-        }
-        let now = self.kernel.now();
-        let objectives = self.kernel.observer_mut().checks.objectives.as_mut()?;
-        if self.ending.is_stuck || measures.cases.keys().any(|(property, _)| *property == Property::NoProgress) {
-            objectives.end_stalls(now);
-        }
-        let waits = objectives.waits(now);
-        let checks = &self.kernel.observer().checks;
-        let truth = checks.has_truth.then(|| checks.invariants.truth());
-        let mut sends =
-            sends.unwrap_or_else(|| checks.history.count_sends(promises, &self.names, truth, self.nodes.prober));
-        let is_reported = |id| LOSSES.iter().any(|property| measures.cases.contains_key(&(*property, Some(id))));
-        if self.plan.cluster.predicts_kafka() {
-            // The records of a deleted topic are gone on request. Those that a reader still needed count as skipped.
-            let deleted = &self.kernel.observer().known.gone;
-            let is_on_request = |id: &TopicIdPartition| deleted.contains(&id.topic) && !is_reported(*id);
-            let on_request = sends.losses.iter().filter(|(id, _)| is_on_request(id));
-            sends.lost -= on_request.map(|(_, lost)| lost.count).sum::<u64>();
-            sends.losses.retain(|id, _| !is_on_request(id));
-        }
-        for (id, lost) in vanished.records {
-            sends.lost += lost.count.saturating_sub(sends.losses.insert(id, lost).map_or(0, |known| known.count));
-        }
-        let mut figures = KeyFigures {
-            vanished_topics: vanished.topics.into_values().collect(),
-            unsent: waits.unsent,
-            replaced_clients: waits.failed_clients,
-            blocked_call: waits.blocked.map(|blocked| BlockedCall {
-                client: self.names.of_node(blocked.node),
-                call: blocked.call.name().to_owned(),
-                start_s: seconds(blocked.since, self.zero),
-                length_s: blocked.length.as_secs_f64(),
-            }),
-            acknowledged: sends.acknowledged,
-            failed: sends.failed,
-            ..KeyFigures::default()
-        };
-        (figures.lost, figures.duplicated) = self.ending.audited.then_some((sends.lost, sends.duplicated)).unzip();
-        // The final logs lack the copies in a deleted topic.
-        let copies = measures.cases.iter().filter(|((property, _), _)| *property == Property::Duplicate);
-        figures.duplicated = figures.duplicated.max(copies.map(|(_, cases)| *cases).reduce(|a, b| a + b));
-        (figures.reordered, figures.failed_but_written) = (sends.reordered, sends.failed_but_written);
-        figures.availability = waits.availability.map(|parts| parts as f64 / 1e6);
-        figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
-        figures.skipped = skipped(readers, &checks.deliveries);
-        // A record that a broker has acknowledged and never stored is in no leader's log, but the history shows its loss.
-        let reported = sends.losses.iter().filter(|(id, _)| is_reported(**id)).map(|(_, lost)| lost.count);
-        figures.lost = figures.lost.or_else(|| self.lost_by_logs(measures).max(reported.reduce(|a, b| a + b)));
-        // The history takes a record below the log start for deleted, even if retention has had no right to.
-        figures.lost = figures.lost.map(|lost| (lost + measures.deleted_early).min(sends.acknowledged.max(lost)));
-        self.served.results.count_in(&mut figures);
-        figures.write_outage = waits.outage.map(|wait| self.outage(wait));
-        figures.consumer_stall = waits.stall.map(|wait| self.outage(wait));
-        figures.peak_lag = waits.lag;
-        (figures.send_p50_s, figures.send_p99_s) =
-            waits.send.map(|[p50, p99]| (p50.as_secs_f64(), p99.as_secs_f64())).unzip();
-        (measures.acknowledged, measures.losses, measures.waits) = (sends.acknowledged, sends.losses, Some(waits));
-        Some(figures)
-    }
-
-    /// `None` if nobody wants it. `told` has the same violations as `found`.
+    /// The figures, findings and cautions of the run. `None` if nobody wants them. `told` has the same violations as `found`, with
+    /// their causal chains. With `explains_outage`, a run without a finding gets the steps of its longest wait.
     pub(super) fn answer(
         &self,
         figures: Option<KeyFigures>,
@@ -112,64 +42,129 @@ impl<'p> Run<'p> {
         if !self.output.wants_answer {
             return None;
         }
-        let (figures, figures_so_far) = if self.is_cut_short() { (None, figures) } else { (figures, None) };
-        let explains_outage = explains_outage && figures_so_far.is_none();
-        let longest = explains_outage.then(|| measures.add_longest_wait()).flatten();
-        let measures = &*measures;
-        let (plan, observer) = (self.plan, self.kernel.observer());
-        let evidence = self.attachment().map(|attached| attached.library_evidence()).unwrap_or_default();
-        let facts = Facts {
-            libraries: &evidence,
-            errors: &self.library_messages(),
-            events: observer.records.events.as_ref()?,
-            record: observer.records.record.as_deref().filter(|_| !self.output.has_spilled).unwrap_or_default(),
-            plan,
+        let mut answer = Answer { cut_short_s: self.cut_short_at(), ..Answer::default() };
+        let has_partial_figures = self.is_cut_short() && figures.is_some();
+        if has_partial_figures {
+            answer.figures_so_far = figures.filter(|figures| figures.acknowledged + figures.failed > 0);
+        } else {
+            answer.figures = figures;
+        }
+        let longest_wait = if explains_outage && !has_partial_figures { measures.add_longest_wait() } else { None };
+        self.with_finished_run(measures, |run| {
+            self.add_topic_figures(&mut answer, run);
+            self.add_findings(&mut answer, run, found, told);
+            if answer.findings.is_empty() {
+                answer.outage = longest_wait.and_then(|wait| run.longest_wait_finding(&wait));
+            }
+            self.add_cautions(&mut answer, run);
+            answer
+        })
+    }
+
+    /// Calls `explain` with everything that this run has collected for its explanation. `None` if it has kept no events.
+    fn with_finished_run<T>(&self, measures: &Measures, explain: impl FnOnce(&FinishedRun<'_>) -> T) -> Option<T> {
+        let observer = self.kernel.observer();
+        // A record that has spilled to a file lacks its beginning.
+        let whole_record = if self.output.has_spilled { None } else { observer.records.record.as_deref() };
+        Some(explain(&FinishedRun {
+            plan: self.plan,
             names: &self.names,
             zero: self.zero,
-            faults: &self.faults.finish(plan, &self.kernel),
-            saturations: &Vec::from_iter(self.kernel.saturations().copied()),
             end: self.kernel.now(),
+            events: observer.records.events.as_ref()?,
+            saturations: &Vec::from_iter(self.kernel.saturations().copied()),
+            record: whole_record.unwrap_or_default(),
+            faults: &self.faults.finish(self.plan, &self.kernel),
             partitions: &observer.known.partitions,
             producers: &self.plan_producers(),
             members: &self.nodes.groups,
+            transaction_timeouts: &self.transaction_timeouts(),
+            has_transactions: build::has_transactions(self.plan),
             has_truth: observer.checks.has_truth,
+            libraries: &self.attachment().map(|attached| attached.library_evidence()).unwrap_or_default(),
+            errors: &self.library_messages(),
             measures,
-        };
-        let mut answer = Answer { topics: facts.topic_figures(|wait| self.outage(wait)), ..Answer::default() };
-        let truth = observer.checks.invariants.truth();
+        }))
+    }
+
+    /// The `transaction.timeout.ms` of each group's members, by the group's name.
+    fn transaction_timeouts(&self) -> SortedMap<&'p str, Span> {
+        let mut timeouts = SortedMap::new();
+        for workload in &self.plan.workloads {
+            if let Workload::Group(group) = workload {
+                let timeout = build::transaction_timeout(group, &workload.client_settings());
+                timeouts.entry(group.group.as_str()).or_insert(timeout);
+            }
+        }
+        timeouts
+    }
+
+    /// Adds the losses and waits of each topic, with the committed offsets that a later leader has lacked.
+    fn add_topic_figures(&self, answer: &mut Answer, run: &FinishedRun<'_>) {
+        answer.topics = run.topic_figures(|wait| self.outage(wait));
+        let truth = self.kernel.observer().checks.invariants.truth();
         for id in truth.partitions().filter(|id| truth.lost_offsets(*id) > 0) {
             let Some(topic) = self.names.of_topic(id) else { continue };
             answer.topics.entry(topic.to_owned()).or_default().lost_offsets += truth.lost_offsets(id);
         }
-        answer.findings = facts.findings(found, told);
-        self.served.results.explain(&mut answer.findings);
-        figures.iter().for_each(|figures| facts.add_whole_loss(&mut answer.findings, figures));
-        answer.outage = longest.filter(|_| answer.findings.is_empty()).and_then(|wait| facts.outage(&wait));
-        answer.findings.iter_mut().take(1).for_each(|first| first.details.extend(evidence.details.clone()));
-        if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
-            answer.cautions.extend(cautions::of_settings(plan));
-        }
-        answer.cautions.extend(cautions::of_excuses(&observer.checks.excused()));
-        answer.cautions.extend(figures.as_ref().and_then(cautions::of_failed_sends));
-        answer.cautions.extend(facts.block_notes());
-        answer.cautions.extend(cautions::of_topology(plan));
-        answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));
-        answer.cautions.extend(facts.untold_causes(&answer.findings));
-        answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_long_commit(plan, figures)));
-        answer.cautions.extend(figures.as_ref().and_then(|figures| cautions::of_network_stall(plan, figures)));
-        (answer.figures, answer.figures_so_far) =
-            (figures, figures_so_far.filter(|figures| figures.acknowledged + figures.failed > 0));
-        let has_begun = self.looks.next_look.is_some();
-        let has_failed = self.served.results.violations().any(|(property, _)| property == Property::Program);
-        // Only a run with a program may end without its final reads.
-        let is_stopped =
-            has_failed || !self.ending.audited && (self.kernel.stop().is_some() || self.serving().is_none());
-        answer.cut_short_s = (!has_begun || is_stopped || self.is_cut_short())
-            .then(|| if has_begun { seconds(self.kernel.now(), self.zero) } else { 0.0 });
-        Some(answer)
     }
 
-    /// Writes `waits.json`, if the run has measured its waits.
+    /// Adds the findings of the violations that fail the run, with what a user's program and the client libraries know about them.
+    fn add_findings(
+        &self,
+        answer: &mut Answer,
+        run: &FinishedRun<'_>,
+        found: &[tribunal_model::Violation],
+        told: &[Violation],
+    ) {
+        let failing =
+            found.iter().zip(told).filter(|(_, told)| counts(&self.plan.expect, told.property, told.topic.as_deref()));
+        let failures = failing.map(|(violation, told)| Failure {
+            violation,
+            detail: &told.detail,
+            chain: &told.chain,
+            event: told.event,
+        });
+        answer.findings = run.findings(failures);
+        self.served.results.explain(&mut answer.findings);
+        if let Some(figures) = &answer.figures {
+            run.add_whole_loss(&mut answer.findings, figures);
+        }
+        if let Some(first) = answer.findings.first_mut() {
+            first.details.extend(run.libraries.details.iter().cloned());
+        }
+    }
+
+    fn add_cautions(&self, answer: &mut Answer, run: &FinishedRun<'_>) {
+        let longest_outage = run.measures.waits.as_ref().and_then(|waits| waits.outage);
+        let of_start = longest_outage.and_then(|outage| self.start_caution(outage));
+        let excused = self.kernel.observer().checks.excused();
+        answer.cautions = run.cautions(&answer.findings, answer.figures.as_ref(), &excused, of_start);
+    }
+
+    /// When the run has ended before its last phase, in seconds since the workload's zero. `None` if it has run to its end.
+    fn cut_short_at(&self) -> Option<f64> {
+        let has_begun = self.looks.next_look.is_some();
+        if !has_begun {
+            return Some(0.0);
+        }
+        let has_program_failed = self.served.results.violations().any(|(property, _)| property == Property::Program);
+        // Only a run with a program may end without its final reads.
+        let lacks_final_reads = !self.ending.audited && (self.kernel.stop().is_some() || self.serving().is_none());
+        (has_program_failed || lacks_final_reads || self.is_cut_short()).then(|| seconds(self.kernel.now(), self.zero))
+    }
+
+    /// The sentence with the key of `[expect]` that accepts the missing records among these violations, if one can.
+    pub(super) fn accepting_key(&self, violations: &[tribunal_model::Violation]) -> Option<String> {
+        let expect = &self.plan.expect;
+        let checks = &self.kernel.observer().checks;
+        let topic = |violation: &tribunal_model::Violation| violation.partition.and_then(|id| self.names.of_topic(id));
+        let failing =
+            violations.iter().filter(|violation| counts(expect, violation.property, topic(violation))).collect();
+        acceptance::sentence(expect, &named_properties(expect), failing, &checks.excuses, checks.invariants.truth())
+    }
+
+    /// Writes `waits.json`, if the run has measured its waits. If no outage was long enough for the log, the file has the longest.
     pub(super) fn write_waits(
         &self,
         folder: &RunFolder,
@@ -177,42 +172,43 @@ impl<'p> Run<'p> {
         measures: &Measures,
     ) -> Result<(), ReportError> {
         let Some(log) = log else { return Ok(()) };
-        let longest = measures.waits.as_ref().and_then(|waits| waits.outage).filter(|_| log.outages.is_empty());
-        let record = WaitsRecord {
-            outages: log.outages.iter().copied().chain(longest).map(|wait| self.outage(wait)).collect(),
-            group_starts_s: log
-                .group_starts
-                .iter()
-                .map(|(group, at)| (group.to_string(), seconds(*at, self.zero)))
-                .collect(),
-        };
-        folder.write_waits(&record)
+        let mut outages = Vec::from_iter(log.outages.iter().copied());
+        if outages.is_empty() {
+            outages.extend(measures.waits.as_ref().and_then(|waits| waits.outage));
+        }
+        let group_starts = log.group_starts.iter().map(|(group, at)| (group.to_string(), seconds(*at, self.zero)));
+        folder.write_waits(&WaitsRecord {
+            outages: outages.into_iter().map(|wait| self.outage(wait)).collect(),
+            group_starts_s: group_starts.collect(),
+        })
     }
 
-    pub(super) fn library_messages(&self) -> crate::external::LibraryMessages {
+    pub(super) fn library_messages(&self) -> LibraryMessages {
         self.attachment().map(|attached| attached.facts().borrow().library_messages.clone()).unwrap_or_default()
     }
 
     /// Where the voters and the replicas are now, except those of internal topics.
     pub(super) fn nodes(&self) -> Vec<NodePlacement> {
         let cluster = &self.plan.cluster;
-        let mut nodes = Vec::from_iter((1..=cluster.nodes()).map(|id| {
-            let mut node = NodePlacement::default();
-            (node.name, node.rack) = (cluster.target_of(id).to_string(), cluster.rack_of(id).map(str::to_owned));
-            node.votes = cluster.voter_number(id).is_some();
-            node
+        let mut nodes = Vec::from_iter((1..=cluster.nodes()).map(|id| NodePlacement {
+            name: cluster.target_of(id).to_string(),
+            rack: cluster.rack_of(id).map(str::to_owned),
+            votes: cluster.voter_number(id).is_some(),
+            ..NodePlacement::default()
         }));
         for (id, state) in &self.kernel.observer().known.partitions {
             let Some(topic) = self.names.of_topic(*id).filter(|topic| !topic.starts_with("__")) else { continue };
-            for replica in &state.replicas {
-                let Some(node) = nodes.get_mut((*replica as usize).wrapping_sub(1)) else { continue };
+            for broker in &state.replicas {
+                // Ids begin at 1.
+                let Some(node) = nodes.get_mut((*broker as usize).wrapping_sub(1)) else { continue };
                 node.replicas.entry(topic.to_owned()).or_default().push(id.partition);
             }
         }
         nodes
     }
 
-    fn outage(&self, wait: Wait) -> Outage {
+    /// A wait in its stored form.
+    pub(super) fn outage(&self, wait: Wait) -> Outage {
         let state = self.kernel.observer().known.partitions.get(&wait.partition);
         Outage {
             topic: self.names.of_topic(wait.partition).unwrap_or_default().to_owned(),
@@ -222,15 +218,4 @@ impl<'p> Run<'p> {
             length_s: wait.length.as_secs_f64(),
         }
     }
-}
-
-/// The records that readers never processed. Polls do not show those that a member had committed before it failed, and
-/// `group-skipped` counts only for groups that have caught up, so the greater count of each reader is taken.
-fn skipped(readers: &[Account], deliveries: &Deliveries) -> Option<u64> {
-    let mut counts = SortedMap::from_iter(readers.iter().map(|account| (account.reader.clone(), account.skipped())));
-    for (group, unprocessed) in deliveries.totals() {
-        let count = counts.entry(format!("group {group}")).or_default();
-        *count = unprocessed.max(*count);
-    }
-    counts.into_values().reduce(|a, b| a + b)
 }

@@ -1,13 +1,13 @@
 //! Drives the checks of real brokers that need no internals, and takes their results.
 
 use tribunal_contract::{NodeId, SortedSet, Span};
+use tribunal_explain::evidence::Happened;
 use tribunal_language::Action;
 use tribunal_model::{RunEvent, holds_up_a_broker};
 use tribunal_reports::words::list;
 
 use super::{Run, STEP};
 use crate::checks::service::LOOK;
-use crate::faults::fault_log::Happened;
 
 impl Run<'_> {
     /// Checks the bounds that are due.

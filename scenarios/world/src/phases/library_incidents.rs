@@ -1,12 +1,12 @@
 //! Describes the faults of a run to the check of libraries' replaced clients and blocked calls.
 
 use tribunal_contract::Span;
+use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, AlterBroker, Crash, Family, Fault, Power, Shutdown, Symptom, Target};
 use tribunal_model::libraries::FaultImpact;
 use tribunal_model::{Violation, holds_up_a_broker};
 
 use super::Run;
-use crate::faults::fault_log::Happened;
 
 /// The time in which a restarted broker serves again, and in which a client gives up connections to a silent host.
 const RESTART: Span = Span::from_secs(30);

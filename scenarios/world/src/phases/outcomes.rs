@@ -2,6 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::StableSort;
+use tribunal_explain::SKIPS;
 use tribunal_language::{AtMost, Commit, Expect, From, Workload};
 use tribunal_model::{Basis, Check, ExcuseUse, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
@@ -9,7 +10,6 @@ use tribunal_reports::{Outcome, PropertyRecord, thousands};
 use super::Run;
 use crate::capabilities::Feature;
 use crate::external;
-use crate::findings::SKIPS;
 use crate::run::{Violation, counts};
 
 /// The other properties whose checks read a broker's memory or disk.

@@ -161,7 +161,7 @@ impl Run<'_> {
     }
 
     /// The acknowledged records that the leaders' logs lack, where those take the place of the final reads.
-    pub(super) fn lost_by_logs(&self, measures: &crate::findings::Measures) -> Option<u64> {
+    pub(super) fn lost_by_logs(&self, measures: &tribunal_explain::evidence::Measures) -> Option<u64> {
         if self.kernel.observer().hears_brokers() {
             return Some(
                 self.kernel.observer().lost_acknowledgements().iter().map(|one| one.subjects.len() as u64).sum(),

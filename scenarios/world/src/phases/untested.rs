@@ -1,6 +1,7 @@
 //! Finds what a run has not tried of its plan.
 
 use tribunal_common::ObsKind;
+use tribunal_explain::cautions;
 use tribunal_language::{Expect, Workload};
 use tribunal_model::{Measure, Measured, Property};
 use tribunal_reports::KeyFigures;
@@ -8,7 +9,6 @@ use tribunal_reports::KeyFigures;
 use super::{Run, named_properties};
 use crate::checks::service::producers;
 use crate::faults::deviations::Absent;
-use crate::findings::cautions;
 use crate::run::untested::{Part, Untested};
 
 impl Run<'_> {

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, StableSort, Time};
+use tribunal_explain::evidence::Measures;
+use tribunal_explain::subjects::{excuse_records, subject_record};
+use tribunal_explain::{SKIPS, saturation_note};
 use tribunal_language::{Plan, Topic, Workload};
 use tribunal_model::{CycleStep, Excuse, Excuses, Names, Pipeline, Promises, Property, PropertyKind, WaitLog};
 use tribunal_protocol::{Str, Uuid};
@@ -17,8 +20,6 @@ use super::{FolderOf, Run};
 use crate::build::{self, ADMIN};
 use crate::checks::coverage::Coverage;
 use crate::checks::service;
-use crate::findings::subjects::{excuse_records, subject_record};
-use crate::findings::{Measures, SKIPS, acceptance, saturation_note};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
 use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
@@ -192,8 +193,7 @@ impl Run<'_> {
             let excused = checks.found.excused.iter().map(|one| (one.rule, one.property));
             let by_clock = excused.filter(|one| *one == (Excuse::MovedClock, Property::RetainedAsSet));
             measures.deleted_early += by_clock.count() as u64;
-            let truth = checks.invariants.truth();
-            acceptance = acceptance::of(&self.plan.expect, &violations, &checks.excuses, truth, &self.names);
+            acceptance = self.accepting_key(&violations);
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, vanished, &mut measures);

@@ -4,10 +4,11 @@ mod evidence;
 mod lost_files;
 mod refusals;
 pub(crate) mod snapshots;
-pub(crate) mod words;
 
 use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{Event, NodeId, Time};
+use tribunal_explain::evidence::{LOST_FILE, REFUSED};
+use tribunal_explain::observations;
 use tribunal_model::{CauseStep, Entity, Names, Property};
 use tribunal_protocol::Message;
 use tribunal_reports::ObservationRecord;
@@ -15,13 +16,14 @@ use tribunal_reports::causal::{ChainStep, Question, Story};
 use tribunal_sim::Step;
 use tribunal_sim::trace::{Trace, TraceKind};
 
-pub(crate) use self::lost_files::LostFiles;
-pub(crate) use self::refusals::Refusals;
 use super::records::seconds;
 use crate::checks::observer::Observer;
 use crate::faults::SimKernel;
 use crate::node::{Node, NodeInput, Packet};
 use crate::run::Violation;
+
+pub(crate) use self::lost_files::LostFiles;
+pub(crate) use self::refusals::Refusals;
 
 /// Their violations name a group or a producer, but the elections and faults before them say more than its life does.
 const WITH_CAUSAL_CHAIN: [tribunal_model::Property; 5] = {
@@ -31,9 +33,6 @@ const WITH_CAUSAL_CHAIN: [tribunal_model::Property; 5] = {
 
 /// The kind of a step that only its violation makes worth telling.
 const EVIDENCE: &str = "evidence";
-/// The kinds of steps that neither the trace nor an observation has.
-pub(crate) const LOST_FILE: &str = "lost-file";
-pub(crate) const REFUSED: &str = "refused";
 
 /// Notes what a recorded run needs for those steps.
 pub(crate) fn note_step(observer: &mut Observer, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>) {
@@ -96,7 +95,7 @@ impl<'r> Observations<'r> {
                 Some(self.step(
                     *event,
                     EVIDENCE,
-                    &CauseStep { at: *at, node: *node, text: words::told(obs, self.names)?.text },
+                    &CauseStep { at: *at, node: *node, text: observations::told(obs, self.names)?.text },
                 ))
             })
             .collect()
@@ -124,7 +123,7 @@ impl<'r> Observations<'r> {
     pub(crate) fn records(&self) -> impl Iterator<Item = ObservationRecord> {
         let (names, zero) = (self.names, self.zero);
         self.events.iter().zip(self.record).filter_map(move |(&event, (at, node, obs))| {
-            let told = words::told(obs, names)?;
+            let told = observations::told(obs, names)?;
             Some(ObservationRecord {
                 event,
                 time_s: (at.0 as f64 - zero.0 as f64) / 1e9,
@@ -261,7 +260,7 @@ impl<'r> Observations<'r> {
             let (at, node, obs) = &self.record[place];
             let text = match obs {
                 Obs::Client(ClientObs::Polled { offset, .. }) => format!("reads offset {offset}"),
-                other => words::told(other, self.names)?.text,
+                other => observations::told(other, self.names)?.text,
             };
             Some(self.step(*self.events.get(place)?, EVIDENCE, &CauseStep { at: *at, node: *node, text }))
         };

@@ -3,13 +3,12 @@
 use serde::Serialize;
 use tribunal_common::{TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan};
 use tribunal_model::libraries::error_name;
 use tribunal_model::{History, Names, Op, OpKind, OtherWait, WaitLog};
 use tribunal_protocol::Uuid;
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder};
-
-use crate::faults::fault_log::Happened;
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
 #[derive(Debug, Default, Serialize)]

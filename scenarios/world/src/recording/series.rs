@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, StableSort, Time};
+use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan};
 use tribunal_model::Names;
 use tribunal_reports::cluster::{ClusterChange, ClusterRecord, Committed, ProcessState};
 use tribunal_reports::{ReportError, RunFolder, SeriesRow, Table};
 
 use super::records::{seconds, topic_and_partition};
-use crate::faults::fault_log::Happened;
 
 /// What is collected while a run is recorded.
 #[derive(Clone, Debug, Default)]

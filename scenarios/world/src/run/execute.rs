@@ -23,8 +23,7 @@ use super::panics::caught;
 use super::request::{RunRequest, Subject};
 use super::severity::Severity;
 use super::tally::{Tally, judge};
-use super::{How, Reporter, RunOptions};
-use crate::findings::remedy;
+use super::{How, Reporter, RunOptions, remedies};
 
 /// Something that can run a plan.
 pub trait World: Sync {
@@ -419,7 +418,7 @@ impl<'r> Runner<'r> {
             trial.notes.extend(more.into_iter().filter(|_| recorded.trace_hash != trial.trace_hash));
         }
         if let Some(folder) = folder.as_ref().filter(|_| trial.answer.figures.is_some() && self.wants_remedy(&trial)) {
-            unless_interrupted(remedy::add(&mut trial, plan, &self.options.bugs, self.world))?;
+            unless_interrupted(remedies::add(&mut trial, plan, &self.options.bugs, self.world))?;
             self.written(folder.write_answer(&trial.answer));
         }
         // A run that reaches a limit ends at no fixed event.
@@ -481,7 +480,7 @@ impl<'r> Runner<'r> {
         let mut trial = self.record(request, plan, &mut folder)?;
         let folder = folder?;
         if self.wants_remedy(&trial) {
-            let added = unless_interrupted(remedy::add(&mut trial, plan, &self.options.bugs, self.world));
+            let added = unless_interrupted(remedies::add(&mut trial, plan, &self.options.bugs, self.world));
             self.written(added.and_then(|_| folder.write_answer(&trial.answer)))?;
         }
         let outcome = RunOutcome {

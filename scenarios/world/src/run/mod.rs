@@ -13,6 +13,7 @@ mod marks;
 mod monitor;
 pub(crate) mod outcome;
 mod panics;
+mod remedies;
 pub(crate) mod request;
 mod seeds;
 pub(crate) mod severity;

@@ -1,11 +1,11 @@
 //! How a correct Kafka cluster comes to violate a property, and which settings prevent it.
 
+use tribunal_explain::remedy::Remedy as R;
 use tribunal_model::Property;
-use tribunal_world::remedy::Remedy as R;
 
 const LOSS: &[R] = &[R::AcksAllForLeader, R::RaiseMinInsync, R::CleanElections, R::Flush, R::PersistentStorage];
 const WRITE_WAIT: &[R] =
-    &[R::BrokerSession, R::LowerMinInsync, R::ThreeControllers, R::SpreadControllers, R::RequestTimeout, R::ReplicaLag];
+    &[R::BrokerSession, R::LowerMinInsync, R::MoreControllers, R::SpreadControllers, R::RequestTimeout, R::ReplicaLag];
 const READ_WAIT: &[R] = &[R::GroupSession, R::GroupHeartbeat, R::OffsetsReplicas, R::MoreMembers, R::MetadataAge];
 const SKIPPED: &[R] = &[R::EarliestReset, R::Retention, R::OffsetsRetention, R::CommitAfterProcessing];
 

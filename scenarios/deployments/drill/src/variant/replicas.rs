@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::Array;
+use tribunal_explain::remedy::Place;
 use tribunal_language::{Aspect, Cluster, Scenario};
-use tribunal_world::remedy::Place;
 
 use super::Editor;
 use crate::causes;

@@ -1,6 +1,7 @@
 //! Explains missing and repeated records by their requests and their groups' offsets.
 
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_explain::remedy::Remedy;
 use tribunal_hosts::clock::duration;
 use tribunal_language::Delivery;
 use tribunal_model::Property::AtMostOnce;
@@ -8,7 +9,6 @@ use tribunal_model::delivery::{Anomaly, Compared};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::GroupView;
 use tribunal_server::faults::Logged;
-use tribunal_world::remedy::Remedy;
 
 use super::delivery::{identify, output_identity, records};
 use super::overtime::Overtime;

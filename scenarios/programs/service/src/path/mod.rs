@@ -20,10 +20,10 @@ pub(crate) mod writes;
 mod wrong_call;
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_explain::remedy::Remedy;
 use tribunal_hosts::{HostEvents, stacks};
 use tribunal_process::{Activity, IncidentKind, ProcessStacks};
 use tribunal_reports::{PathRow, RecordPath};
-use tribunal_world::remedy::Remedy;
 
 use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;

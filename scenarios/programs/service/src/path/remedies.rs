@@ -1,6 +1,6 @@
 //! The remedies whose cause a path shows, and those that it contradicts. Each rule is about calls of one process, in their order.
 
-use tribunal_world::remedy::Remedy;
+use tribunal_explain::remedy::Remedy;
 
 use super::Harm;
 use super::calls::{Call, Fate, Kind, Outcome, Purpose, Reset};

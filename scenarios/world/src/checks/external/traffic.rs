@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap};
+use tribunal_explain::evidence::{Prerequisites, Proxied, Request};
 use tribunal_language::Action;
 use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str};
 use tribunal_reports::words::{count, duration, list};
 
 use super::ExternalChecks;
-use crate::findings::prerequisites::Prerequisites;
-use crate::findings::produce_log::{Proxied, Request};
 
 const SELECTOR: &str = "replica.selector.class";
 

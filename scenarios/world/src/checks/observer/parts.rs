@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::Obs;
 use tribunal_contract::{ConnId, NodeId, SortedMap, Time};
+use tribunal_explain::evidence::Events;
 use tribunal_language::Expect;
 use tribunal_model::{Identities, Reached, Violation};
 use tribunal_protocol::Str;
@@ -15,7 +16,6 @@ use crate::checks::coverage::Coverage;
 use crate::checks::reported::Reported;
 use crate::checks::safer::SaferNotes;
 use crate::external::{Attachment, Processes, RealCluster};
-use crate::findings::Events;
 use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::series::Series;
 use crate::run::EndsAt;

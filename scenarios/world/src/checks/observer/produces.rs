@@ -1,12 +1,11 @@
 //! Passes the way of each Produce request to the log from which findings split a slow send.
 
 use tribunal_contract::{ConnId, Event, Time};
+use tribunal_explain::evidence::{Prerequisites, Request};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 use tribunal_sim::Step;
 
 use super::Observer;
-use crate::findings::prerequisites::Prerequisites;
-use crate::findings::produce_log::Request;
 use crate::node::{Node, NodeInput, Packet};
 
 impl Observer {

@@ -1,6 +1,7 @@
 //! The faults of a served run in words, for the terminal, the console and a recording.
 
 use tribunal_contract::{NodeId, SortedSet, Time};
+use tribunal_explain::evidence::Happened;
 use tribunal_faults::Effect;
 use tribunal_language::{Action, Family, RequestFault, Scene, Target, Trigger};
 use tribunal_reports::FaultRecord;
@@ -9,7 +10,6 @@ use tribunal_reports::words::count;
 use crate::Node;
 use crate::build::ADMIN;
 use crate::faults::deviations::Absent;
-use crate::faults::fault_log::Happened;
 use crate::phases::Run;
 use crate::requests::rule_of;
 
@@ -134,7 +134,7 @@ impl Run<'_> {
     pub(super) fn why_idle(&self, one: &Happened) -> Option<String> {
         match one.is_left_out() {
             true => Some("the cluster might not keep every record (fault_atlas = false allows it)".to_owned()),
-            false => crate::faults::deviations::without_target(self.action(one.fault), one),
+            false => one.without_target(self.action(one.fault)),
         }
     }
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use tribunal_explain::remedy::Remedy;
 use tribunal_hosts::clock::duration;
 use tribunal_language::Serve;
 use tribunal_model::{ProgramCheck, Property};
 use tribunal_reports::words::count;
 use tribunal_sim::stable_hash;
 use tribunal_world::external::Control;
-use tribunal_world::remedy::Remedy;
 
 use super::counts::{Shortfall, stable_name, stable_names};
 use super::sends::{GivenUp, Sends};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_explain::remedy::Remedy;
 use tribunal_protocol::ErrorCode;
 use tribunal_records::{Batch, Record};
-use tribunal_world::remedy::Remedy;
 
 use super::super::reader::Topic;
 use crate::transcript::attempts::{Attempt, RecordLog, Transaction};

@@ -1,0 +1,153 @@
+//! The first line of a finding, which says what the harm is.
+
+use tribunal_contract::SortedSet;
+use tribunal_model::{LostRecords, Measure, Measured, Property};
+use tribunal_reports::words::{count, duration, list};
+use tribunal_reports::{Finding, KeyFigures, thousands};
+
+use super::sentences::sentence;
+use crate::finished_run::FinishedRun;
+use crate::harm::LOSSES;
+use crate::scope::{Class, Scope};
+
+impl FinishedRun<'_> {
+    /// The first line of the finding for some violations, of which `lead` is the one that its steps explain. `None` where the
+    /// check's own sentence says it best.
+    pub(super) fn headline(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
+        if lead.class == Class::Loss {
+            return Some(self.loss_headline(violations));
+        }
+        if let Some(missed) = self.missed(lead.violation) {
+            return Some(self.objective_headline(lead, missed));
+        }
+        if self.detail_names_client(lead) {
+            return None;
+        }
+        self.property_headline(lead, violations)
+    }
+
+    /// Whether the detail of a violation names a client, which the usual sentence of its property would hide.
+    fn detail_names_client(&self, scope: &Scope<'_>) -> bool {
+        let violation = scope.violation;
+        let is_at_client = violation.node.is_some_and(|node| node.0 > self.plan.cluster.nodes());
+        let is_reported_by_library = self.libraries.violated.contains(&violation.property) && violation.node.is_none();
+        let is_stalled_client = match violation.property {
+            Property::NoProgress => is_at_client || self.libraries.has_stalled,
+            Property::ServedInTime => is_at_client && violation.partition.is_none(),
+            _ => false,
+        };
+        is_reported_by_library || is_stalled_client
+    }
+
+    /// The sentence for the property of `lead`, with the partitions and the number of cases in which it was violated.
+    fn property_headline(&self, lead: &Scope<'_>, violations: &[Scope<'_>]) -> Option<String> {
+        let property = lead.property();
+        let of_property = violations.iter().filter(|scope| scope.property() == property);
+        let partitions = SortedSet::from_iter(of_property.map(|scope| scope.violation.partition));
+        let cases = partitions.iter().filter_map(|id| self.measures.cases.get(&(property, *id))).sum::<u64>().max(1);
+        let names = list(partitions.iter().flatten().map(|id| self.place(*id)));
+        let place = if names.is_empty() { "a partition" } else { &names };
+        let group = lead.group.map_or("a group".to_owned(), |group| format!("group {}", group.group));
+        match property {
+            Property::GroupStuck if lead.group.is_some() && self.first_overrun(lead.group).is_some() => Some(format!(
+                "{group} does not catch up, and a member needs longer than max.poll.interval.ms for one poll"
+            )),
+            // The usual sentences of these two speak of faults that have ended.
+            Property::GroupStuck if self.faults.is_empty() => Some(format!("{group} does not catch up")),
+            Property::NoProgress if self.faults.is_empty() => None,
+            Property::RetainedAsSet if lead.violation.needs_named_excuse() => {
+                let records = count(cases, "acknowledged record");
+                Some(format!("a moved clock made retention delete {records} of {place} too early"))
+            }
+            _ => sentence(property, cases, place, &group),
+        }
+    }
+
+    /// Says how many acknowledged records these violations have lost, and from which partitions.
+    fn loss_headline(&self, violations: &[Scope<'_>]) -> String {
+        let of_losses = violations.iter().filter(|scope| scope.class == Class::Loss);
+        let partitions = SortedSet::from_iter(of_losses.filter_map(|scope| scope.partition));
+        let losses = Vec::from_iter(partitions.iter().filter_map(|id| self.measures.losses.get(id)));
+        let lost: u64 = losses.iter().map(|loss| loss.count).sum();
+        let offsets = match losses[..] {
+            [only] => lost_offsets(only),
+            _ => String::new(),
+        };
+        let acknowledged = count(self.measures.acknowledged, "acknowledged record");
+        let were = if lost == 1 { "was" } else { "were" };
+        let places = list(partitions.iter().map(|id| self.place(*id)));
+        format!("{} of {acknowledged} {were} lost from {places}{offsets}", thousands(lost))
+    }
+
+    /// Adds the run's whole loss to the first line of each finding that has only a part of it, and to that of the first finding.
+    /// That line is also the headline of a hunt, a test case or a ticket, so it must not understate the loss.
+    pub fn add_whole_loss(&self, findings: &mut [Finding], figures: &KeyFigures) {
+        let Some(lost) = figures.lost.filter(|lost| *lost > 0) else { return };
+        let is_lost_by_program = self.measures.losses.is_empty() && !findings.iter().any(is_about_loss);
+        if is_lost_by_program {
+            return;
+        }
+        for (index, finding) in findings.iter_mut().enumerate() {
+            let names_whole_loss = finding.harm.starts_with(&format!("{} ", thousands(lost)));
+            if (index == 0 || is_about_loss(finding)) && !names_whole_loss {
+                finding.harm += &format!("; the run has lost {} in all", count(lost, "record"));
+            }
+        }
+    }
+
+    /// Says which objective was missed, with the measured value and the allowed one.
+    fn objective_headline(&self, lead: &Scope<'_>, missed: &Measured) -> String {
+        let measure = missed.objective.measure;
+        let [value, allowed] = value_and_limit(missed);
+        let place = lead.partition.map_or("a partition".to_owned(), |id| self.place(id));
+        let reader = match lead.group {
+            Some(group) if !lead.violation.subjects.is_empty() => format!("group {}", group.group),
+            _ => "a consumer".to_owned(),
+        };
+        let harm = match measure {
+            Measure::Availability => format!("only {value} of the sends were acknowledged within 0.5 s"),
+            Measure::Delivery(_) => format!("the {} was {value}, from a send to its poll", measure.name()),
+            Measure::Lag => format!("{reader} fell {value} behind"),
+            Measure::Latency(_) => format!("the {} of sends was {value}", measure.name()),
+            Measure::Outage => format!("{place} acknowledged no write for {value}"),
+            Measure::Rebalance => format!("a partition of {reader} had no consumer for {value}"),
+        };
+        format!("{harm}; the objective is {allowed}")
+    }
+}
+
+fn is_about_loss(finding: &Finding) -> bool {
+    finding.properties.first().is_some_and(|first| LOSSES.iter().any(|loss| loss.name() == first))
+}
+
+/// The offsets of a partition's lost records, in parentheses. Empty if the records never had offsets.
+fn lost_offsets(loss: &LostRecords) -> String {
+    let [first, last] = loss.offsets;
+    let has_no_gap = first.abs_diff(last) + 1 == loss.count;
+    if first < 0 {
+        String::new()
+    } else if loss.count == 1 {
+        format!(" (offset {first})")
+    } else if has_no_gap {
+        format!(" (offsets {first} to {last})")
+    } else {
+        format!(" (between offsets {first} and {last})")
+    }
+}
+
+/// The measured value of a missed objective and its limit, in words. Times are rounded unless both would then look the same.
+fn value_and_limit(missed: &Measured) -> [String; 2] {
+    let measure = missed.objective.measure;
+    let both = [missed.value, missed.objective.allowed];
+    if measure == Measure::Lag {
+        return both.map(|records| count(records, "record"));
+    }
+    let rounded = both.map(|nanos| duration(nanos as f64 / 1e9));
+    if measure != Measure::Availability && rounded[0] != rounded[1] {
+        return rounded;
+    }
+    both.map(|value| {
+        let (number, unit) = measure.shown(value);
+        format!("{number} {unit}")
+    })
+}

@@ -1,0 +1,152 @@
+//! Turns the violations of a run into one finding for each cause.
+//!
+//! Each violation has a scope: a partition or group, and a time. The faults in that scope are its possible causes. Violations
+//! belong together if the same fault is closest to them, or if they damage the same partition or group.
+
+mod bounds;
+mod causes;
+mod headline;
+mod longest_wait;
+mod sentences;
+
+use tribunal_contract::{SortedSet, StableSort, Time};
+use tribunal_model::Property;
+use tribunal_reports::Finding;
+
+use crate::evidence::Failure;
+use crate::finished_run::FinishedRun;
+use crate::scope::{Class, Scope};
+
+/// A finding quotes this many of the first wrong steps.
+const MOST_DETAILS: usize = 3;
+
+impl<'r> FinishedRun<'r> {
+    /// One finding for each cause of the violations that fail the run, the worst harm first.
+    pub fn findings(&self, failures: impl Iterator<Item = Failure<'r>>) -> Vec<Finding> {
+        let mut causes = group_by_cause(failures.map(|failure| self.scope(failure)));
+        for violations in &mut causes {
+            violations.stable_sort_by_key(severity_order);
+        }
+        causes.stable_sort_by_key(|violations| severity_order(&violations[0]));
+        causes.iter().map(|violations| self.finding(violations)).collect()
+    }
+
+    /// The finding for the violations of one cause, of which the worst is first.
+    fn finding(&self, violations: &[Scope<'_>]) -> Finding {
+        let wrong_steps = first_wrong_steps(violations);
+        // An invariant has a better causal chain than a specification.
+        let first_wrong = wrong_steps.iter().find(|step| !step.is_specification()).or(wrong_steps.first()).copied();
+        let lead = leading_violation(violations, first_wrong);
+
+        let missed_objectives = violations.iter().filter(|scope| scope.class.is_wait());
+        let first_wrong_steps = first_wrong.into_iter().chain(wrong_steps.into_iter().take(MOST_DETAILS));
+        let mut details = distinct_details([lead].into_iter().chain(first_wrong_steps).chain(missed_objectives));
+        // Without a headline of its own, the leading violation's detail takes that place.
+        let harm = self.headline(lead, violations).unwrap_or_else(|| details.remove(0));
+
+        let (steps, settings) = self.steps(lead, first_wrong);
+        Finding {
+            harm,
+            steps,
+            settings,
+            details,
+            properties: property_names(violations),
+            partition: lead.partition.filter(|id| id.partition >= 0).map(|id| self.names.of_partition(id)),
+            line: self.closest_fault(lead).and_then(|fault| self.line(fault)),
+            ..Finding::default()
+        }
+    }
+}
+
+/// Puts violations that share a cause into one list. A violation that shares one with several lists joins them.
+fn group_by_cause<'r>(violations: impl Iterator<Item = Scope<'r>>) -> Vec<Vec<Scope<'r>>> {
+    let mut causes: Vec<Vec<Scope<'r>>> = Vec::new();
+    for violation in violations {
+        let related = causes.extract_if(.., |cause| cause.iter().any(|other| share_a_cause(&violation, other)));
+        let mut joined = Vec::from_iter(related.flatten());
+        joined.push(violation);
+        causes.push(joined);
+    }
+    causes
+}
+
+/// Whether two violations belong in the same finding.
+fn share_a_cause(a: &Scope<'_>, b: &Scope<'_>) -> bool {
+    let have_same_closest_fault = a.faults.first() == b.faults.first();
+    if have_same_closest_fault {
+        return true;
+    }
+    if a.class.is_wait() || b.class.is_wait() {
+        return false;
+    }
+    let have_same_partition = a.partition.is_some() && a.partition == b.partition;
+    let have_same_group = a.group.is_some() && a.group == b.group;
+    // A wrong step of the brokers is one defect, wherever it shows. A specification notices it long before it does harm.
+    let are_same_defect = (a.property() == b.property() && a.class != Class::Loss)
+        || (a.is_wrong_step() && b.is_wrong_step())
+        || a.is_specification()
+        || b.is_specification();
+    have_same_partition || have_same_group || are_same_defect
+}
+
+/// The key that sorts the worst violation first, and of two equal ones the earlier.
+fn severity_order(scope: &Scope<'_>) -> (Class, u8, Time) {
+    (scope.class, rank_in_class(scope.property()), scope.violation.at)
+}
+
+/// The order of properties within a class of violations. The lowest rank says most to a user.
+fn rank_in_class(property: Property) -> u8 {
+    use Property as P;
+    match property {
+        P::LostWrite | P::Panic | P::OwnProperty | P::OutageObjective | P::ServedInTime => 0,
+        _ if property.is_of_program() => 0,
+        P::ExactlyOnce
+        | P::GroupMissed
+        | P::GroupRepeated
+        | P::Duplicate
+        | P::TransactionAtomicity
+        | P::TransactionIsolation => 1,
+        _ if tribunal_oracles::SPECIFICATIONS.contains(&property) => 3,
+        _ => 2,
+    }
+}
+
+/// The first wrong step of the brokers for each property, in the order of time.
+fn first_wrong_steps<'s, 'r>(violations: &'s [Scope<'r>]) -> Vec<&'s Scope<'r>> {
+    let mut wrong_steps = Vec::from_iter(violations.iter().filter(|scope| scope.is_wrong_step()));
+    wrong_steps.stable_sort_by_key(|step| step.violation.at);
+    let mut seen = SortedSet::new();
+    wrong_steps.retain(|step| {
+        // A program's violations count as one here, because its results add all of them later.
+        let kind = if step.property().is_of_program() { None } else { Some(step.property()) };
+        seen.insert(kind)
+    });
+    wrong_steps
+}
+
+/// The violation in which a finding's steps end: the worst one, and if possible on the partition of the first wrong step.
+fn leading_violation<'s, 'r>(violations: &'s [Scope<'r>], first_wrong: Option<&Scope<'_>>) -> &'s Scope<'r> {
+    let worst = &violations[0];
+    let Some(first_wrong) = first_wrong else { return worst };
+    let fits = |scope: &&Scope<'_>| scope.property() == worst.property() && scope.partition == first_wrong.partition;
+    violations.iter().find(fits).unwrap_or(worst)
+}
+
+/// The names of the violated properties, each once.
+fn property_names(violations: &[Scope<'_>]) -> Vec<String> {
+    let mut seen = SortedSet::new();
+    let names = violations.iter().map(|scope| scope.property().name());
+    names.filter(|name| seen.insert(*name)).map(str::to_owned).collect()
+}
+
+/// What the checks have said about these violations, each sentence once.
+fn distinct_details<'s>(violations: impl Iterator<Item = &'s Scope<'s>>) -> Vec<String> {
+    let mut details = Vec::new();
+    for scope in violations {
+        let detail = format!("{}: {}", scope.property().name(), scope.detail.replace(" such)", " cases)"));
+        if !details.contains(&detail) {
+            details.push(detail);
+        }
+    }
+    details
+}
