@@ -4,7 +4,7 @@
 //! other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
 
 pub(crate) mod cancel;
-pub(crate) mod execute;
+mod execute;
 mod folders;
 mod hints;
 pub(crate) mod hunt_scope;
@@ -20,6 +20,11 @@ pub(crate) mod severity;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
 pub(crate) mod untested;
+mod error;
+mod gathered;
+mod recovery;
+mod stages;
+mod world;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -27,7 +32,10 @@ use std::path::{Path, PathBuf};
 pub use cancel::{
     GRACE, cancellable, cancellation, interrupt, is_cancelled, is_interrupted, unless_interrupted, with_grace,
 };
-pub use execute::{Refined, RunError, World, execute, run_caught};
+pub use error::RunError;
+pub use execute::execute;
+pub use recovery::run_caught;
+pub use world::{Refined, World};
 pub use hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use jobs::in_parallel;
 pub use marks::{Mark, MarkClass, Marks};

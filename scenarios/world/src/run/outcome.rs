@@ -207,16 +207,19 @@ impl RunOutcome {
     /// The outcome of a trial by itself, without a folder or another run to compare with.
     pub fn of(plan: &Plan, trial: Trial, bugs: &[Bug]) -> RunOutcome {
         let [violations, expected, allowed] = super::tally::judge(&plan.expect, trial.violations);
+        let verdict = if !violations.is_empty() {
+            Verdict::Violated
+        } else if trial.limit.is_some() {
+            Verdict::Inconclusive
+        } else {
+            Verdict::Held
+        };
         RunOutcome {
             scenario: plan.scenario.clone(),
             path: plan.path.clone(),
             scenario_path: plan.path.clone(),
             seed: plan.seed,
-            verdict: match () {
-                () if !violations.is_empty() => Verdict::Violated,
-                () if trial.limit.is_some() => Verdict::Inconclusive,
-                () => Verdict::Held,
-            },
+            verdict,
             violations,
             expected,
             allowed,
@@ -322,6 +325,14 @@ impl Violation {
 }
 
 impl Verdict {
+    /// Whether the run has shown that something is wrong. An inconclusive run has not.
+    pub fn is_failure(self) -> bool {
+        match self {
+            Verdict::Held | Verdict::Inconclusive => false,
+            Verdict::Violated | Verdict::NotReproduced | Verdict::NotDeterministic => true,
+        }
+    }
+
     /// The verdict's name in files.
     pub fn name(self) -> &'static str {
         match self {

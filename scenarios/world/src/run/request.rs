@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tribunal_language::{Expect, Plan, Scenario};
+use tribunal_contract::SortedMap;
 
 /// A request to run a plan.
 #[derive(Clone, Debug)]
@@ -57,4 +58,16 @@ impl Subject {
             Subject::Seed(scenario, _) => &scenario.expect,
         }
     }
+}
+
+/// For each request, the index of its scenario. Scenarios count from 0, in the order of their first requests.
+/// Scenarios of the same name in two files are different ones.
+pub(super) fn scenario_indexes(requests: &[RunRequest]) -> Vec<usize> {
+    let mut known = SortedMap::new();
+    let mut indexes = Vec::new();
+    for RunRequest { subject, .. } in requests {
+        let next = known.len();
+        indexes.push(*known.entry((subject.path(), subject.scenario())).or_insert(next));
+    }
+    indexes
 }

@@ -16,17 +16,22 @@ use super::untested::Untested;
 /// An invariant or a lack of progress fails the run unless the scenario expects or allows it. An anomaly of the history
 /// fails the run if the scenario names it in `never`.
 pub fn judge(expect: &Expect, found: Vec<Violation>) -> [Vec<Violation>; 3] {
-    let mut sorted = [const { Vec::new() }; 3];
+    let (mut failing, mut expected, mut allowed) = (Vec::new(), Vec::new(), Vec::new());
     for violation in found {
-        let property = violation.property;
-        let place = match () {
-            () if counts(expect, property, violation.topic.as_deref()) => 0,
-            () if expect.must.contains(&property) => 1,
-            () => 2,
-        };
-        sorted[place].push(violation);
+        if counts(expect, violation.property, violation.topic.as_deref()) {
+            failing.push(violation);
+        } else if expect.must.contains(&violation.property) {
+            expected.push(violation);
+        } else {
+            allowed.push(violation);
+        }
     }
-    sorted
+    [failing, expected, allowed]
+}
+
+/// Whether any of these violations fails the run.
+pub(crate) fn has_failure(expect: &Expect, found: &[Violation]) -> bool {
+    found.iter().any(|violation| counts(expect, violation.property, violation.topic.as_deref()))
 }
 
 /// Whether a violation of this property fails the run. `topic` is the topic of its partition, if it has one.
