@@ -67,6 +67,7 @@ pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};
 pub use recording::observation_log::{ObservationLog, RunDetails, tell};
 pub use replay::counterexample::Script;
+pub use replay::errors::{FollowError, ScriptError, StepError};
 pub use replay::script::{Followed, follow, follow_into};
 pub use stand_in::{Duty, Part, StandIn};
 use tribunal_language::Plan;

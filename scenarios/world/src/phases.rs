@@ -38,7 +38,7 @@ use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::Ran;
 
 pub(crate) use self::client_nodes::ClientNodes;
-pub use self::served::Control;
+pub use self::served::{Control, InjectError};
 pub(crate) use self::unchecked::named_properties;
 use super::faults::Faults;
 use crate::apps::outbox::OutboxApp;

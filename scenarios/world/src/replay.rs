@@ -2,6 +2,7 @@
 
 mod brokers;
 pub(crate) mod counterexample;
+pub(crate) mod errors;
 pub(crate) mod folder;
 pub(crate) mod progress;
 pub(crate) mod script;

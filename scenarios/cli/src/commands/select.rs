@@ -237,7 +237,7 @@ pub(super) fn script(what: &Path) -> Result<Option<Script>, Wrong> {
     match files::load(path) {
         Ok(source) if Script::is_script(&source) => {
             let bad = |why| files::FileError { path: source.name().to_owned(), why };
-            Ok(Some(Script::parse(source.text()).map_err(bad)?))
+            Ok(Some(Script::parse(source.text()).map_err(|error| bad(error.to_string()))?))
         }
         // The other readers report what is wrong with it.
         _ => Ok(None),

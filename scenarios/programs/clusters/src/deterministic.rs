@@ -42,7 +42,7 @@ use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::run::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
+use tribunal_world::run::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World, WorldError};
 
 use crate::drivers;
 use crate::on_kernel::Simulation;
@@ -651,13 +651,10 @@ impl World for DeterministicWorld {
         Ok(self.checked(plan, world.run_shown(plan, how)?))
     }
 
-    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, WorldError> {
         let is_upgrade = self.brokers().is_some_and(Brokers::is_upgrade);
-        let mut scope = HuntScope {
-            is_upgrade,
-            ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())
-                .map_err(|error| error.to_string())?
-        };
+        let mut scope =
+            HuntScope { is_upgrade, ..drivers::hunt_scope(self.options.client.as_ref(), self.capabilities())? };
         // On Kafka the runs without faults alone would take minutes.
         if let Some(add) = self.options.add_single_faults.filter(|_| self.brokers.is_none()) {
             add(&mut scope, self, self.options.survey_within)?;

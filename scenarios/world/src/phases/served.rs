@@ -9,13 +9,12 @@ use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_language::{Action, Plan, Target};
 use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
+pub use self::control::{Control, InjectError};
 use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::observer::Observer;
 use crate::external::{FOREIGN, Serving};
-
-pub use self::control::Control;
 
 /// A wait that lets the nodes take the steps that are due.
 pub(super) const MOMENT: Span = Span::from_millis(1);

@@ -12,9 +12,9 @@ mod violations;
 use std::collections::BTreeMap;
 
 use tribunal_contract::{StableSort, Time};
+use tribunal_explain::subjects::excuse_records;
 use tribunal_model::{CycleStep, Property};
 use tribunal_reports::{Answer, CycleRecord, Outcome, PropertyRecord, ReportError};
-use tribunal_explain::subjects::excuse_records;
 
 use self::measurements::Measurements;
 use self::violations::Checked;

@@ -6,13 +6,14 @@ use tribunal_checker::parts::TOPIC;
 use tribunal_reports::steps::StepRecord;
 use tribunal_reports::{NodeRecord, Role, TopicRecord};
 
+use super::errors::{FollowError, ScriptError};
 use super::folder::{Faults, Recorded, ReplayedRun};
 use crate::{Followed, Script};
 
 /// `None` if the script's configuration has parts of brokers.
-pub(super) fn story(script: &Script) -> Result<Option<Story>, String> {
+pub(super) fn story(script: &Script) -> Result<Option<Story>, FollowError> {
     match script.configuration()?.subject() {
-        Subject::Brokers(config) => Story::of(config, &script.events).map(Some),
+        Subject::Brokers(config) => Story::of(config, &script.events).map(Some).map_err(FollowError::ImpossibleEvents),
         Subject::Parts(_) => Ok(None),
     }
 }
@@ -25,7 +26,7 @@ pub(super) fn outcome(story: &Story) -> Followed {
     })
 }
 
-pub(super) fn replayed<'s>(story: &'s Story, script: &Script) -> Result<ReplayedRun<'s>, String> {
+pub(super) fn replayed<'s>(story: &'s Story, script: &Script) -> Result<ReplayedRun<'s>, ScriptError> {
     let (config, mut recorded, mut faults) = (script.configuration()?, Recorded::default(), Faults::default());
     for (number, (at, node, obs)) in (0..).zip(&story.observations) {
         recorded.observe(*at, *node, obs, story.broken_at == Some(number));

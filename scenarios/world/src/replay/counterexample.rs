@@ -11,6 +11,8 @@ use tribunal_language::Source;
 use tribunal_language::plan::FORMAT;
 use tribunal_model::{Property, Violation};
 
+use super::errors::ScriptError;
+
 /// The class of the timers as which files up to release ec4018cc store an administrator's requests.
 const OPERATION_TIMER: u8 = 255;
 
@@ -98,34 +100,27 @@ impl Script {
     ///
     /// # Errors
     ///
-    /// A sentence that says what is wrong, and where.
-    pub fn parse(text: &str) -> Result<Script, String> {
-        let mut script: Script = toml::from_str(text).map_err(|wrong| wrong.to_string().trim_end().to_owned())?;
+    /// If it has another format, names something unknown, or its steps do not fit its configuration.
+    pub fn parse(text: &str) -> Result<Script, ScriptError> {
+        let mut script: Script = toml::from_str(text).map_err(ScriptError::Toml)?;
         if script.format != FORMAT {
-            return Err(format!(
-                "a plan of format {}, made by tribunal {}; tribunal {} reads format {FORMAT}",
-                script.format,
-                script.tribunal,
-                tribunal_language::build::id()
-            ));
+            return Err(ScriptError::Format { format: script.format, build: script.tribunal });
         }
         if Property::from_name(&script.property).is_none() {
-            return Err(format!("`{}` is no property; `tribunal list properties` lists them", script.property));
+            return Err(ScriptError::UnknownProperty(script.property));
         }
+        // Older files store the requests of an administrator as timers.
         for step in script.steps.iter_mut().chain(&mut script.after) {
             if let Step::Timer { node, class: OPERATION_TIMER, index } = *step {
-                let operation = operation_of_timer(index).ok_or_else(|| format!("{index} is no operation's index"))?;
+                let operation = operation_of_timer(index).ok_or(ScriptError::UnknownOperation(index))?;
                 *step = Step::Operation { node, operation };
             }
         }
         match script.configuration()?.subject() {
-            Subject::Brokers(_) if !script.steps.is_empty() => {
-                return Err("whole brokers follow events, not steps".to_owned());
-            }
-            Subject::Parts(_) if !script.events.is_empty() => return Err("only whole brokers follow events".to_owned()),
-            _ => {}
+            Subject::Brokers(_) if !script.steps.is_empty() => Err(ScriptError::StepsOfWholeBrokers),
+            Subject::Parts(_) if !script.events.is_empty() => Err(ScriptError::EventsOfParts),
+            Subject::Brokers(_) | Subject::Parts(_) => Ok(script),
         }
-        Ok(script)
     }
 
     /// The configuration, with its planted bugs.
@@ -133,17 +128,17 @@ impl Script {
     /// # Errors
     ///
     /// If the configuration cannot be read or has whole brokers, or a bug is unknown.
-    pub fn config(&self) -> Result<CheckConfig, String> {
+    pub fn config(&self) -> Result<CheckConfig, ScriptError> {
         match self.configuration()?.subject() {
-            Subject::Brokers(_) => Err(format!("{} has whole brokers", self.check)),
+            Subject::Brokers(_) => Err(ScriptError::WholeBrokers(self.check.clone())),
             Subject::Parts(config) => Ok(config.clone()),
         }
     }
 
-    pub(super) fn configuration(&self) -> Result<Configuration, String> {
-        let bugs = self.bugs.iter().map(|id| Bug::from_id(id).ok_or_else(|| format!("`{id}` is no bug")));
+    pub(super) fn configuration(&self) -> Result<Configuration, ScriptError> {
+        let bugs = self.bugs.iter().map(|id| Bug::from_id(id).ok_or_else(|| ScriptError::UnknownBug(id.clone())));
         let bugs: Vec<Bug> = bugs.collect::<Result<_, _>>()?;
-        let config = Configuration::parse(&self.check, &self.configuration).map_err(|wrong| wrong.to_string())?;
+        let config = Configuration::parse(&self.check, &self.configuration).map_err(ScriptError::Configuration)?;
         Ok(config.with_bugs(&bugs))
     }
 
@@ -179,7 +174,7 @@ fn operation_of_timer(index: u32) -> Option<Operation> {
 mod tests {
     use super::*;
 
-    fn with_timer(index: u32) -> Result<Script, String> {
+    fn with_timer(index: u32) -> Result<Script, ScriptError> {
         Script::parse(&format!(
             "format = {FORMAT}\ntribunal = 'ec4018cc'\ncheck = 'mine'\nproperty = 'strong-isr'\ndetail = ''\n\
              configuration = \"machines = 'replicas'\\nnodes = 3\\nexpect.limit = 1\"\n\
@@ -198,8 +193,8 @@ mod tests {
         ] {
             let script = with_timer(index).unwrap();
             assert_eq!(script.steps, [Step::Operation { node: 3, operation }]);
-            assert_eq!(Script::parse(&script.to_toml()), Ok(script));
+            assert_eq!(Script::parse(&script.to_toml()).unwrap(), script);
         }
-        assert_eq!(with_timer(0o3), Err("3 is no operation's index".to_owned()));
+        assert_eq!(with_timer(0o3).unwrap_err().to_string(), "3 is no operation's index");
     }
 }

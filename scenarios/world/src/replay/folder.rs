@@ -20,11 +20,11 @@ use tribunal_reports::{
 use tribunal_sim::Stop;
 use tribunal_sim::trace::Trace;
 
-use crate::Script;
+use super::errors::ScriptError;
 use crate::recording::observation_log::{ObservationLog, RunDetails};
 use crate::recording::records;
 use crate::replay::script::Stage;
-use crate::run;
+use crate::{Script, run};
 
 /// The observations of a followed counterexample.
 #[derive(Default)]
@@ -130,7 +130,7 @@ impl Stage {
         script: &Script,
         zero: Time,
         ended: Option<Ended>,
-    ) -> Result<ReplayedRun<'_>, String> {
+    ) -> Result<ReplayedRun<'_>, ScriptError> {
         let mut names = Names::new(zero);
         if let Some(id) = self.active().and_then(|active| active.image().topic_id(&Str::from_static(TOPIC))) {
             names.topic(id, TOPIC);

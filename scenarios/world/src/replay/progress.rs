@@ -9,6 +9,7 @@ use tribunal_contract::NodeId;
 use tribunal_model::Violation;
 use tribunal_sim::Fault;
 
+use super::errors::StepError;
 use crate::replay::script::Stage;
 
 impl Stage {
@@ -47,7 +48,7 @@ impl Stage {
         Some(Progress::broken(self.kernel.now()))
     }
 
-    fn goes_on_by(&mut self, step: &Step, progress: &mut Progress) -> Result<(), String> {
+    fn goes_on_by(&mut self, step: &Step, progress: &mut Progress) -> Result<(), StepError> {
         let began = self.kernel.now();
         self.perform(step)?;
         self.note(step, began);

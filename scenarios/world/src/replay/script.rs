@@ -14,6 +14,7 @@ use tribunal_protocol::Str;
 use tribunal_reports::RunFolder;
 use tribunal_sim::{Config, Fault, Judge, Kernel, Lifecycle, Machines, Place, Stop};
 
+use super::errors::{FollowError, ScriptError, StepError};
 use crate::Script;
 use crate::node::{Inner, Packet, Report, translate};
 use crate::replay::brokers;
@@ -38,7 +39,7 @@ pub enum Followed {
         /// The number of the step, from 1.
         step: usize,
         /// The reason.
-        why: String,
+        why: StepError,
     },
 }
 
@@ -47,7 +48,7 @@ pub enum Followed {
 /// # Errors
 ///
 /// If its configuration cannot be read.
-pub fn follow(script: &Script) -> Result<Followed, String> {
+pub fn follow(script: &Script) -> Result<Followed, FollowError> {
     if let Some(story) = brokers::story(script)? {
         return Ok(brokers::outcome(&story));
     }
@@ -61,17 +62,17 @@ pub fn follow(script: &Script) -> Result<Followed, String> {
 /// # Errors
 ///
 /// If the configuration cannot be read, or the folder cannot be written.
-pub fn follow_into(script: &Script, folder: &RunFolder, path: &str) -> Result<Followed, String> {
+pub fn follow_into(script: &Script, folder: &RunFolder, path: &str) -> Result<Followed, FollowError> {
     if let Some(story) = brokers::story(script)? {
         let followed = brokers::outcome(&story);
-        brokers::replayed(&story, script)?.write(script, folder, path).map_err(|error| error.to_string())?;
+        brokers::replayed(&story, script)?.write(script, folder, path)?;
         return Ok(followed);
     }
     let mut stage = Stage::new(script, true)?;
     stage.begin();
     let zero = stage.kernel.now();
     let (followed, ended) = stage.follow(script);
-    stage.replayed(script, zero, ended)?.write(script, folder, path).map_err(|error| error.to_string())?;
+    stage.replayed(script, zero, ended)?.write(script, folder, path)?;
     Ok(followed)
 }
 
@@ -185,7 +186,7 @@ impl Cluster for Stage {
 }
 
 impl Stage {
-    fn new(script: &Script, record: bool) -> Result<Stage, String> {
+    fn new(script: &Script, record: bool) -> Result<Stage, ScriptError> {
         let config = script.config()?;
         let rules: Rules = config.rules();
         let mut world = Config::new(0);
@@ -296,21 +297,21 @@ impl Stage {
         Some(batch)
     }
 
-    pub(crate) fn start(&mut self, node: NodeId) -> Result<(), String> {
+    pub(crate) fn start(&mut self, node: NodeId) -> Result<(), StepError> {
         if !self.kernel.apply(Fault::Restart { node }) {
-            return Err(format!("b{} runs already", node.0));
+            return Err(StepError::AlreadyRuns(node));
         }
         self.settle();
         let Some(controller) = self.config.controller() else { return Ok(()) };
         let starts = self.kernel.incarnation(node).map_or(0, |n| n + 1) as u8;
-        let replica = self.part(node).and_then(Part::as_replica).ok_or("it does not start")?;
+        let replica = self.part(node).and_then(Part::as_replica).ok_or(StepError::DoesNotStart)?;
         let previous = replica.replicas().previous_broker_epoch();
         self.input(controller, PartInput::Register(node.0 as i32, starts, previous));
         self.introduce(node);
         Ok(())
     }
 
-    pub(crate) fn perform(&mut self, step: &Step) -> Result<(), String> {
+    pub(crate) fn perform(&mut self, step: &Step) -> Result<(), StepError> {
         let place = |from: u32, to: u32, lane: u8, older: usize| Place {
             initiator: NodeId(from),
             acceptor: NodeId(to),
@@ -336,13 +337,13 @@ impl Stage {
             Step::FailSync { node, path } => self.kernel.complete_sync(NodeId(*node), path, false),
             Step::Heal { a, b } => self.kernel.apply(Fault::Heal { from: NodeId(*a), to: NodeId(*b), both: true }),
             Step::Heartbeat { node } => {
-                let replica = self.part(NodeId(*node)).and_then(Part::as_replica).ok_or("it is no broker, or down")?;
+                let replica = self.part(NodeId(*node)).and_then(Part::as_replica).ok_or(StepError::NoBroker)?;
                 let applied = replica.applied();
                 self.kernel.input(self.controller()?, PartInput::Heartbeat(*node as i32, applied));
                 true
             }
             Step::Metadata { node } => {
-                let batch = self.next_metadata(NodeId(*node)).ok_or("there is nothing new")?;
+                let batch = self.next_metadata(NodeId(*node)).ok_or(StepError::NoNewMetadata)?;
                 self.kernel.input(NodeId(*node), PartInput::Metadata(batch));
                 true
             }
@@ -378,11 +379,11 @@ impl Stage {
             }
         };
         self.settle();
-        if done { Ok(()) } else { Err(format!("{step}: there is no such thing")) }
+        if done { Ok(()) } else { Err(StepError::NoSuchThing(step.clone())) }
     }
 
-    pub(crate) fn controller(&self) -> Result<NodeId, String> {
-        self.config.controller().ok_or_else(|| "there is no controller".to_owned())
+    pub(crate) fn controller(&self) -> Result<NodeId, StepError> {
+        self.config.controller().ok_or(StepError::NoController)
     }
 
     /// The property that broke, and the violation.

@@ -111,7 +111,7 @@ impl<'r> Gathered<'r> {
         }
         self.summary.wall = started.elapsed();
         self.reporter.finished(&self.summary);
-        if is_interrupted { Err(RunError::new("the runs were interrupted".to_owned())) } else { Ok(self.summary) }
+        if is_interrupted { Err(RunError::Interrupted) } else { Ok(self.summary) }
     }
 
     /// Points the link `latest` at this run's folder, unless it points at a failed run already.

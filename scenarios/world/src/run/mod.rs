@@ -4,8 +4,10 @@
 //! other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
 
 pub(crate) mod cancel;
+mod error;
 mod execute;
 mod folders;
+mod gathered;
 mod hints;
 pub(crate) mod hunt_scope;
 mod jobs;
@@ -13,17 +15,15 @@ mod marks;
 mod monitor;
 pub(crate) mod outcome;
 mod panics;
+mod recovery;
 mod remedies;
 pub(crate) mod request;
 mod seeds;
 pub(crate) mod severity;
+mod stages;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
 pub(crate) mod untested;
-mod error;
-mod gathered;
-mod recovery;
-mod stages;
 mod world;
 
 use std::num::NonZeroUsize;
@@ -34,8 +34,6 @@ pub use cancel::{
 };
 pub use error::RunError;
 pub use execute::execute;
-pub use recovery::run_caught;
-pub use world::{Refined, World};
 pub use hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use jobs::in_parallel;
 pub use marks::{Mark, MarkClass, Marks};
@@ -44,6 +42,7 @@ pub use monitor::{guard_memory, memory_of_machine, show_progress};
 pub use outcome::{
     AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
 };
+pub use recovery::run_caught;
 pub use request::{RunRequest, Subject};
 pub use seeds::seeds;
 pub use severity::Severity;
@@ -55,6 +54,7 @@ use tribunal_language::text;
 use tribunal_model::Property;
 use tribunal_reports::{Answer, Finding, RunFolder};
 pub use untested::Untested;
+pub use world::{Refined, World, WorldError};
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,9 +2,9 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
-use std::fmt;
 
 thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };

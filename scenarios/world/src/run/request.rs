@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tribunal_language::{Expect, Plan, Scenario};
 use tribunal_contract::SortedMap;
+use tribunal_language::{Expect, Plan, Scenario};
 
 /// A request to run a plan.
 #[derive(Clone, Debug)]

@@ -7,6 +7,9 @@ use super::How;
 use super::hunt_scope::HuntScope;
 use super::outcome::Trial;
 
+/// An error of a world that starts programs. Its type belongs to the crate of that world.
+pub type WorldError = Box<dyn std::error::Error + Send + Sync>;
+
 /// Something that can run a plan.
 pub trait World: Sync {
     /// Runs the plan to its end. The result depends only on the plan and on `how`.
@@ -19,7 +22,7 @@ pub trait World: Sync {
     ///
     /// # Errors
     /// If the driver of the hunted library cannot be installed or started.
-    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, WorldError> {
         Ok(None)
     }
 
@@ -56,7 +59,7 @@ impl World for Refined<'_> {
         self.0.starts_programs()
     }
 
-    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, WorldError> {
         self.0.hunt_scope()
     }
 

@@ -41,9 +41,9 @@ fn a_followed_counterexample_leaves_a_folder_for_reports() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = RunFolder::create(&dir.path().join("replay")).expect("it can be made");
     let followed = follow_into(&script, &folder, "plan.toml").expect("it can be followed");
-    assert_eq!(Ok(followed), follow(&script), "recording it changes nothing");
+    assert_eq!(followed, follow(&script).unwrap(), "recording it changes nothing");
     let plan = std::fs::read_to_string(folder.path().join("plan.toml")).expect("its plan is there");
-    assert_eq!(Script::parse(&plan), Ok(script));
+    assert_eq!(Script::parse(&plan).unwrap(), script);
     let page = write_report(&folder, ReportOptions::default()).expect("a report can be drawn");
     let page = std::fs::read_to_string(page).expect("it is there");
     for shown in [
@@ -87,7 +87,7 @@ fn a_lack_of_progress_shows_in_kernel_and_report() {
     // The same schedule with brokers that set their timers.
     let remembered = script.to_toml().replace("calls = 0", "backoffs = 0\ncalls = 0");
     let remembered = Script::parse(&remembered).expect("it can be read");
-    assert_eq!(follow(&remembered), Ok(Followed::Held));
+    assert_eq!(follow(&remembered).unwrap(), Followed::Held);
 }
 
 #[test]
@@ -105,14 +105,14 @@ fn the_checkers_order_makes_no_progress_in_the_kernel() {
     assert_eq!(script.property, "no-progress");
     assert!(matches!(follow(&script), Ok(Followed::Broke { property, .. }) if property == "no-progress"));
     let honest = Script::parse(&script.to_toml().replace("bugs = [\"KAFKA-10706\"]\n", "")).expect("it can be read");
-    assert_eq!(follow(&honest), Ok(Followed::Held));
+    assert_eq!(follow(&honest).unwrap(), Followed::Held);
 }
 
 #[test]
 fn a_script_with_an_unknown_name_is_refused() {
     let script = counterexample("replica", Bug::Kip101);
     let text = script.to_toml();
-    let wrong = |from: &str, to: &str| Script::parse(&text.replace(from, to)).expect_err("it is wrong");
+    let wrong = |from: &str, to: &str| Script::parse(&text.replace(from, to)).expect_err("it is wrong").to_string();
     assert!(wrong("property = \"strong-isr\"", "property = \"nothing\"").contains("`nothing` is no property"));
     assert!(wrong("KIP-101", "KIP-0").contains("`KIP-0` is no bug"));
     assert!(wrong("format = 1", "format = 9").contains("a plan of format 9"));

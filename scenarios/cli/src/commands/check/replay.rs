@@ -94,7 +94,7 @@ fn print_log(out: &Path, args: &ReplayArgs) -> Result<(), (Exit, String)> {
 /// Follows a script into a run's folder, and writes its report on request.
 fn recorded(script: &Script, out: &Path, path: &Path, report: bool) -> Result<(Followed, Option<PathBuf>), String> {
     let folder = RunFolder::claim(out).map_err(|error| error.to_string())?;
-    let followed = follow_into(script, &folder, &path.display().to_string())?;
+    let followed = follow_into(script, &folder, &path.display().to_string()).map_err(|error| error.to_string())?;
     let drawn = report.then(|| write_report(&folder, ReportOptions::default())).transpose();
     Ok((followed, drawn.map_err(|error| error.to_string())?))
 }

@@ -15,7 +15,7 @@ use tribunal_reports::{ReportError, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::run::{
-    EndsAt, How, HuntScope, Signature, Trial, World, counts, failed_check, first_words, is_interrupted,
+    EndsAt, How, HuntScope, Signature, Trial, World, WorldError, counts, failed_check, first_words, is_interrupted,
 };
 
 use super::cluster::Cluster;
@@ -204,10 +204,8 @@ impl World for RealWorld {
         result.map_err(|(place, why)| ReportError::Corrupt { path: place.into(), why })
     }
 
-    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
-        drivers::hunt_scope(self.client.as_ref(), self.brokers.capabilities())
-            .map(Some)
-            .map_err(|error| error.to_string())
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, WorldError> {
+        Ok(Some(drivers::hunt_scope(self.client.as_ref(), self.brokers.capabilities())?))
     }
 
     fn runs_in_real_time(&self) -> bool {

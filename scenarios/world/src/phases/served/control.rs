@@ -1,5 +1,6 @@
 //! What a program and the console can ask of their run.
 
+use std::fmt;
 use std::ops::Range;
 
 use tribunal_client::ProducerRecord;
@@ -245,15 +246,15 @@ impl Control<'_, '_> {
     ///
     /// # Errors
     /// If it has no effect at this moment.
-    pub fn inject(&mut self, fault: Fault, origin: &'static str) -> Result<String, String> {
+    pub fn inject(&mut self, fault: Fault, origin: &'static str) -> Result<String, InjectError> {
         let run = &mut *self.0;
         if run.served.stage != Stage::Serving {
-            return Err("the run has ended".to_owned());
+            return Err(InjectError::RunHasEnded);
         }
         if let Action::RecreateTopic(again) = &fault.action
             && run.plan.topics.iter().all(|topic| topic.name != again.topic)
         {
-            return Err(format!("{} needs a [[topic]] in the scenario, which says how to make it", again.topic));
+            return Err(InjectError::UnknownTopic(again.topic.clone()));
         }
         let faults = &mut run.served.plan.get_or_insert_with(|| run.plan.clone()).faults;
         let index = faults.len();
@@ -263,9 +264,11 @@ impl Control<'_, '_> {
         run.faults.act(run.served.plan.as_ref().unwrap_or(run.plan), &mut run.kernel, index, None);
         run.faults.log.pause(run.kernel.now());
         self.apply();
-        match self.0.happened(index) {
-            Some(happened) => self.0.why_idle(happened).map_or_else(|| Ok(self.0.describe(index)), Err),
-            None => Ok(format!("{} is armed", self.0.describe(index))),
+        let description = self.0.describe(index);
+        let Some(happened) = self.0.happened(index) else { return Ok(format!("{description} is armed")) };
+        match self.0.why_idle(happened) {
+            Some(why) => Err(InjectError::NoEffect(why)),
+            None => Ok(description),
         }
     }
 
@@ -383,3 +386,28 @@ impl Run<'_> {
         lasting.map(|one| one.fault).chain(self.kernel.observer().requests.borrow().active()).collect()
     }
 }
+
+/// Why a fault that was added to a run has not happened.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InjectError {
+    /// It has found nothing to act on. The sentence says why, as the run's notes do.
+    NoEffect(String),
+    /// The run no longer serves its program.
+    RunHasEnded,
+    /// It recreates the topic of this name, which the scenario does not describe.
+    UnknownTopic(String),
+}
+
+impl fmt::Display for InjectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            InjectError::NoEffect(why) => f.write_str(why),
+            InjectError::RunHasEnded => f.write_str("the run has ended"),
+            InjectError::UnknownTopic(topic) => {
+                write!(f, "{topic} needs a [[topic]] in the scenario, which says how to make it")
+            }
+        }
+    }
+}
+
+impl std::error::Error for InjectError {}

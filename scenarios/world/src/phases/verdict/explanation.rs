@@ -1,7 +1,7 @@
 //! Gives the violations of a run their causal chains, and the run its answer.
 
-use tribunal_reports::{Answer, thousands};
 use tribunal_explain::subjects::{excuse_records, subject_record};
+use tribunal_reports::{Answer, thousands};
 
 use super::Judged;
 use crate::capabilities::Feature;

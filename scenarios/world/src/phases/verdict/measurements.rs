@@ -2,9 +2,9 @@
 
 use std::mem::take;
 
+use tribunal_explain::evidence::Measures;
 use tribunal_model::{Excuse, Measured, Property, Violation, WaitLog};
 use tribunal_reports::KeyFigures;
-use tribunal_explain::evidence::Measures;
 
 use super::violations::Checked;
 use crate::phases::Run;
@@ -37,7 +37,8 @@ impl Run<'_> {
     /// bound or objective that is missed.
     pub(super) fn measure(&mut self, checked: &mut Checked) -> Measurements {
         let mut measures = self.count_cases(&checked.violations);
-        let acceptance = if self.plan.cluster.predicts_kafka() { self.accepting_key(&checked.violations) } else { None };
+        let acceptance =
+            if self.plan.cluster.predicts_kafka() { self.accepting_key(&checked.violations) } else { None };
         Violation::count(&mut checked.violations, &mut checked.seen_at);
 
         let (sends, vanished) = (checked.sends.take(), take(&mut checked.vanished));
@@ -75,7 +76,6 @@ impl Run<'_> {
         measures
     }
 
-
     /// Appends a violation for each figure that the scenario forbids, and for each bound of `at_most` that is exceeded.
     /// Returns a sentence for each bound for which the run has no figure.
     fn check_bounds(&mut self, figures: Option<&KeyFigures>, violations: &mut Vec<Violation>) -> Vec<String> {
@@ -93,7 +93,9 @@ impl Run<'_> {
     /// Returns the measured objectives, and the log of the clients' waits. A run that has ended early has only the log.
     fn finish_objectives(&mut self) -> (Vec<Measured>, Option<WaitLog>) {
         let now = self.kernel.now();
-        let Some(mut objectives) = self.kernel.observer_mut().checks.objectives.take() else { return (Vec::new(), None) };
+        let Some(mut objectives) = self.kernel.observer_mut().checks.objectives.take() else {
+            return (Vec::new(), None);
+        };
         let waits = objectives.take_log(now);
         let measured = if self.is_cut_short() { Vec::new() } else { objectives.finish(now, &self.names) };
         (measured, Some(waits))

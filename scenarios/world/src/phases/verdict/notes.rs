@@ -1,7 +1,7 @@
 //! What limits the worth of a run's verdict: where it has differed from Kafka, and what it has not tried of its plan.
 
-use tribunal_model::Violation;
 use tribunal_explain::saturation_note;
+use tribunal_model::Violation;
 
 use super::measurements::Measurements;
 use crate::checks::safer::why_inconclusive;

@@ -72,7 +72,9 @@ impl Run<'_> {
 
     /// Whether anybody asks which records the readers have skipped or read twice.
     fn checks_readers(&self) -> bool {
-        self.output.wants_answer || self.plan.cluster.predicts_kafka() || self.plan.expect.names(Property::ReaderSkipped)
+        self.output.wants_answer
+            || self.plan.cluster.predicts_kafka()
+            || self.plan.expect.names(Property::ReaderSkipped)
     }
 
     /// Adds the plan's consumers, and the members of its groups except share groups.

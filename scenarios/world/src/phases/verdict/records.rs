@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use tribunal_contract::NodeId;
 use tribunal_language::Topic;
-use tribunal_reports::{Conditions, NodeRecord, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord};
+use tribunal_reports::{
+    Conditions, NodeRecord, PropertyRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord,
+};
 
 use super::Judged;
 use crate::build::{self, ADMIN};

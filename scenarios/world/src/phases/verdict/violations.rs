@@ -5,10 +5,12 @@ use std::mem::take;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::StableSort;
-use tribunal_model::{Account, CycleStep, Excuses, Finish, Judgement, Names, Promises, Property, PropertyKind, SendCounts, Violation};
+use tribunal_explain::SKIPS;
+use tribunal_model::{
+    Account, CycleStep, Excuses, Finish, Judgement, Names, Promises, Property, PropertyKind, SendCounts, Violation,
+};
 use tribunal_reports::thousands;
 use tribunal_sim::Stop;
-use tribunal_explain::SKIPS;
 
 use crate::node::Node;
 use crate::phases::served::Served;
