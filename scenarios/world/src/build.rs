@@ -25,8 +25,6 @@ pub(super) use self::settings::{
     bandwidth, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
 };
 
-/// The node of the admin, which creates the topics.
-pub(super) const ADMIN: NodeId = NodeId(0);
 /// The time after which a broker writes a log start that has moved.
 const LOG_START_INTERVAL: Span = Span::from_secs(2);
 

@@ -1,5 +1,8 @@
 //! What each world can do, and the refusal of a plan that needs more.
 
+pub(crate) mod drivers;
+pub(crate) mod real_brokers;
+
 use Feature::*;
 use tribunal_common::ObsKind;
 use tribunal_common::settings::{Setting, Support};
@@ -130,7 +133,7 @@ impl Capabilities {
 
     /// Whether the world shows this kind of observation.
     pub fn observes(self, kind: ObsKind) -> bool {
-        self.has(Internals) || crate::external::is_observed(kind)
+        self.has(Internals) || crate::capabilities::real_brokers::is_observed(kind)
     }
 
     /// Admits a plan to the world.
@@ -220,7 +223,7 @@ impl Capabilities {
                 ),
             ));
         }
-        if let Some(why) = crate::external::driver_refusal(plan, self) {
+        if let Some(why) = crate::capabilities::drivers::driver_refusal(plan, self) {
             return Some((plan.path.clone(), why));
         }
         if let Some(name) = plan.decisive_library_setting() {

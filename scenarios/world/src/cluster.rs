@@ -1,6 +1,6 @@
 //! The brokers of a run, wherever they run.
 //!
-//! Faults of machines and links go to the kernel, which passes them on to real brokers. Everything else goes through [`Cluster`].
+//! Faults of machines and links go to the kernel, which passes them on to real brokers. Everything else goes through this module.
 
 use std::rc::Rc;
 
@@ -9,21 +9,16 @@ use tribunal_contract::{NodeId, Time};
 use tribunal_core::{Broker, BrokerInput};
 use tribunal_protocol::{Message, RequestBody, Uuid};
 
-use crate::build::ADMIN;
 use crate::capabilities::Capabilities;
-use crate::external::{Attachment, Order, RealCluster};
-use crate::faults::SimKernel;
+use crate::ids::ADMIN;
+use crate::kernel::gate::deliver_alone;
+use crate::kernel::{Attachment, RealCluster, SimKernel};
 use crate::node::{Node, NodeInput};
+use crate::outside::Order;
 
 /// What phases and faults ask of the brokers.
 pub(crate) trait Cluster {
     fn capabilities(&self) -> Capabilities;
-    /// Begins the controlled shutdown of a broker.
-    fn shut_down(&self, kernel: &mut SimKernel, broker: NodeId);
-    /// Tells a broker whether its appends wait for its stalled or slow disk.
-    fn hold_writes(&self, kernel: &mut SimKernel, broker: NodeId, holds: bool);
-    /// Sends a request to a broker, and ignores the response.
-    fn send(&self, kernel: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody);
     /// The active controller.
     fn controller(&self, kernel: &SimKernel, brokers: &[NodeId]) -> Option<NodeId>;
     /// Whether a broker runs under its newest registration.
@@ -43,8 +38,41 @@ pub(crate) trait Cluster {
     fn final_end(&self, kernel: &SimKernel, id: TopicIdPartition, overdue: bool, since: Time) -> Option<i64>;
 }
 
+/// The brokers of a kernel's run.
+pub(crate) fn of(kernel: &SimKernel) -> &dyn Cluster {
+    match &kernel.observer().outside.real {
+        Some(real) => real,
+        None => &Simulated,
+    }
+}
+
+/// Begins the controlled shutdown of a broker.
+pub(crate) fn shut_down(kernel: &mut SimKernel, broker: NodeId) {
+    match &kernel.observer().outside.real {
+        Some(real) => real.perform(Order::ShutDown(broker)),
+        None => _ = kernel.input(broker, NodeInput::Broker(BrokerInput::Shutdown)),
+    }
+}
+
+/// Tells a broker whether its appends wait for its stalled or slow disk.
+pub(crate) fn hold_writes(kernel: &mut SimKernel, broker: NodeId, holds: bool) {
+    let input = if holds { BrokerInput::HoldWrites } else { BrokerInput::ReleaseWrites };
+    match &kernel.observer().outside.real {
+        Some(real) => real.perform(Order::HoldWrites(broker, holds)),
+        None => _ = kernel.input(broker, NodeInput::Broker(input)),
+    }
+}
+
+/// Sends a request to a broker, and ignores the response.
+pub(crate) fn send(kernel: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody) {
+    match &kernel.observer().outside.real {
+        Some(real) => real.perform(Order::Send(broker, version, Box::new(body))),
+        None => deliver_alone(kernel, (ADMIN, broker, lanes::CLIENT), Message::Request { version, body }),
+    }
+}
+
 /// Brokers that are machines of the kernel.
-pub(crate) struct Simulated;
+struct Simulated;
 
 fn machine(kernel: &SimKernel, node: NodeId) -> Option<&Broker> {
     if let Node::Broker(broker) = kernel.machine(node)? { Some(broker) } else { None }
@@ -57,19 +85,6 @@ fn leader(kernel: &SimKernel, id: TopicIdPartition) -> Option<NodeId> {
 impl Cluster for Simulated {
     fn capabilities(&self) -> Capabilities {
         Capabilities::SIMULATOR
-    }
-
-    fn shut_down(&self, kernel: &mut SimKernel, broker: NodeId) {
-        kernel.input(broker, NodeInput::Broker(BrokerInput::Shutdown));
-    }
-
-    fn hold_writes(&self, kernel: &mut SimKernel, broker: NodeId, holds: bool) {
-        let input = if holds { BrokerInput::HoldWrites } else { BrokerInput::ReleaseWrites };
-        kernel.input(broker, NodeInput::Broker(input));
-    }
-
-    fn send(&self, kernel: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody) {
-        crate::requests::deliver_alone(kernel, (ADMIN, broker, lanes::CLIENT), Message::Request { version, body });
     }
 
     fn controller(&self, kernel: &SimKernel, brokers: &[NodeId]) -> Option<NodeId> {
@@ -90,7 +105,7 @@ impl Cluster for Simulated {
     }
 
     fn topic_id(&self, kernel: &SimKernel, name: &str) -> Option<Uuid> {
-        crate::checks::images::newest(kernel)?.topic_id(&name.into())
+        crate::kernel::images::newest(kernel)?.topic_id(&name.into())
     }
 
     fn has_forgotten(&self, kernel: &SimKernel, brokers: &[NodeId], (name, id): (&str, Uuid)) -> bool {
@@ -122,18 +137,6 @@ impl Cluster for Simulated {
 impl Cluster for Rc<dyn RealCluster> {
     fn capabilities(&self) -> Capabilities {
         Attachment::capabilities(&**self)
-    }
-
-    fn shut_down(&self, _: &mut SimKernel, broker: NodeId) {
-        self.perform(Order::ShutDown(broker));
-    }
-
-    fn hold_writes(&self, _: &mut SimKernel, broker: NodeId, holds: bool) {
-        self.perform(Order::HoldWrites(broker, holds));
-    }
-
-    fn send(&self, _: &mut SimKernel, broker: NodeId, version: i16, body: RequestBody) {
-        self.perform(Order::Send(broker, version, Box::new(body)));
     }
 
     fn controller(&self, _: &SimKernel, _: &[NodeId]) -> Option<NodeId> {

@@ -8,7 +8,6 @@ pub(crate) mod cuts;
 pub(crate) mod deviations;
 pub(crate) mod disk_faults;
 pub(crate) mod effects;
-pub(crate) mod eligible;
 pub(crate) mod fault_log;
 pub(crate) mod healing;
 pub(crate) mod held_writes;
@@ -18,11 +17,11 @@ pub(crate) mod moves;
 mod network_faults;
 pub(crate) mod operations;
 mod process_faults;
+mod requests;
 pub(crate) mod served;
 pub(crate) mod targets;
 pub(crate) mod topic_actions;
 mod topic_settings;
-pub(crate) mod triggers;
 pub(crate) mod weakening;
 pub(crate) mod zombie;
 
@@ -32,20 +31,20 @@ use std::rc::Rc;
 
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_explain::evidence::Signal;
 use tribunal_language::{Partition, Plan, Stop};
 use tribunal_protocol::Str;
-use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
+use tribunal_sim::{Fault as KernelFault, Mode};
 
 use super::node::Node;
-use crate::checks::observer::Observer;
-use crate::external::{Program, Signal};
+use crate::cluster;
 use crate::faults::atlas::{Atlas, Damage};
 use crate::faults::fault_log::FaultLog;
+use crate::kernel::SimKernel;
+use crate::outside::ServedProgram;
 
 /// The interval at which a broker that is about to restart is checked for having stopped.
 const RESTART_POLL: Span = Span::from_millis(100);
-
-pub(super) type SimKernel = Kernel<Node, Observer>;
 
 /// Producers as they were at their crash. Their successors go on with the numbers of their records.
 pub(super) type Crashed = Rc<RefCell<SortedMap<NodeId, Box<crate::apps::ProducerApp>>>>;
@@ -176,7 +175,7 @@ pub(super) struct Faults {
     loading: SortedSet<NodeId>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
-    pub(super) program: Option<Rc<dyn Program>>,
+    pub(super) program: Option<Rc<dyn ServedProgram>>,
     /// The tokens of the tasks that have no time, and wait for the console.
     pub(super) held: SortedSet<usize>,
     /// The number of faults that happened.
@@ -373,7 +372,7 @@ impl Faults {
                 match fault {
                     None => self.shut_down(kernel, node),
                     Some(fault) => {
-                        crate::recording::explain::LostFiles::before_stop(kernel, node);
+                        crate::kernel::recorded::list_files_before_stop(kernel, node);
                         kernel.apply(fault);
                     }
                 }
@@ -438,7 +437,7 @@ impl Faults {
     /// Begins the controlled shutdown of a broker.
     pub(super) fn shut_down(&mut self, kernel: &mut SimKernel, node: NodeId) {
         self.shutdowns.insert(node, kernel.now());
-        kernel.observer().cluster.clone().shut_down(kernel, node);
+        cluster::shut_down(kernel, node);
     }
 
     /// Kafka 4.1 keeps a broker's session after its controlled shutdown, which takes one more heartbeat. The next process asks to

@@ -1,7 +1,9 @@
 //! The simulated world: runs a plan on the kernel, with real brokers and clients, and judges it by the properties.
 //!
-//! It takes a [`Plan`] and [`How`] to run it, and returns a [`Trial`]: the violations, the trace hash and, on request,
-//! a run folder. A run has four phases:
+//! It takes a [`Plan`](tribunal_language::Plan) and [`How`](run::How) to run it, and returns a [`Trial`](run::Trial): the
+//! violations, the trace hash and, on request, a run folder.
+//!
+//! A run has four phases:
 //!
 //! 1. *Warm-up*: the cluster starts, topics are created and every replica gets in sync. Then the workload's clock is at
 //!    zero.
@@ -11,133 +13,82 @@
 //! 4. *Final reads*: once all producers know the outcome of their records, an auditor reads every partition from the
 //!    beginning. Then the files and the answers of the brokers are examined.
 //!
+//! A module imports only from the layers below its own, and no modules of a layer import each other in a circle:
+//!
+//! | layer | modules |
+//! |---|---|
+//! | entry points | `run`, `kernel_world`, `external`, `hosted`, `replay` |
+//! | one run | `phases` |
+//! | what drives a kernel | `examination`, `faults`, `cluster`, `hosts` |
+//! | the kernel with its observer | `kernel` |
+//! | what the observer feeds | `checks`, `recording`, `requests`, `outside` |
+//! | the machines of a plan | `build`, `node`, `fuzz`, `apps` |
+//! | values | `trial`, `capabilities`, `plans`, `ids` |
+//!
 //! | for | open |
 //! |---|---|
+//! | the stages of a run; interruptions and a full disk | `run/stages.rs`; `run/recovery.rs` |
+//! | the `World` trait, its input and its result | `trial/world.rs`, `trial.rs`, `trial/result.rs`; `kernel_world.rs` |
 //! | the phases of a run | `phases.rs`, `phases/liveness.rs`, `phases/verdict.rs` |
 //! | the machines of a plan | `build.rs`, `build/clients.rs`, `node.rs`, `apps/mod.rs` |
-//! | applications of tests, and somebody else's client as a workload | `app.rs`, `stand_in.rs` |
+//! | applications of tests, and somebody else's client as a workload | `node/app.rs`, `node/stand_in.rs` |
 //! | the effects of actions, and their targets | `faults/actions.rs`, `faults/disk_faults.rs`, `faults/held_writes.rs`, `faults/membership.rs`, `faults/cuts.rs`, `faults/targets.rs` |
-//! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `faults/triggers.rs`, `faults/healing.rs` |
+//! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `kernel/observer/triggers.rs`, `faults/healing.rs` |
 //! | broker settings, quotas, throttles and log directories on Kafka | `faults/operations.rs`, `apps/admin/configs.rs` |
-//! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |
-//! | passing observations to the properties | `checks/observer.rs` |
+//! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `kernel/observer/eligible.rs` |
+//! | passing observations to the properties | `kernel/observer.rs` |
 //! | what applications hand to their clients, and get back | `apps/calls.rs`, `checks/feed.rs`, `phases/catch_up.rs` |
-//! | the coverage that guides hunts | `checks/coverage.rs`, `checks/activities.rs` |
-//! | the files and the answers of brokers at the end | `checks/examination.rs` |
+//! | the coverage that guides hunts | `checks/coverage.rs`, `trial/activities.rs` |
+//! | the files and the answers of brokers at the end | `examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |
-//! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/jobs.rs`, `run/outcome.rs`, `run/tally.rs` |
-//! | faults that did not happen, and runs without records | `faults/deviations.rs`, `phases/untested.rs`, `run/untested.rs` |
+//! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/gathered.rs`, `trial/expectations.rs`, `run/outcome.rs`, `run/tally.rs` |
+//! | faults that did not happen, and runs without records | `faults/deviations.rs`, `phases/untested.rs`, `trial/untested.rs` |
 //! | key figures, and the findings and remedies from `tribunal-explain` | `phases/key_figures.rs`, `phases/answer.rs`, `run/remedies.rs` |
-//! | runs inside turmoil and madsim | `hosted/mod.rs` |
+//! | runs inside turmoil and madsim | `hosted/mod.rs`, `hosts/hub.rs` |
 //! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
-//! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `phases/real.rs` |
-//! | runs whose clients are a user's program | `phases/served.rs`, `checks/reported.rs` |
-//! | request faults | `requests/mod.rs` |
+//! | runs on real brokers, such as Apache Kafka's | `external/mod.rs`, `outside.rs`, `kernel/attachment.rs`, `phases/real.rs` |
+//! | runs whose clients are a user's program | `phases/served.rs`, `kernel/observer/reported.rs` |
+//! | request faults | `requests/mod.rs`, `kernel/gate.rs`, `faults/requests.rs` |
 //! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
 //! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
 //!
 //! The world knows one run at a time. It knows neither which seeds are worth running nor what is shown to people.
 
-mod app;
 pub mod apps;
 mod build;
 pub mod capabilities;
 mod checks;
 mod cluster;
+mod examination;
 pub mod external;
 mod faults;
 mod fuzz;
 pub mod hosted;
+mod hosts;
+mod ids;
+mod kernel;
+mod kernel_world;
 mod node;
+mod outside;
 mod phases;
+mod plans;
 mod recording;
 mod replay;
 pub mod requests;
 pub mod run;
-mod stand_in;
+mod trial;
 
-use std::pin::pin;
-use std::task::{Context, Poll, Waker};
-
-pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use build::{apply_settings, broker_config, broker_settings, conditions, consumer_sessions, producers};
-pub use checks::activities::{Activities, Activity, Occurrence};
-pub use faults::triggers::{Fired, Scene};
-pub use node::{Node, NodeInput, Packet, Report, digest_of};
+pub use ids::broker_nodes;
+pub use kernel::observer::triggers::{Fired, Scene};
+pub use kernel_world::{KernelWithExtras, KernelWorld};
+pub use node::app::{App, AppSpec, Extras, Watch, WatchSpec};
+pub use node::packet::{Packet, Report, digest_of};
+pub use node::stand_in::{Duty, Part, StandIn};
+pub use node::{Node, NodeInput};
 pub use recording::broker_log::{LogLine, LogSource, LoggedBroker, broker_log};
 pub use recording::observation_log::{ObservationLog, RunDetails, tell};
 pub use replay::counterexample::Script;
 pub use replay::errors::{FollowError, ScriptError, StepError};
 pub use replay::script::{Followed, follow, follow_into};
-pub use stand_in::{Duty, Part, StandIn};
-use tribunal_language::Plan;
-use tribunal_reports::ReportError;
-
-use crate::capabilities::Capabilities;
-use crate::run::{How, Trial, World};
-
-/// Runs plans on the kernel.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct KernelWorld;
-
-impl World for KernelWorld {
-    fn can_branch(&self) -> bool {
-        true
-    }
-
-    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        KernelWithExtras(&Extras::default()).run(plan, how)
-    }
-}
-
-/// Runs plans on the kernel, with the applications and properties that a test adds.
-#[derive(Clone, Copy, Debug)]
-pub struct KernelWithExtras<'e>(pub &'e Extras);
-
-impl World for KernelWithExtras<'_> {
-    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        refuse_what_needs_processes(plan)?;
-        let run = phases::Run::new(plan, how, self.0, None);
-        // `finish` consumes the run, and sets this cell if the trace was too long to stay in memory.
-        let needs_second_run = run.output.needs_second_run.clone();
-        let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
-        if let Some(folder) = how.folder
-            && needs_second_run.get()
-            && !trial.violations.is_empty()
-        {
-            // Without a folder, a run keeps its whole trace in memory, and so finds the causal chains.
-            let again = self.run(plan, &How { folder: None, explain: true, answer: true, ..*how })?;
-            if again.trace_hash == trial.trace_hash {
-                (trial.violations, trial.answer) = (again.violations, again.answer);
-                folder.write_answer(&trial.answer)?;
-            }
-        }
-        Ok(trial)
-    }
-}
-
-/// Refuses a plan with a client library, or with a feature that only Apache Kafka has.
-/// The kernel would otherwise run the plan without them, and its verdict would mislead.
-fn refuse_what_needs_processes(plan: &Plan) -> Result<(), ReportError> {
-    let has_library = plan.workloads.iter().any(|workload| workload.driver().is_some());
-    let needs_kafka = !Capabilities::left_to_kafka(plan).is_empty();
-    if (has_library || needs_kafka)
-        && let Some(refusal) = Capabilities::SIMULATOR.error("sim", plan)
-    {
-        return Err(refusal);
-    }
-    Ok(())
-}
-
-/// Runs phases on the kernel alone, where they never wait.
-fn complete<T>(phases: impl Future<Output = T>) -> T {
-    match pin!(phases).poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(result) => result,
-        Poll::Pending => unreachable!("the phases wait only for an external network"),
-    }
-}
-
-/// The nodes of the brokers in a cluster with this number of brokers.
-pub fn broker_nodes(brokers: u32) -> Vec<tribunal_contract::NodeId> {
-    (1..=brokers).map(tribunal_contract::NodeId).collect()
-}
+pub use trial::activities::{Activities, Activity, Occurrence};

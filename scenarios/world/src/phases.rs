@@ -29,7 +29,9 @@ mod vanished;
 mod verdict;
 mod warm_up;
 
+use std::pin::pin;
 use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
 
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::{Action, Condition, Plan, Target, Trigger};
@@ -37,19 +39,22 @@ use tribunal_model::{Names, Property};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::Ran;
 
-pub(crate) use self::client_nodes::ClientNodes;
-pub use self::served::{Control, InjectError};
-pub(crate) use self::unchecked::named_properties;
 use super::faults::Faults;
 use crate::apps::outbox::OutboxApp;
 use crate::capabilities::Capabilities;
-use crate::checks::examination::examine;
-use crate::checks::images;
-use crate::checks::service::{LOOK, World};
-use crate::external::{Attachment, Processes, Program};
-use crate::hosted::{Hub, Lent};
-use crate::run::{Monitor, Trial, Violation};
-use crate::stand_in::TopicIds;
+use crate::checks::service::LOOK;
+use crate::cluster;
+use crate::examination::examine;
+use crate::hosts::Hub;
+use crate::kernel::scene::World;
+use crate::kernel::{Attachment, Lent, images};
+use crate::node::stand_in::TopicIds;
+use crate::trial::monitor::Monitor;
+use crate::trial::{Trial, Violation};
+
+pub(crate) use self::client_nodes::ClientNodes;
+pub use self::served::{Control, InjectError, Program};
+pub(crate) use self::unchecked::named_properties;
 
 /// A cluster without faults must be up within this time.
 const WARM_UP_LIMIT: Span = Span::from_secs(60);
@@ -59,15 +64,14 @@ const STEP: Span = Span::from_millis(100);
 /// Gives a run its folder, if it gets one, once its violations are known.
 pub(super) type FolderOf<'a> = &'a mut dyn FnMut(&[Violation]) -> Result<Option<RunFolder>, ReportError>;
 
-/// Simulated processes, and the user's program if they are one.
-pub(super) type SimulatedProcesses = (Rc<dyn Processes>, Option<Rc<dyn Program>>);
-
 /// One run. Its phases are async, so that another simulator can run while they wait.
 pub(super) struct Run<'p> {
     plan: &'p Plan,
     kernel: Lent,
     /// The other simulator, if one carries the run.
     hub: Option<Rc<Hub>>,
+    /// The user's program, if that is the client.
+    program: Option<Rc<dyn Program>>,
     faults: Faults,
     served: served::Served,
     nodes: ClientNodes,
@@ -116,7 +120,7 @@ impl<'p> Run<'p> {
             .outside
             .attachment
             .as_ref()
-            .map_or_else(|| observer.cluster.capabilities(), |attached| attached.capabilities())
+            .map_or_else(|| cluster::of(&self.kernel).capabilities(), |attached| attached.capabilities())
     }
 
     async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
@@ -248,7 +252,7 @@ impl<'p> Run<'p> {
             return;
         }
         for name in ["__consumer_offsets", "__transaction_state"].into_iter().chain(crate::fuzz::TOPICS) {
-            if let Some(id) = self.kernel.observer().cluster.topic_id(&self.kernel, name) {
+            if let Some(id) = cluster::of(&self.kernel).topic_id(&self.kernel, name) {
                 self.names.topic(id, name);
                 self.kernel.observer_mut().checks.invariants.name_topic(id, name);
             }
@@ -280,5 +284,13 @@ impl<'p> Run<'p> {
 
     fn no_progress(&mut self, detail: String) {
         self.extra.push(tribunal_model::Violation::new(Property::NoProgress, None, self.kernel.now(), detail));
+    }
+}
+
+/// Runs phases on the kernel alone, where they never wait.
+pub(crate) fn complete<T>(phases: impl Future<Output = T>) -> T {
+    match pin!(phases).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(result) => result,
+        Poll::Pending => unreachable!("the phases wait only for an external network"),
     }
 }

@@ -6,6 +6,7 @@
 mod admin;
 mod auto_commits;
 pub(crate) mod calls;
+pub(crate) mod client_errors;
 mod consumer;
 mod listener;
 mod member;
@@ -17,6 +18,7 @@ pub(crate) mod seeks;
 mod source;
 #[cfg(test)]
 mod tests;
+pub(crate) mod topic_schemas;
 mod transactions;
 mod values;
 

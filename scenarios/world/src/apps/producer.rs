@@ -12,7 +12,7 @@ use tribunal_records::Compression;
 use super::calls::{self, ClientCall, Waiting};
 use super::source::{DueRecord, Source};
 use super::transactions::{self, Stage, TransactionPlan};
-use crate::external::LoadedSchema;
+use crate::apps::topic_schemas::LoadedSchema;
 
 /// The settings of a producer application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

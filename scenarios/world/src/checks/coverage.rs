@@ -8,8 +8,8 @@ use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_model::Truth;
 use tribunal_sim::stable_hash;
 
-use super::activities::{Activities, Activity, ActivityLog};
-use crate::run::{AckLatency, Mark, MarkClass, Marks};
+use crate::trial::activities::{Activities, Activity, ActivityLog};
+use crate::trial::{AckLatency, Mark, MarkClass, Marks};
 
 /// The marks of a run so far, and the state they are computed from.
 #[derive(Clone, Debug, Default)]

@@ -10,7 +10,7 @@
 //! | polls, fetches and processes over time | `bounds.rs` |
 //! | the final metadata logs | `metadata_log.rs` |
 //! | the final logs of partitions, and the clients' reports | `logs.rs`, `group_offsets.rs` |
-//! | the final responses of brokers, with their files | `../examination/running.rs` |
+//! | the final responses of brokers, with their files | `../../examination/running.rs` |
 
 mod bounds;
 mod frames;
@@ -98,7 +98,7 @@ impl Results {
 
 /// The checks of one cluster. The cluster passes in what it sees, and the run takes the results.
 pub struct ExternalChecks {
-    pub(super) plan: Plan,
+    pub(crate) plan: Plan,
     pub(crate) results: Results,
     names: Names,
     /// The run's time at its last look.

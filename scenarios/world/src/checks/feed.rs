@@ -6,15 +6,16 @@ use tribunal_model::{Truth, Violation};
 use tribunal_oracles::{CallChecks, NodeView, Oracles, Rules};
 use tribunal_sim::Step;
 
-use crate::node::{Node, NodeInput, Packet};
+use crate::node::packet::Packet;
+use crate::node::{Node, NodeInput};
 
-pub(super) fn call_checks(plan: &Plan) -> CallChecks {
+pub(crate) fn call_checks(plan: &Plan) -> CallChecks {
     let mut checks = CallChecks::default();
     plan.topics.iter().for_each(|topic| checks.add_topic(&topic.name, topic.log_append_time, topic.cleanup.compacts()));
     checks
 }
 
-pub(super) fn begin_step(rules: &mut Rules, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>, truth: &Truth) {
+pub(crate) fn begin_step(rules: &mut Rules, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>, truth: &Truth) {
     rules.begin_step();
     if let Node::Broker(broker) = step.machine {
         rules.broker_steps(step.node, broker.config().incarnation);
@@ -30,7 +31,7 @@ pub(super) fn begin_step(rules: &mut Rules, step: &Step<'_, Node>, event: &Event
     }
 }
 
-pub(super) fn end_step(
+pub(crate) fn end_step(
     rules: &mut Rules,
     step: &Step<'_, Node>,
     oracles: Option<&Oracles>,
@@ -39,7 +40,7 @@ pub(super) fn end_step(
     with_view(step, truth, |view| rules.stepped(view, oracles))
 }
 
-pub(super) fn with_view<R>(step: &Step<'_, Node>, truth: &Truth, read: impl FnOnce(&NodeView<'_>) -> R) -> R {
+pub(crate) fn with_view<R>(step: &Step<'_, Node>, truth: &Truth, read: impl FnOnce(&NodeView<'_>) -> R) -> R {
     let unsynced_segment = |folder: &str| tribunal_checker::brokers::unsynced_segment(step.disk, folder);
     let broker = if let Node::Broker(broker) = step.machine { Some(broker) } else { None };
     read(&NodeView::new((step.at, step.node), broker, &unsynced_segment, truth))

@@ -7,7 +7,7 @@ use tribunal_protocol::Str;
 
 /// The promises of the applications of the plan's groups. Of a compacted topic, one replica may have records that another
 /// one has compacted away, and a group reads from whichever leads: there, `poll-skip` judges what its members miss.
-pub(super) fn promises(plan: &Plan) -> Vec<GroupPromise> {
+pub(crate) fn promises(plan: &Plan) -> Vec<GroupPromise> {
     let is_kept = |name: &&String| !plan.topics.iter().any(|topic| topic.name == **name && topic.cleanup.compacts());
     let promise = |workload: &Workload| match workload {
         Workload::Group(group) if group.share.is_none() => Some(GroupPromise {
@@ -22,7 +22,7 @@ pub(super) fn promises(plan: &Plan) -> Vec<GroupPromise> {
 }
 
 /// The least time for which offsets are kept. One broker's clock stamps a commit, and another one's may let it expire.
-pub(super) fn least_retention(plan: &Plan) -> Span {
+pub(crate) fn least_retention(plan: &Plan) -> Span {
     // Stamps are whole milliseconds.
     plan.cluster.offsets_retention - plan.cluster.clock_skew.times(2) - Span::from_millis(1)
 }

@@ -8,7 +8,6 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::{Plan, Release};
 
 use crate::capabilities::ON_KAFKA;
-use crate::external::RealCluster;
 
 /// Kafka's default of `log.flush.start.offset.checkpoint.interval.ms`.
 const LOG_START_WRITTEN_WITHIN: Span = Span::from_secs(60);
@@ -24,16 +23,16 @@ pub(crate) struct SaferNotes {
 }
 
 impl SaferNotes {
-    /// Takes the end of a replica's process.
-    pub(crate) fn stopped(&mut self, at: Time, real: Option<&dyn RealCluster>) {
-        let last = self.last_deletion.max(real.and_then(|real| real.last_deletion()));
+    /// Takes the end of a replica's process. `real_deletion` is when real brokers last acknowledged DeleteRecords.
+    pub(crate) fn stopped(&mut self, at: Time, real_deletion: Option<Time>) {
+        let last = self.last_deletion.max(real_deletion);
         self.stopped_after_deletion |= last.is_some_and(|last| at < last + LOG_START_WRITTEN_WITHIN);
     }
 
-    /// One sentence for each path that the plan's release of Kafka lacks.
-    pub(crate) fn notes(&self, plan: &Plan, real: Option<&dyn RealCluster>) -> Vec<String> {
+    /// One sentence for each path that the plan's release of Kafka lacks. `of_real_brokers` are the paths that real brokers took.
+    pub(crate) fn notes(&self, plan: &Plan, of_real_brokers: Vec<SaferPath>) -> Vec<String> {
         let mut taken = self.taken.clone();
-        taken.extend(real.into_iter().flat_map(|real| real.safer_paths()));
+        taken.extend(of_real_brokers);
         // A broker reports every log start that it restores after a crash: it knows neither the cause nor the age.
         taken.retain(|path| *path != SaferPath::CrashAfterDeletion || self.stopped_after_deletion);
         taken.retain(|path| plan.cluster.release().lacks(*path));

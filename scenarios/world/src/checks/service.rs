@@ -1,84 +1,18 @@
-//! The world's side of service during faults: who runs and who reaches whom, the bounds that follow from the
-//! cluster's timeouts, and what clients and topics were promised.
+//! The bounds of service that follow from a cluster's timeouts, and what its topics were promised.
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{SaferPath, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::{
-    Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Plan, Producer, Topic, Workload,
-};
-use tribunal_model::{Begin, Kept, Limits, Promises, Scene, Service, TopicFacts};
+use tribunal_common::SaferPath;
+use tribunal_contract::{NodeId, Span};
+use tribunal_language::{Action, After, Cluster, Plan, Topic, Workload};
+use tribunal_model::{Kept, Limits, Service, TopicFacts};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::build;
-use crate::faults::SimKernel;
-use crate::node::Node;
-use crate::phases::ClientNodes;
+use crate::plans::producers;
 
 /// The interval at which the cluster's service is judged.
 pub(crate) const LOOK: Span = Span::from_millis(200);
-
-/// The kernel's knowledge of nodes and links.
-pub(crate) struct World<'k>(pub(crate) &'k SimKernel);
-
-impl Scene for World<'_> {
-    fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
-        let clients = &self.0.observer().clients;
-        if nodes.iter().all(|node| clients.process(*node) == *node) {
-            return self.0.free_of_faults_since(nodes);
-        }
-        let mut nodes: Vec<NodeId> = nodes.iter().map(|node| clients.process(*node)).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        self.0.free_of_faults_since(&nodes)
-    }
-
-    fn process_of(&self, client: NodeId) -> NodeId {
-        self.0.observer().clients.process(client)
-    }
-
-    fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time> {
-        self.0.silent_since(from, to)
-    }
-
-    fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
-        self.0.has_failed_since(node, since)
-    }
-
-    fn told_at(&self, node: NodeId) -> Option<Time> {
-        self.0.commanded_at(node)
-    }
-
-    fn high_watermark(&self, node: NodeId, partition: TopicIdPartition) -> Option<i64> {
-        let Some(Node::Broker(broker)) = self.0.machine(node) else { return None };
-        // A log directory stays offline after its fault has ended. no-needless-stop asks whether it had a reason.
-        Some(broker.replicas().filter(|replicas| !replicas.is_offline())?.get(partition)?.high_watermark)
-    }
-
-    fn min_insync(&self, node: NodeId, partition: TopicIdPartition) -> Option<i32> {
-        let Some(Node::Broker(broker)) = self.0.machine(node) else { return None };
-        Some(broker.replicas()?.get(partition)?.min_insync_replicas)
-    }
-
-    fn segments(&self, node: NodeId, partition: TopicIdPartition) -> Vec<(i64, u64)> {
-        let Some(Node::Broker(broker)) = self.0.machine(node) else { return Vec::new() };
-        let Some(replica) = broker.replicas().and_then(|replicas| replicas.get(partition)) else { return Vec::new() };
-        let disk = self.0.disk(node);
-        let segment = |path: &str| {
-            let name = path.strip_prefix(replica.log.dir())?.strip_prefix('/')?;
-            Some((name.strip_suffix(".log")?.parse().ok()?, disk.lengths(path)?.0))
-        };
-        disk.paths().filter_map(segment).collect()
-    }
-
-    fn transaction_log(&self, node: NodeId, id: &Str) -> Option<TopicIdPartition> {
-        let Some(Node::Broker(broker)) = self.0.machine(node) else { return None };
-        let topic = broker.image()?.topic_id(&Str::from_static("__transaction_state"))?;
-        let partition = tribunal_core::partition_of(id, broker.config().transactions.topic_partitions);
-        Some(TopicIdPartition { topic, partition })
-    }
-}
 
 /// Whether a fault or the controller may give partitions back to their preferred leaders.
 pub(crate) fn has_preferred_elections(plan: &Plan) -> bool {
@@ -169,13 +103,6 @@ pub(crate) fn greatest_backoff(plan: &Plan) -> Span {
     given_backoff(plan).max(Span::from_secs(1))
 }
 
-pub(crate) fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
-    plan.workloads.iter().filter_map(|workload| match workload {
-        Workload::Producer(producer) => Some(producer),
-        Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => None,
-    })
-}
-
 /// The facts of each topic that has an id, with the most tolerant of all settings that the plan gives it.
 pub(crate) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, TopicFacts> {
     let facts = |topic: &Topic| {
@@ -254,51 +181,4 @@ impl PossibleSettings {
             kept: Some(if topic.cleanup.deletes() { kept } else { Kept::default() }),
         }
     }
-}
-
-/// Adds to `promises` the order that producers may rely on, and where consumers begin. `zero` is the time at which clients
-/// start.
-pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes, zero: Time, kernel: &SimKernel) {
-    let mut own = nodes.producers.iter();
-    for producer in producers(plan).filter(|producer| producer.outbox.is_none()) {
-        let in_order = producer.acks == Acks::All
-            && producer.transactional_id.is_none()
-            && (producer.is_idempotent() || producer.max_in_flight == 1);
-        let is_keyed = producer.partitioner == Partitioner::Key;
-        for &node in own.by_ref().take(producer.clients as usize) {
-            promises.ordered.extend(in_order.then_some(node));
-            promises.keyed.extend(is_keyed.then_some(node));
-        }
-    }
-    let mut own = nodes.consumers.iter();
-    for workload in &plan.workloads {
-        match workload {
-            Workload::Consumer(consumer) => {
-                for &node in own.by_ref().take(consumer.clients as usize) {
-                    let to_earliest = matches!(consumer.from, From::Earliest | From::MaxTimestamp);
-                    promises.to_earliest.extend(to_earliest.then_some(node));
-                    let asked = zero + consumer.start;
-                    let ahead = kernel.clock(node).since(kernel.now());
-                    let begin = match consumer.from {
-                        From::Earliest => Begin::Earliest,
-                        From::Latest => Begin::Latest,
-                        From::MaxTimestamp => Begin::MaxTimestamp,
-                        From::ByDuration(age) => Begin::Time((asked + ahead).as_millis() - age.as_millis() as i64),
-                    };
-                    // The end of what a reader of committed records may read is the last stable offset.
-                    let begin = match (consumer.isolation, begin) {
-                        (Isolation::ReadUncommitted, _) | (_, Begin::Earliest) => begin,
-                        (Isolation::ReadCommitted, _) => Begin::Stable,
-                    };
-                    promises.begins.insert(node, (asked, begin));
-                }
-            }
-            Workload::Group(Group { group, from: From::Earliest, .. }) => {
-                let members = nodes.groups.iter().filter(|(name, _)| name == group);
-                promises.to_earliest.extend(members.flat_map(|(_, members)| members));
-            }
-            Workload::Group(_) | Workload::Producer(_) | Workload::Registry(_) => {}
-        }
-    }
-    promises.to_earliest.extend(promises.auditor);
 }

@@ -5,10 +5,11 @@ use tribunal_language::{Action, Crash, Family, Fault, Plan, Target, VoterChange}
 use tribunal_model::RunEvent;
 use tribunal_sim::stable_hash;
 
-use crate::external::HostChange;
+use crate::faults::Faults;
 use crate::faults::served::change_host;
 use crate::faults::topic_actions::send_alteration;
-use crate::faults::{Faults, SimKernel};
+use crate::kernel::SimKernel;
+use crate::outside::HostChange;
 
 /// A fault of the plan at the moment when it is performed.
 pub(crate) struct Injection<'p> {

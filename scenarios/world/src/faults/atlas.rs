@@ -59,10 +59,10 @@ use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
 use self::facts::{broker_epoch, in_sync, is_being_removed, is_registered, known, lacks_copies};
-use crate::build::ADMIN;
-use crate::checks::service::World;
-use crate::faults::SimKernel;
 use crate::faults::moves::Moves;
+use crate::ids::ADMIN;
+use crate::kernel::SimKernel;
+use crate::kernel::scene::World;
 use crate::node::Node;
 
 /// Damage to a broker or its disk.

@@ -5,7 +5,8 @@ use tribunal_language::{Plan, RollingRestart, Stop, Workload};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::apps::{MemberInput, ProducerInput};
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
 use crate::node::{Node, NodeInput};
 
 /// The interval at which a closing producer is checked for records without an outcome.

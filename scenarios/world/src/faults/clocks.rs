@@ -5,9 +5,10 @@ use tribunal_language::{Clock, Plan, Workload};
 use tribunal_model::ClockUse;
 use tribunal_sim::Fault as KernelFault;
 
-use super::{Faults, SimKernel};
+use super::Faults;
 use crate::faults::Task;
 use crate::faults::actions::Injection;
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// Moves clocks and lets them drift, and schedules the end of both.

@@ -5,7 +5,8 @@ use tribunal_language::{Cut, Direction, Shape, Target};
 use tribunal_model::FUZZED;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
 
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// The directed links that a cut severs.

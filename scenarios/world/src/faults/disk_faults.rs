@@ -10,9 +10,10 @@ use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
 use tribunal_sim::{DiskOp, Fault as KernelFault, Mode, Repeat, Seed, stable_hash};
 
+use crate::faults::Faults;
 use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
-use crate::faults::{Faults, SimKernel};
+use crate::kernel::SimKernel;
 use crate::node::Node;
 
 /// The position of the base offset in a batch of format 2.

@@ -5,7 +5,8 @@
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_sim::{Fault, Repeat};
 
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
 
 /// The active faults, each with the token of the task that ends it.
 pub(crate) type Effects = Vec<(usize, Fault)>;

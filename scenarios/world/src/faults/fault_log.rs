@@ -5,7 +5,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_explain::evidence::{Happened, Turn, Weakening};
 use tribunal_language::{Plan, Stop};
 
-use crate::run::Struck;
+use crate::trial::Struck;
 
 /// All faults that happened, in order of time.
 #[derive(Clone, Debug, Default)]

@@ -4,7 +4,8 @@ use tribunal_contract::NodeId;
 use tribunal_language::{Action, Plan};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
-use crate::faults::{Faults, SimKernel};
+use crate::faults::Faults;
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// Ends every fault. Brokers that stay down by the plan do not restart.

@@ -4,10 +4,12 @@ use tribunal_contract::{NodeId, Time};
 use tribunal_language::{Plan, SlowDisk, StallDisk};
 use tribunal_sim::Fault;
 
-use crate::external::HostChange;
+use crate::cluster;
+use crate::faults::Faults;
 use crate::faults::actions::Injection;
 use crate::faults::served::change_host;
-use crate::faults::{Faults, SimKernel};
+use crate::kernel::SimKernel;
+use crate::outside::HostChange;
 
 impl Faults {
     pub(super) fn stall_disks(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, stall: &StallDisk) {
@@ -63,7 +65,7 @@ impl Faults {
     }
 
     fn is_active_controller(&self, kernel: &SimKernel, node: NodeId) -> bool {
-        kernel.observer().cluster.controller(kernel, &self.brokers) == Some(node)
+        cluster::of(kernel).controller(kernel, &self.brokers) == Some(node)
     }
 
     fn is_broker_like_kafka(&self, plan: &Plan, node: NodeId) -> bool {
@@ -92,6 +94,6 @@ impl Faults {
 
     /// Tells a broker's process whether its appends wait.
     pub(super) fn tell_of_disk(&self, kernel: &mut SimKernel, broker: NodeId) {
-        kernel.observer().cluster.clone().hold_writes(kernel, broker, self.holds_writes_of(broker));
+        cluster::hold_writes(kernel, broker, self.holds_writes_of(broker));
     }
 }

@@ -5,8 +5,10 @@ use tribunal_language::{Action, DiskOperation, Election, Family, Partition, Plan
 use tribunal_reports::words::list;
 use tribunal_sim::Mode;
 
+use crate::cluster;
+use crate::faults::Faults;
 use crate::faults::disk_faults::kernel_operation;
-use crate::faults::{Faults, SimKernel};
+use crate::kernel::SimKernel;
 
 /// What a fault may change at once.
 pub(super) struct Before {
@@ -35,7 +37,7 @@ impl Faults {
         let nodes = self.brokers.iter().chain(&self.producers).copied().chain(self.members());
         Before {
             down: nodes.filter(|node| matches!(kernel.mode(*node), Mode::Down | Mode::Off)).collect(),
-            controller: kernel.observer().cluster.controller(kernel, &self.brokers),
+            controller: cluster::of(kernel).controller(kernel, &self.brokers),
         }
     }
 

@@ -10,10 +10,11 @@ use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::apps::AdminInput;
-use crate::build::ADMIN;
 use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::ids::ADMIN;
+use crate::kernel::SimKernel;
 use crate::node::{Node, NodeInput};
 
 /// The interval at which a broker that leaves for good is checked for having stopped.

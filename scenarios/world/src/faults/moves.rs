@@ -7,8 +7,9 @@ use tribunal_explain::evidence::Happened;
 use tribunal_language::{Action, Plan, Reassign};
 use tribunal_protocol::Str;
 
-use crate::build::ADMIN;
-use crate::faults::{Faults, SimKernel};
+use crate::faults::Faults;
+use crate::ids::ADMIN;
+use crate::kernel::SimKernel;
 use crate::node::Node;
 
 /// A requested reassignment.

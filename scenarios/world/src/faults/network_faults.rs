@@ -6,7 +6,8 @@ use tribunal_sim::Fault as KernelFault;
 
 use crate::build::latency;
 use crate::faults::actions::Injection;
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// Cuts the links of a network partition, and schedules its end or its flapping.

@@ -16,12 +16,13 @@ use tribunal_reports::words::{duration, list};
 use tribunal_sim::Mode;
 
 use crate::apps::{AdminInput, Resource};
-use crate::build::ADMIN;
-use crate::external::{self, Order};
 use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::ids::{ADMIN, client_id};
+use crate::kernel::SimKernel;
 use crate::node::{Node, NodeInput};
+use crate::outside::Order;
 
 const MIN_INSYNC: &str = "min.insync.replicas";
 const POLL: Span = Span::from_millis(100);
@@ -155,7 +156,7 @@ impl Faults {
             Some(clients) => self.hit_nodes(kernel, injection, clients),
             None => Vec::new(),
         };
-        let workload_ids = disturbed.iter().copied().map(external::client_id);
+        let workload_ids = disturbed.iter().copied().map(client_id);
         let client_ids = workload_ids.chain(quota.client_id.as_deref().map(Str::from));
         let quotas = client_ids.map(|id| (id, quota.limits().collect())).collect();
         let operation = Operation { fault: injection.index, quotas, disturbed, ..Operation::default() };

@@ -6,12 +6,13 @@ use tribunal_language::{
 };
 use tribunal_sim::Fault as KernelFault;
 
-use crate::external::HostChange;
 use crate::faults::actions::Injection;
 use crate::faults::atlas::Damage;
 use crate::faults::clients::turns;
 use crate::faults::served::change_host;
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
+use crate::outside::HostChange;
 
 /// A process that dies in the middle of a step dies within this many effects.
 const MID_STEP_EFFECTS: u32 = 200;
@@ -58,7 +59,7 @@ impl Faults {
     fn kill(&mut self, kernel: &mut SimKernel, injection: &Injection<'_>, node: NodeId, crash: &Crash) -> bool {
         let loses_power = crash.power == Power::Lost;
         if crash.loses_data() {
-            crate::recording::explain::LostFiles::before_stop(kernel, node);
+            crate::kernel::recorded::list_files_before_stop(kernel, node);
         }
         if crash.mid_step {
             let effects = (injection.chance >> 32) as u32 % MID_STEP_EFFECTS;
@@ -127,7 +128,7 @@ impl Faults {
         if target.is_broker()
             && let Some(real_brokers) = &kernel.observer().outside.real
         {
-            real_brokers.perform(crate::external::Order::Upgrade);
+            real_brokers.perform(crate::outside::Order::Upgrade);
         }
         let nodes = self.present_nodes(kernel, injection, target);
         for (node, at) in nodes.into_iter().zip(turns(restarts, injection.now)) {

@@ -1,12 +1,13 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_explain::evidence::Happened;
+use tribunal_explain::evidence::{Happened, Signal};
 use tribunal_language::{Action, After, Fault, Plan, Power, Stop, Target, Workload};
 
-use crate::external::{HostChange, Signal, aimed_at_app};
 use crate::faults::clients::turns;
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
+use crate::outside::{HostChange, aimed_at_app};
 
 /// Returns whether the node has a host of simulated processes.
 pub(super) fn change_host(kernel: &SimKernel, node: NodeId, change: HostChange) -> bool {

@@ -4,7 +4,9 @@ use tribunal_contract::NodeId;
 use tribunal_language::{Action, ClientKind, Partition, Target};
 use tribunal_sim::Mode;
 
-use crate::faults::{Faults, SimKernel};
+use crate::cluster;
+use crate::faults::Faults;
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// The draw with which `follower:` means one that runs, if the action stops a process and there is such a follower.
@@ -63,7 +65,7 @@ impl Faults {
             }
             Target::Member(group, n) => members(group).get(*n as usize).copied().into_iter().collect(),
             Target::Members(group) => members(group).to_vec(),
-            Target::Controller => kernel.observer().cluster.controller(kernel, &self.brokers).into_iter().collect(),
+            Target::Controller => cluster::of(kernel).controller(kernel, &self.brokers).into_iter().collect(),
             Target::Follower(partition) => pick(followers(partition)),
             Target::Followers(partition) => followers(partition),
             Target::Isr(partition) => known(partition).map_or(Vec::new(), |state| nodes(&state.isr)),
@@ -77,7 +79,7 @@ impl Faults {
                 on_rack.filter(there).collect()
             }
             Target::Standby => {
-                let active = kernel.observer().cluster.controller(kernel, &self.brokers);
+                let active = cluster::of(kernel).controller(kernel, &self.brokers);
                 let listed = kernel
                     .observer()
                     .outside

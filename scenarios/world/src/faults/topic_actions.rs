@@ -5,8 +5,10 @@ use tribunal_model::RunEvent;
 use tribunal_protocol::Str;
 
 use crate::apps::AdminInput;
-use crate::build::ADMIN;
-use crate::faults::{Faults, SimKernel};
+use crate::cluster;
+use crate::faults::Faults;
+use crate::ids::ADMIN;
+use crate::kernel::SimKernel;
 use crate::node::{Node, NodeInput};
 
 /// The offset that means the high watermark in DeleteRecords.
@@ -36,7 +38,7 @@ impl Faults {
             Before::HighWatermark => HIGH_WATERMARK,
             Before::Offset(offset) => offset as i64,
             Before::Share(percent) => {
-                let (start, end) = kernel.observer().cluster.committed(kernel, partition);
+                let (start, end) = cluster::of(kernel).committed(kernel, partition);
                 let records = (end - start).max(0);
                 start + (i128::from(records) * i128::from(percent) / 100) as i64
             }

@@ -5,9 +5,10 @@ use tribunal_language::{Action, Plan, Topic};
 use tribunal_model::TopicFacts;
 use tribunal_protocol::Str;
 
-use crate::build::ADMIN;
 use crate::checks::service::{PossibleSettings, limits};
-use crate::faults::{Faults, SimKernel};
+use crate::faults::Faults;
+use crate::ids::ADMIN;
+use crate::kernel::SimKernel;
 use crate::node::Node;
 
 /// The time in which a change reaches all brokers of a cluster that no fault has disturbed.

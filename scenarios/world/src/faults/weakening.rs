@@ -6,8 +6,10 @@ use tribunal_language::Plan;
 use tribunal_sim::{Fault as KernelFault, Mode};
 
 use crate::capabilities::Feature;
+use crate::cluster;
+use crate::faults::Faults;
 use crate::faults::atlas::Damage;
-use crate::faults::{Faults, SimKernel};
+use crate::kernel::SimKernel;
 
 impl Faults {
     /// Takes a broker down with all its data. A host that `loses_power` goes silent, whereas another one refuses connections.
@@ -26,8 +28,7 @@ impl Faults {
         }
         self.log.weaken(node, Weakening::KeptData);
         // After a failed sync the atlas counts on the next power loss to empty the page cache.
-        if loses_power && !kernel.is_harmed(node) && kernel.observer().cluster.capabilities().has(Feature::BrokerState)
-        {
+        if loses_power && !kernel.is_harmed(node) && cluster::of(kernel).capabilities().has(Feature::BrokerState) {
             kernel.power_off_keeping_data(node);
         } else {
             kernel.apply(KernelFault::Crash { node });

@@ -10,24 +10,17 @@
 //! | register again | a Kafka broker does not either. Ours would, and would get the id back while the successor has no session |
 //! | reach the quorum, if it is a voter | two voters with one id break Raft, and there is no KIP-853 here |
 
-use tribunal_common::lanes;
-use tribunal_contract::{ConnId, Lane, NodeId, Span};
+use tribunal_contract::{NodeId, Span};
 use tribunal_language::Plan;
-use tribunal_protocol::{ApiKey, Message};
 use tribunal_sim::Fault as KernelFault;
 
-use crate::faults::{Faults, SimKernel, Task};
+use crate::faults::{Faults, Task};
+use crate::kernel::SimKernel;
 use crate::node::Node;
+use crate::node::packet::Limits;
 
 /// The interval at which a successor is checked for having registered.
 const POLL: Span = Span::from_millis(50);
-
-/// What a zombie cannot do.
-#[derive(Debug)]
-pub struct Limits {
-    was: NodeId,
-    is_voter: bool,
-}
 
 impl Faults {
     /// Keeps a frozen copy of a broker that is about to be replaced, if its process is alive.
@@ -52,19 +45,5 @@ impl Faults {
             }
             _ => self.schedule(kernel, kernel.now() + POLL, Task::Wake(zombie)),
         }
-    }
-}
-
-impl Limits {
-    pub(crate) fn has(&self, conn: ConnId) -> bool {
-        conn.initiator != self.was && conn.acceptor != self.was
-    }
-
-    pub(crate) fn may_send(&self, conn: ConnId, message: &Message) -> bool {
-        self.has(conn) && message.api_key() != ApiKey::BrokerRegistration
-    }
-
-    pub(crate) fn may_connect(&self, lane: Lane) -> bool {
-        !self.is_voter || ![lanes::QUORUM, lanes::QUORUM_FETCH].contains(&lane)
     }
 }

@@ -13,13 +13,17 @@ use tribunal_language::Plan;
 use tribunal_reports::{ReportOptions, RunFolder, write_report};
 use tribunal_sim::Fault;
 
-use super::host::Host;
-use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, refusal};
-use crate::checks::observer;
-use crate::faults::SimKernel;
+use super::{Builder, Client, Hosts, Slot, WORLD_FILE, refusal};
+use crate::hosts::Host;
+use crate::hosts::Hub;
+use crate::ids::broker_nodes;
+use crate::kernel::{SimKernel, observer};
+use crate::node::Node;
+use crate::node::app::{App, Extras};
+use crate::outside::simulator::{Local, PORT, Simulator};
 use crate::phases::Run;
-use crate::run::{How, RunOutcome, Violation, judge};
-use crate::{App, Extras, Node, broker_nodes};
+use crate::run::RunOutcome;
+use crate::trial::{How, Violation, judge};
 
 /// A run in which every checked property held.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +105,7 @@ impl Kafka {
     /// The host that the controller has last made leader of a partition. A crashed broker leads until its session ends.
     pub fn leader(&self, topic: &str, partition: i32) -> Option<String> {
         self.host_of(|kernel| {
-            let topic = crate::checks::images::newest(kernel)?.topic_id(&topic.into())?;
+            let topic = crate::kernel::images::newest(kernel)?.topic_id(&topic.into())?;
             kernel
                 .observer()
                 .known

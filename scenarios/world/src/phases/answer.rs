@@ -10,7 +10,7 @@ use tribunal_reports::{Answer, KeyFigures, NodePlacement, Outage, ReportError, R
 use super::{Run, named_properties};
 use crate::build;
 use crate::recording::records::seconds;
-use crate::run::{Violation, counts};
+use crate::trial::{Violation, counts};
 
 impl<'p> Run<'p> {
     /// Makes the run work out its answer.

@@ -7,8 +7,8 @@ use tribunal_model::recovery::{Behind, Standstill};
 use tribunal_oracles::Images;
 
 use super::{Run, STEP};
-use crate::build;
 use crate::node::Node;
+use crate::{build, cluster};
 
 impl Run<'_> {
     /// Waits until every client has caught up with these ends, which the auditor has read, and reports one that stands still.
@@ -80,7 +80,7 @@ impl Run<'_> {
             let may_skip = reading.next.is_none() && own.from != From::Earliest
                 || reading.was_reset
                 || topic.cleanup.compacts()
-                || observer.cluster.committed(&self.kernel, id).0 > 0;
+                || cluster::of(&self.kernel).committed(&self.kernel, id).0 > 0;
             let position = if let Node::Consumer(app) = machine { app.position(index) } else { reading.position };
             let (skipped_to, timeout) = (position.filter(|_| may_skip), own.request_timeout.times(2));
             self.recovery().consumer_behind(node, (id, end), reading.next, skipped_to, timeout)

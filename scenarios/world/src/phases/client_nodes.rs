@@ -9,7 +9,7 @@ use tribunal_model::Names;
 use tribunal_protocol::Str;
 
 use crate::build::{self, ClientConfig};
-use crate::checks::reported::ACKS_ALL;
+use crate::kernel::observer::reported::ACKS_ALL;
 
 /// The nodes of a run's clients, by what they do.
 pub(crate) struct ClientNodes {

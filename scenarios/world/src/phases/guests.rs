@@ -5,7 +5,7 @@ use std::rc::Rc;
 use tribunal_sim::Fault;
 
 use super::{Run, STEP};
-use crate::hosted::Hub;
+use crate::hosts::Hub;
 
 impl Run<'_> {
     pub(super) fn embedded(&self) -> Option<Rc<Hub>> {
@@ -14,7 +14,7 @@ impl Run<'_> {
 
     /// Runs until the test asks for the final checks and the plan's own workloads and faults are over. Then ends the test's clients.
     pub(super) async fn serve_guests(&mut self, hub: &Hub) {
-        hub.add_guest(&mut self.kernel, crate::external::FOREIGN.to_owned());
+        hub.add_guest(&mut self.kernel, crate::ids::FOREIGN.to_owned());
         let is_idle = self.plan.workloads.is_empty() && self.plan.faults.is_empty();
         let end = if is_idle { self.zero } else { self.zero + self.plan.duration };
         while (!hub.is_ending.get() || self.kernel.now() < end) && self.kernel.stop().is_none() {

@@ -12,10 +12,11 @@ use tribunal_sim::Fault;
 
 use super::{Run, STEP};
 use crate::apps::{ConsumerInput, MemberApp, ProducerInput, RegistryInput, Rule};
-use crate::build::ADMIN;
-use crate::faults::triggers::Triggers;
+use crate::ids::ADMIN;
+use crate::kernel::observer::triggers::Triggers;
+use crate::node::stand_in::Duty;
 use crate::node::{Node, NodeInput};
-use crate::{Duty, build};
+use crate::{build, cluster};
 
 /// Time beyond the bounds of progress, in which producers learn the outcome of their records and the auditor reads
 /// everything.
@@ -171,9 +172,7 @@ impl<'p> Run<'p> {
                 && self.is_drained()
                 && let Some(targets) = audited
                     .iter()
-                    .map(|&id| {
-                        self.kernel.observer().cluster.final_end(&self.kernel, id, now >= committed_by, undrained_at)
-                    })
+                    .map(|&id| cluster::of(&self.kernel).final_end(&self.kernel, id, now >= committed_by, undrained_at))
                     .collect::<Option<Vec<_>>>()
                 && is_news(&targets)
                 && {
@@ -245,7 +244,7 @@ impl<'p> Run<'p> {
 
     /// The high watermarks that are below their log ends.
     fn trailing_high_watermarks(&self, partitions: &[TopicIdPartition], since: Time) -> Vec<i64> {
-        let end = |id, overdue| self.kernel.observer().cluster.final_end(&self.kernel, id, overdue, since);
+        let end = |id, overdue| cluster::of(&self.kernel).final_end(&self.kernel, id, overdue, since);
         partitions.iter().filter(|id| end(**id, false).is_none()).filter_map(|id| end(*id, true)).collect()
     }
 
@@ -275,7 +274,7 @@ impl<'p> Run<'p> {
 
     /// The metadata of the broker that knows most.
     pub(super) fn newest_image(&self) -> Option<&MetadataImage> {
-        crate::checks::images::newest(&self.kernel)
+        crate::kernel::images::newest(&self.kernel)
     }
 
     fn end_apps(&mut self) {
@@ -368,7 +367,7 @@ impl<'p> Run<'p> {
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
-        let deleted = |id: TopicIdPartition| self.kernel.observer().cluster.committed(&self.kernel, id).0 > 0;
+        let deleted = |id: TopicIdPartition| cluster::of(&self.kernel).committed(&self.kernel, id).0 > 0;
         // A broker that lags behind may have taken the probe for the deleted topic of the same name.
         let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
         let again = build::all_partitions(self.plan).into_iter().filter(|(name, partition)| {

@@ -4,8 +4,9 @@ use tribunal_contract::{Span, Time};
 use tribunal_sim::Ran;
 
 use super::Run;
-use crate::recording::spool::{Contents, LONG_RUN, MAX_EXPLAINED, Spool, forget};
-use crate::run::cancel::cancellation;
+use crate::kernel::recorded::{self, forget};
+use crate::recording::spool::{LONG_RUN, MAX_EXPLAINED, Spool};
+use crate::trial::cancel::cancellation;
 
 impl Run<'_> {
     /// Moves what was recorded into the folder, or drops it if only an explanation needs it and the run is too long for one.
@@ -20,7 +21,8 @@ impl Run<'_> {
             let topics = self.newest_image().into_iter().flat_map(|image| image.topics());
             topics.for_each(|topic| names.topic(topic.id, &topic.name));
             let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder));
-            self.output.spool = Some(spool.and_then(|spool| spool.add(Contents::of(&self.kernel), &names, self.zero)));
+            self.output.spool =
+                Some(spool.and_then(|spool| spool.add(recorded::contents(&self.kernel), &names, self.zero)));
         }
         forget(&mut self.kernel);
         self.output.has_spilled = true;

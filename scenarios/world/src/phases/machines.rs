@@ -3,27 +3,30 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use tribunal_common::Bug;
-use tribunal_contract::{NodeId, Span};
+use tribunal_common::{Bug, Obs};
+use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time};
 use tribunal_core::Broker;
 use tribunal_language::Plan;
 use tribunal_patterns::{ListenerNode, NodeConfig};
-use tribunal_protocol::Str;
+use tribunal_protocol::{Message, Str};
 
 use crate::apps::outbox::OutboxApp;
 use crate::apps::{AdminApp, ConsumerApp, MemberApp, Placement, ProducerApp, RegistryApp, RegistryAppConfig};
-use crate::build::{self, ADMIN, Client, ClientConfig};
+use crate::build::{self, Client, ClientConfig};
 use crate::capabilities::Feature;
-use crate::external::{Attachment, Processes, RealCluster, Representative};
 use crate::faults::Upgrades;
-use crate::stand_in::TopicIds;
-use crate::{App, Duty, Extras, Node, Part};
+use crate::ids::ADMIN;
+use crate::kernel::{Attachment, Processes, RealCluster};
+use crate::node::Node;
+use crate::node::app::{App, Extras};
+use crate::node::stand_in::{Duty, Part, TopicIds};
+use crate::outside::Order;
 
 /// What the machines of a run are made of. Their nodes are numbered in this order: the admin, brokers, dedicated controllers,
 /// clients, the prober, the auditor, the applications of a test, and those with an outbox.
 pub(super) struct Machines {
     pub(super) plan: Plan,
-    pub(super) schemas: Vec<crate::external::LoadedSchema>,
+    pub(super) schemas: Vec<crate::apps::topic_schemas::LoadedSchema>,
     pub(super) bugs: Vec<Bug>,
     pub(super) clients: Vec<Client>,
     pub(super) extras: Extras,
@@ -50,13 +53,13 @@ impl Machines {
                         && facts.is_prepared =>
                 {
                     let mut config = build::admin_config(plan);
-                    let placement = Placement::of(plan, &mut config.topics);
+                    let placement = Placement::of(plan, &build::broker_settings(plan), &mut config.topics);
                     Node::Admin(AdminApp::after_creation(config, facts.topics.clone()).placing(placement))
                 }
                 ADMIN => {
                     let mut config = build::admin_config(plan);
                     let control = self.attachment.as_ref().and_then(|attached| attached.process_control());
-                    let placement = Placement::of(plan, &mut config.topics);
+                    let placement = Placement::of(plan, &build::broker_settings(plan), &mut config.topics);
                     config.topics.extend(control.iter().flat_map(|control| control.topics()));
                     Node::Admin(AdminApp::new(config).placing(placement))
                 }
@@ -173,5 +176,26 @@ impl Machines {
         let stand_in = self.extras.stand_in.as_ref()?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
         Some(Node::StandIn(App::function(stand_in.process(&self.plan, duty.clone())?), duty))
+    }
+}
+
+/// The machine of a broker's node.
+pub(crate) struct Representative(pub(crate) NodeId, pub(crate) Rc<dyn RealCluster>);
+
+impl std::fmt::Debug for Representative {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the process of broker {}", self.0.0)
+    }
+}
+
+impl Machine for Representative {
+    type Msg = Message;
+    type Input = ();
+    type Obs = Obs;
+
+    fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, _: Time, event: Event<Message, ()>, _: &mut D, _: &mut F) {
+        if let Event::Start = event {
+            self.1.perform(Order::Start(self.0));
+        }
     }
 }

@@ -6,8 +6,8 @@ use tribunal_model::FUZZED;
 use tribunal_sim::Step;
 
 use super::Run;
-use crate::checks::examination::examine;
-use crate::checks::observer::with_view;
+use crate::examination::examine;
+use crate::kernel::observer::with_view;
 
 impl Run<'_> {
     pub(super) fn fuzzer(&self) -> Option<NodeId> {

@@ -7,8 +7,8 @@ use tribunal_model::libraries::Outage;
 use tribunal_sim::{Mode, stable_hash};
 
 use super::Run;
-use crate::build;
 use crate::checks::service::LOOK;
+use crate::{build, cluster};
 
 /// The bounds of an outage have room for a clock whose speed is wrong by this much.
 const HARMLESS_DRIFT_PPM: u32 = 10_000;
@@ -69,7 +69,7 @@ impl Run<'_> {
         });
         let altered = altered.max().unwrap_or(0);
         let of_transactions = build::broker_settings(self.plan).transactions.topic_min_isr as u32;
-        let end = |id| Some((id, observer.cluster.final_end(kernel, id, true, since)?));
+        let end = |id| Some((id, cluster::of(kernel).final_end(kernel, id, true, since)?));
         let outage = Outage {
             since,
             lasts: now.since(since),

@@ -8,9 +8,8 @@ use tribunal_model::{Basis, Check, ExcuseUse, Measured, Promises, Property, Prop
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
-use crate::capabilities::Feature;
-use crate::external;
-use crate::run::{Violation, counts};
+use crate::capabilities::{Feature, real_brokers};
+use crate::trial::{Violation, counts};
 
 /// The other properties whose checks read a broker's memory or disk.
 const NEED_STATE: [Property; 4] =
@@ -103,7 +102,7 @@ impl Run<'_> {
             || tribunal_oracles::SPECIFICATIONS.contains(&property)
             || NEED_STATE.contains(&property);
         match self.serving() {
-            _ if !can.has(Feature::Internals) && !external::is_checked(property) => {
+            _ if !can.has(Feature::Internals) && !real_brokers::is_checked(property) => {
                 Some("needs the brokers' internals")
             }
             _ if can.has(Feature::Internals) && !can.has(Feature::BrokerState) && needs_state => {

@@ -8,7 +8,7 @@ use tribunal_oracles::Images;
 use tribunal_protocol::Str;
 use tribunal_reports::{ReportError, RunFolder};
 
-use crate::app::AppSpec;
+use crate::node::app::AppSpec;
 use crate::recording::spool::Spool;
 
 /// What a Rust test has added to the run.

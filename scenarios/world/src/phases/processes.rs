@@ -6,15 +6,8 @@ use tribunal_contract::Time;
 use tribunal_sim::Ran;
 
 use super::Run;
-use crate::checks::images::newest;
-use crate::checks::observer::Observer;
-use crate::external::{Nodes, ProcessControl, Processes, take_news};
-
-impl Observer {
-    pub(crate) fn process_control(&self) -> Option<Rc<dyn ProcessControl>> {
-        self.outside.attachment.as_ref()?.process_control()
-    }
-}
+use crate::kernel::images::newest;
+use crate::kernel::{Nodes, Processes, take_news};
 
 impl Run<'_> {
     pub(super) fn processes(&self) -> Option<Rc<dyn Processes>> {

@@ -11,10 +11,12 @@ use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
 
 use super::{Run, STEP};
-use crate::capabilities::Feature;
-use crate::checks::reported::ACKS_ALL;
-use crate::external::{self, Order, RealCluster};
-use crate::run::counts;
+use crate::capabilities::{Feature, real_brokers};
+use crate::cluster;
+use crate::kernel::RealCluster;
+use crate::kernel::observer::reported::ACKS_ALL;
+use crate::outside::Order;
+use crate::trial::counts;
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
@@ -79,7 +81,8 @@ impl Run<'_> {
             let (since, before) = (self.kernel.now(), self.kernel.observer().tallies.observed);
             self.run_to(since + STEP.times(3)).await;
             let observer = self.kernel.observer();
-            let is_led = |id: &TopicIdPartition| observer.cluster.final_end(&self.kernel, *id, true, since).is_some();
+            let is_led =
+                |id: &TopicIdPartition| cluster::of(&self.kernel).final_end(&self.kernel, *id, true, since).is_some();
             if observer.tallies.observed == before && observer.known.partitions.keys().all(is_led)
                 || self.kernel.now() >= limit
                 || self.kernel.stop().is_some()
@@ -168,7 +171,7 @@ impl Run<'_> {
         let Some(attached) = self.attachment() else { return Vec::new() };
         let notes = attached.facts().borrow().notes.clone().into_iter();
         notes
-            .chain(external::notes(self.plan, self.can()).filter(|_| self.real().is_some()))
+            .chain(real_brokers::notes(self.plan, self.can()).filter(|_| self.real().is_some()))
             .chain(self.notes_on_bounds())
             .chain(self.served.notes.clone())
             .collect()

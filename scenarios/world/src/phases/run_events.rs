@@ -7,8 +7,8 @@ use tribunal_reports::words::{count, list};
 use tribunal_sim::Mode;
 
 use super::Run;
-use crate::build::ADMIN;
-use crate::checks::service::producers;
+use crate::ids::ADMIN;
+use crate::plans::producers;
 
 impl Run<'_> {
     /// Notes what has disturbed nodes, links and timestamps so far.

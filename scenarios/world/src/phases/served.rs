@@ -9,12 +9,15 @@ use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 use tribunal_language::{Action, Plan, Target};
 use tribunal_model::{Excuses, Property, PropertyKind, Violation};
 
-pub use self::control::{Control, InjectError};
 use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
-use crate::checks::observer::Observer;
-use crate::external::{FOREIGN, Serving};
+use crate::cluster;
+use crate::ids::FOREIGN;
+use crate::kernel::observer::Observer;
+use crate::outside::Serving;
+
+pub use self::control::{Control, InjectError, Program};
 
 /// A wait that lets the nodes take the steps that are due.
 pub(super) const MOMENT: Span = Span::from_millis(1);
@@ -112,7 +115,7 @@ impl Run<'_> {
 
     /// Lets the program control the run. Returns whether it has ended the present stage.
     pub(super) fn consult_program(&mut self) -> bool {
-        let Some(program) = self.faults.program.clone() else { return false };
+        let Some(program) = self.program.clone() else { return false };
         let stage = self.served.stage;
         program.control(&mut Control(self));
         self.served.stage != stage
@@ -226,7 +229,7 @@ impl Run<'_> {
         else {
             return;
         };
-        let (serving, id_of) = (reported.serving, |name: &str| observer.cluster.topic_id(&self.kernel, name));
+        let (serving, id_of) = (reported.serving, |name: &str| cluster::of(&self.kernel).topic_id(&self.kernel, name));
         let mut compacted =
             plan.topics.iter().filter(|topic| topic.cleanup.compacts()).filter_map(|topic| id_of(&topic.name));
         let has_deleted_keys = compacted.any(|topic| reported.deleted_from.iter().any(|id| id.topic == topic));
@@ -254,11 +257,9 @@ impl Run<'_> {
         let lags = |run: &Self, id: TopicIdPartition| !run.is_in_sync(id, &run.faults.buried);
         let is_settled = |run: &Self| {
             let observer = run.kernel.observer();
-            observer
-                .known
-                .partitions
-                .keys()
-                .all(|id| !lags(run, *id) && observer.cluster.final_end(&run.kernel, *id, false, healed).is_some())
+            observer.known.partitions.keys().all(|id| {
+                !lags(run, *id) && cluster::of(&run.kernel).final_end(&run.kernel, *id, false, healed).is_some()
+            })
         };
         while !is_settled(self) && self.kernel.now() < healed + within && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;

@@ -10,32 +10,36 @@ use tribunal_sim::{Fault, Kernel};
 
 use super::machines::Machines;
 use super::parts::{Output, TestApps};
-use super::{ClientNodes, Run, SimulatedProcesses};
-use crate::app::Extras;
-use crate::build::{self, ADMIN};
+use super::{ClientNodes, Program, Run};
+use crate::build;
 use crate::capabilities::Feature;
 use crate::checks::bounds::Counts;
-use crate::checks::observer::Observer;
-use crate::checks::reported::ACKS_ONE;
-use crate::external::Attachment;
 use crate::faults::Faults;
-use crate::hosted::{Hub, Lent};
-use crate::run::{How, Monitor};
-use crate::stand_in::TopicIds;
+use crate::hosts::Hub;
+use crate::ids::ADMIN;
+use crate::kernel::observer::Observer;
+use crate::kernel::observer::reported::ACKS_ONE;
+use crate::kernel::{Attachment, Lent, Processes};
+use crate::node::app::Extras;
+use crate::node::stand_in::TopicIds;
+use crate::trial::How;
+use crate::trial::monitor::Monitor;
 
 impl<'p> Run<'p> {
     /// The cluster and its clients, with no process started.
     pub(crate) fn new(plan: &'p Plan, how: &How<'_>, extras: &Extras, hub: Option<Rc<Hub>>) -> Run<'p> {
-        Run::with_processes(plan, how, extras, hub, None)
+        Run::with_processes(plan, how, extras, hub, None, None)
     }
 
-    /// The same, perhaps with simulated processes and the program that they are.
+    /// The cluster and its clients, with no process started. `processes` run beside simulated brokers, and `program` is the
+    /// user's program, if that is the client.
     pub(crate) fn with_processes(
         plan: &'p Plan,
         how: &How<'_>,
         extras: &Extras,
         hub: Option<Rc<Hub>>,
-        simulated: Option<SimulatedProcesses>,
+        processes: Option<Rc<dyn Processes>>,
+        program: Option<Rc<dyn Program>>,
     ) -> Run<'p> {
         let brokers = Vec::from_iter((1..=plan.cluster.nodes()).map(NodeId));
         let clients = build::clients(plan);
@@ -73,10 +77,8 @@ impl<'p> Run<'p> {
                 (None, None, real.requests(), Some(real.clone()));
             (observer.checks.has_truth, observer.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
             observer.calls.has_libraries = true;
-            (observer.cluster, observer.outside.external) = (Rc::new(real.clone()), real.external_checks());
+            observer.outside.external = real.external_checks();
         }
-        let (processes, program) = simulated.unzip();
-        let program = program.flatten().or_else(|| hub.as_ref()?.program.clone());
         let attachment = real.clone().map(|real| real as Rc<dyn Attachment>).or_else(|| Some(processes.clone()?));
         if let Some(processes) = &processes {
             // The gate also tells the processes of their requests.
@@ -96,11 +98,11 @@ impl<'p> Run<'p> {
         if program.as_ref().is_some_and(|program| !program.serving().probes) {
             faults.atlas.keep_only_copies();
         }
-        faults.program = program;
+        faults.program = program.clone().map(|program| program as _);
         let (made, topics): (Rc<RefCell<Vec<_>>>, TopicIds) = Default::default();
         let machines = Machines {
             // The only world that has schemas has refused wrong ones.
-            schemas: crate::external::LoadedSchema::of_plan(plan).unwrap_or_default(),
+            schemas: crate::apps::topic_schemas::LoadedSchema::of_plan(plan).unwrap_or_default(),
             plan: plan.clone(),
             bugs: how.bugs.to_vec(),
             clients,
@@ -137,6 +139,7 @@ impl<'p> Run<'p> {
                 .is_none_or(|hub| hub.program.is_none() && (hub.real.is_some() || hub.can_be_monitored()))
                 .then(Monitor::new),
             hub,
+            program,
             served: Default::default(),
             faults,
             nodes,

@@ -7,7 +7,7 @@ use tribunal_reports::words::{count, list};
 use tribunal_reports::{KeyFigures, Outcome, PropertyRecord};
 
 use super::Run;
-use crate::run::Violation;
+use crate::trial::Violation;
 
 /// The properties whose harm a key figure counts for all clients, each with the noun for one case.
 const COUNTED_BY_FIGURES: [(Property, &str); 3] = [

@@ -7,9 +7,9 @@ use tribunal_model::{Measure, Measured, Property};
 use tribunal_reports::KeyFigures;
 
 use super::{Run, named_properties};
-use crate::checks::service::producers;
 use crate::faults::deviations::Absent;
-use crate::run::untested::{Part, Untested};
+use crate::plans::producers;
+use crate::trial::untested::{Part, Untested};
 
 impl Run<'_> {
     /// What the plan asks for and this run has not tried. `absent` are the faults that did not happen, and `unchecked_bounds`

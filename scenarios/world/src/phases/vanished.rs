@@ -7,6 +7,7 @@ use tribunal_protocol::Uuid;
 use tribunal_reports::words::count;
 
 use super::Run;
+use crate::cluster;
 
 /// The vanished topics of a run, and their acknowledged records.
 #[derive(Default)]
@@ -28,7 +29,7 @@ impl Run<'_> {
         let named =
             known.filter_map(|topic| Some((self.names.of_topic(TopicIdPartition { topic, partition: 0 })?, topic)));
         let gone = named.filter(|topic| {
-            !topic.0.starts_with("__") && observer.cluster.has_forgotten(&self.kernel, &brokers, *topic)
+            !topic.0.starts_with("__") && cluster::of(&self.kernel).has_forgotten(&self.kernel, &brokers, *topic)
         });
         let topics = SortedMap::from_iter(gone.map(|(name, id)| (id, name.to_owned())));
         if topics.is_empty() {

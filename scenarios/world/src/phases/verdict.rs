@@ -7,6 +7,7 @@ mod measurements;
 mod notes;
 mod promises;
 mod records;
+mod snapshots;
 mod violations;
 
 use std::collections::BTreeMap;
@@ -22,7 +23,7 @@ use super::{FolderOf, Run};
 use crate::build;
 use crate::checks::coverage::Coverage;
 use crate::recording::records::seconds;
-use crate::run::{Trial, Untested, Violation};
+use crate::trial::{Trial, Untested, Violation};
 
 /// A run whose violations are all known.
 struct Judged {

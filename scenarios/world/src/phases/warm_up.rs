@@ -6,10 +6,10 @@ use tribunal_model::Names;
 use tribunal_sim::{Fault, Ran, Seed};
 
 use super::{Run, STEP, WARM_UP_LIMIT, served};
-use crate::build::ADMIN;
 use crate::capabilities::Feature;
 use crate::checks::bounds::Counts;
 use crate::checks::service::{self, LOOK};
+use crate::ids::ADMIN;
 use crate::node::Node;
 
 impl Run<'_> {

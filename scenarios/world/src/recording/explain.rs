@@ -3,26 +3,20 @@
 mod evidence;
 mod lost_files;
 mod refusals;
-pub(crate) mod snapshots;
 
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{Event, NodeId, Time};
+use tribunal_contract::{NodeId, Time};
 use tribunal_explain::evidence::{LOST_FILE, REFUSED};
 use tribunal_explain::observations;
 use tribunal_model::{CauseStep, Entity, Names, Property};
-use tribunal_protocol::Message;
 use tribunal_reports::ObservationRecord;
 use tribunal_reports::causal::{ChainStep, Question, Story};
-use tribunal_sim::Step;
 use tribunal_sim::trace::{Trace, TraceKind};
 
 use super::records::seconds;
-use crate::checks::observer::Observer;
-use crate::faults::SimKernel;
-use crate::node::{Node, NodeInput, Packet};
-use crate::run::Violation;
+use crate::trial::Violation;
 
-pub(crate) use self::lost_files::LostFiles;
+pub(crate) use self::lost_files::{LostFiles, listing};
 pub(crate) use self::refusals::Refusals;
 
 /// Their violations name a group or a producer, but the elections and faults before them say more than its life does.
@@ -34,19 +28,6 @@ const WITH_CAUSAL_CHAIN: [tribunal_model::Property; 5] = {
 /// The kind of a step that only its violation makes worth telling.
 const EVIDENCE: &str = "evidence";
 
-/// Notes what a recorded run needs for those steps.
-pub(crate) fn note_step(observer: &mut Observer, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>) {
-    if let Node::Broker(_) = step.machine {
-        observer.records.lost_files.before_step(step.at, step.node, step.disk, matches!(event, Event::Start));
-    }
-    if let Event::Msg { conn, msg: Packet(message), .. } = event
-        && let Message::Response { body, .. } = &**message
-        && observer.open
-    {
-        observer.records.refusals.note(step.at, *conn, body, observer.checks.invariants.truth().names());
-    }
-}
-
 /// The trace and the observations of a recorded run. Empty for a run that was not recorded.
 pub(crate) struct Observations<'r> {
     trace: Option<&'r Trace>,
@@ -55,8 +36,8 @@ pub(crate) struct Observations<'r> {
     record: &'r [(Time, NodeId, Obs)],
     names: &'r Names,
     zero: Time,
-    /// `None` for a recording of observations alone.
-    observer: Option<&'r Observer>,
+    /// What neither the trace nor an observation shows. `None` for a recording of observations alone.
+    unobserved: Option<(&'r LostFiles, &'r Refusals)>,
 }
 
 impl<'r> Observations<'r> {
@@ -101,9 +82,9 @@ impl<'r> Observations<'r> {
             .collect()
     }
 
-    pub(crate) fn new(kernel: &'r SimKernel, names: &'r Names, zero: Time) -> Observations<'r> {
-        let record = kernel.observer().records.record.as_deref().unwrap_or_default();
-        Observations { observer: Some(kernel.observer()), ..Observations::of(kernel.trace(), record, names, zero) }
+    /// Lets explanations also name lost files and refused requests.
+    pub(crate) fn with_unobserved(self, lost_files: &'r LostFiles, refusals: &'r Refusals) -> Observations<'r> {
+        Observations { unobserved: Some((lost_files, refusals)), ..self }
     }
 
     /// The observations of a recorded trace.
@@ -116,7 +97,7 @@ impl<'r> Observations<'r> {
         let observed = trace.iter().flat_map(|trace| &trace.events);
         let observed = observed.filter(|event| matches!(event.kind, TraceKind::Observed { .. }));
         let events: Vec<u64> = observed.map(|event| event.seq).collect();
-        Observations { trace, events, record, names, zero, observer: None }
+        Observations { trace, events, record, names, zero, unobserved: None }
     }
 
     /// The lines of `observations.jsonl`.
@@ -216,13 +197,13 @@ impl<'r> Observations<'r> {
         until: Time,
         told: &mut Violation,
     ) {
-        let Some(observer) = self.observer else { return };
+        let Some((lost_files, refusals)) = self.unobserved else { return };
         let known = told.event.map(|event| story.last_causes(event));
         // A replica can violate an invariant by what it lacks, before any node has heard from it.
-        let files = observer.records.lost_files.behind(violation, until, self.names);
+        let files = lost_files.behind(violation, until, self.names);
         let is_before =
             |at: Time, node| at <= until && known.as_ref().is_none_or(|known| known.get(&node) >= Some(&at));
-        let refusals = observer.records.refusals.behind(violation, is_before, self.names);
+        let refusals = refusals.behind(violation, is_before, self.names);
         if files.is_empty() && refusals.is_empty() {
             return;
         }

@@ -10,7 +10,6 @@ use tribunal_reports::stored::Sink;
 use tribunal_reports::{JsonLines, ReportError, RunFolder, SeriesRow, Table};
 use tribunal_sim::trace::{Trace, TraceWriter};
 
-use crate::faults::SimKernel;
 use crate::recording::explain::Observations;
 use crate::recording::group_records::GroupLog;
 use crate::recording::records;
@@ -41,24 +40,6 @@ pub(crate) struct Contents<'a> {
     pub(crate) waits: Option<&'a WaitLog>,
     /// Whether large files may be compressed, which the verdict must then say.
     pub(crate) may_compress: bool,
-}
-
-impl<'a> Contents<'a> {
-    /// What the kernel has recorded since [`forget`].
-    pub(crate) fn of(kernel: &'a SimKernel) -> Contents<'a> {
-        let observer = kernel.observer();
-        Contents {
-            trace: kernel.trace(),
-            trace_hash: kernel.trace_hash(),
-            observed: observer.records.record.as_deref().unwrap_or_default(),
-            inferred: &[],
-            series: observer.records.series.as_ref(),
-            history: &observer.checks.history,
-            ends: &observer.clients.ends,
-            waits: None,
-            may_compress: true,
-        }
-    }
 }
 
 pub(crate) struct Spool {
@@ -131,14 +112,6 @@ impl Spool {
         records::write_history(history, (contents.history, waits), names, zero)?;
         records::write_operations(folder, (contents.history, waits), contents.ends, names, zero)
     }
-}
-
-/// Drops what has been recorded.
-pub(crate) fn forget(kernel: &mut SimKernel) {
-    kernel.clear_trace();
-    let observer = kernel.observer_mut();
-    observer.records.record.iter_mut().for_each(|record| *record = Vec::new());
-    observer.records.series.iter_mut().for_each(Series::clear);
 }
 
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {

@@ -8,7 +8,8 @@ use tribunal_reports::{NodeRecord, Role, TopicRecord};
 
 use super::errors::{FollowError, ScriptError};
 use super::folder::{Faults, Recorded, ReplayedRun};
-use crate::{Followed, Script};
+use crate::replay::counterexample::Script;
+use crate::replay::script::Followed;
 
 /// `None` if the script's configuration has parts of brokers.
 pub(super) fn story(script: &Script) -> Result<Option<Story>, FollowError> {

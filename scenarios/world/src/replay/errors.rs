@@ -7,7 +7,7 @@ use tribunal_contract::NodeId;
 use tribunal_language::plan::FORMAT;
 use tribunal_reports::ReportError;
 
-/// Why a text is no valid [`Script`](crate::Script).
+/// Why a text is no valid [`Script`](crate::replay::counterexample::Script).
 #[derive(Debug)]
 pub enum ScriptError {
     /// The checker's configuration in it is wrong.

@@ -23,8 +23,9 @@ use tribunal_sim::trace::Trace;
 use super::errors::ScriptError;
 use crate::recording::observation_log::{ObservationLog, RunDetails};
 use crate::recording::records;
+use crate::replay::counterexample::Script;
 use crate::replay::script::Stage;
-use crate::{Script, run};
+use crate::run;
 
 /// The observations of a followed counterexample.
 #[derive(Default)]

@@ -15,9 +15,9 @@ use tribunal_reports::RunFolder;
 use tribunal_sim::{Config, Fault, Judge, Kernel, Lifecycle, Machines, Place, Stop};
 
 use super::errors::{FollowError, ScriptError, StepError};
-use crate::Script;
-use crate::node::{Inner, Packet, Report, translate};
+use crate::node::packet::{Inner, Packet, Report, translate};
 use crate::replay::brokers;
+use crate::replay::counterexample::Script;
 use crate::replay::folder::{Ended, Faults, Recorded};
 
 /// The result of following a script.

@@ -3,18 +3,13 @@
 //! [`Armed`] decides which requests they affect. `gate.rs` applies that to the kernel's messages, and the proxy of a real
 //! cluster to its frames. `schedule.rs` says when a held request goes on.
 
-mod gate;
-mod schedule;
-
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_faults::{Effect, Names, Request, Rule, Session, Verdict, subjects};
 use tribunal_language::{Api, RequestFault};
+use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
 use tribunal_protocol::{ApiKey, RequestBody, Str};
-
-pub(crate) use self::gate::{Gate, deliver_alone};
-pub use self::schedule::{TAKES_EFFECT, leave_requests};
 
 /// The delay of `hold`. It outlasts every run.
 pub(crate) const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
@@ -71,14 +66,14 @@ pub struct Hit {
 }
 
 #[derive(Debug)]
-struct Fault {
+pub(crate) struct Fault {
     /// Its index in the plan.
-    index: usize,
-    rule: Rule,
-    request: RequestFault,
+    pub(crate) index: usize,
+    pub(crate) rule: Rule,
+    pub(crate) request: RequestFault,
     /// `None` for every client.
-    senders: Option<Vec<NodeId>>,
-    matched: u64,
+    pub(crate) senders: Option<Vec<NodeId>>,
+    pub(crate) matched: u64,
 }
 
 impl Fault {
@@ -94,30 +89,30 @@ impl Fault {
 
 /// An affected request.
 #[derive(Clone, Debug)]
-struct Affected {
-    fault: usize,
-    api: Api,
-    sender: NodeId,
-    client_id: String,
-    broker: NodeId,
+pub(crate) struct Affected {
+    pub(crate) fault: usize,
+    pub(crate) api: Api,
+    pub(crate) sender: NodeId,
+    pub(crate) client_id: String,
+    pub(crate) broker: NodeId,
 }
 
 /// The request faults whose triggers have fired.
 #[derive(Debug, Default)]
 pub struct Armed {
-    faults: Vec<Fault>,
+    pub(crate) faults: Vec<Fault>,
     /// The nodes of workloads and of users' programs.
     clients: SortedSet<NodeId>,
     names: Names,
     /// The coordinator and member id, by client id and group.
-    members: SortedMap<(String, Str), (NodeId, Str)>,
+    pub(crate) members: SortedMap<(String, Str), (NodeId, Str)>,
     tickets: u64,
     /// The affected requests that the run has not seen yet.
-    fresh: Vec<(u64, Affected)>,
+    pub(crate) fresh: Vec<(u64, Affected)>,
     /// Those that wait, or whose throttle lasts.
-    waiting: SortedMap<u64, Affected>,
+    pub(crate) waiting: SortedMap<u64, Affected>,
     /// The faults that have affected a request.
-    begun: SortedSet<usize>,
+    pub(crate) begun: SortedSet<usize>,
     /// The faults whose triggers have fired, in that order.
     pub(crate) triggered: Vec<usize>,
     discarded: SortedSet<u64>,
@@ -261,4 +256,14 @@ fn member_of(body: &RequestBody) -> Option<(&Str, &Str)> {
         RequestBody::TxnOffsetCommit(request) => Some((&request.group_id, &request.member_id)),
         _ => None,
     }
+}
+
+/// The time in which a request takes effect.
+pub const TAKES_EFFECT: Span = Span::from_millis(150);
+
+/// The requests that remove a member, with their versions. Only that of the group's protocol takes effect.
+pub fn leave_requests(group_id: Str, member_id: Str) -> [(i16, RequestBody); 2] {
+    let classic = LeaveGroupRequest { group_id: group_id.clone(), member_id: member_id.clone(), ..Default::default() };
+    let consumer = ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: -1, ..Default::default() };
+    [(2, classic.into()), (1, consumer.into())]
 }

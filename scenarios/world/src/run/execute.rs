@@ -6,15 +6,15 @@ use std::time::Instant;
 
 use tribunal_contract::SortedMap;
 
-use super::cancel::{is_past_grace, own_grace, with_grace};
 use super::error::RunError;
 use super::gathered::{Flow, Gathered};
 use super::jobs::in_parallel;
 use super::outcome::Summary;
 use super::request::RunRequest;
 use super::stages::{Finished, Runner};
-use super::world::World;
 use super::{Reporter, RunOptions};
+use crate::trial::cancel::{is_past_grace, own_grace, with_grace};
+use crate::trial::world::World;
 
 /// The index of a request, and the result of its run.
 type Indexed = (usize, Result<Finished, RunError>);

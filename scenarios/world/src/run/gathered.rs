@@ -6,7 +6,6 @@ use std::time::Instant;
 use tribunal_reports::{ReportError, RunFolder};
 
 use super::Reporter;
-use super::cancel::is_past_grace;
 use super::error::RunError;
 use super::hints::hints;
 use super::outcome::{RunOutcome, ScenarioOutcome, Summary, Verdict};
@@ -14,6 +13,7 @@ use super::request::{RunRequest, scenario_indexes};
 use super::severity::Severity;
 use super::stages::{Finished, Runner};
 use super::tally::Tally;
+use crate::trial::cancel::is_past_grace;
 
 /// Whether a command goes on with its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,18 +1,14 @@
 //! Runs: requests, results, and their judgement by what the scenario expects.
 //!
-//! [`execute()`] executes requests on as many threads as there are jobs. A [`World`] runs one plan; it knows neither
-//! other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
+//! [`execute()`] executes requests on as many threads as there are jobs, each by the stages of `stages.rs`. A [`World`] runs
+//! one plan; it knows neither other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
 
-pub(crate) mod cancel;
 mod error;
 mod execute;
 mod folders;
 mod gathered;
 mod hints;
-pub(crate) mod hunt_scope;
 mod jobs;
-mod marks;
-mod monitor;
 pub(crate) mod outcome;
 mod panics;
 mod recovery;
@@ -23,74 +19,34 @@ pub(crate) mod severity;
 mod stages;
 pub(crate) mod symptoms;
 pub(crate) mod tally;
-pub(crate) mod untested;
-mod world;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
-pub use cancel::{
-    GRACE, cancellable, cancellation, interrupt, is_cancelled, is_interrupted, unless_interrupted, with_grace,
-};
-pub use error::RunError;
-pub use execute::execute;
-pub use hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
-pub use jobs::in_parallel;
-pub use marks::{Mark, MarkClass, Marks};
-pub(crate) use monitor::Monitor;
-pub use monitor::{guard_memory, memory_of_machine, show_progress};
-pub use outcome::{
-    AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
-};
-pub use recovery::run_caught;
-pub use request::{RunRequest, Subject};
-pub use seeds::seeds;
-pub use severity::Severity;
-pub use symptoms::{failed_check, first_words};
-pub use tally::{Tally, counts, judge};
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::text;
-use tribunal_model::Property;
-use tribunal_reports::{Answer, Finding, RunFolder};
-pub use untested::Untested;
-pub use world::{Refined, World, WorldError};
+use tribunal_reports::{Answer, Finding};
 
-/// How a world runs a plan. Only the bugs and the end of the run change what happens.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct How<'a> {
-    /// The bugs planted in every broker.
-    pub bugs: &'a [Bug],
-    /// The folder for what happened: history, observations, trace, series, operations. None writes nothing.
-    pub folder: Option<&'a RunFolder>,
-    /// Whether to explain violations also without a folder: [`Violation::chain`].
-    pub explain: bool,
-    /// Whether to check each step of the replicas against the abstract model of replication.
-    pub refinement: bool,
-    /// Whether to collect marks of behaviour: [`Trial::marks`].
-    pub coverage: bool,
-    /// Whether to work out key figures and findings also without a folder: [`Trial::answer`].
-    pub answer: bool,
-    /// Whether the run only prepares or chooses another. Its programs then print nothing and leave no files.
-    pub is_probe: bool,
-    /// The violation that ends the run.
-    pub ends_at: EndsAt,
-    /// The early end of the run, counted from the workload's zero. A run that ends early is judged by its invariants
-    /// only.
-    pub until: Option<Span>,
-}
-
-/// The violation that ends a run. Violations that the plan expects or allows do not count.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum EndsAt {
-    /// None: the run always goes on to its end.
-    #[default]
-    None,
-    /// The first violation.
-    First,
-    /// The first violation of this property, whatever else breaks before.
-    Property(Property),
-}
+pub use self::error::RunError;
+pub use self::execute::execute;
+pub use self::jobs::in_parallel;
+pub use self::outcome::{Fate, RunOutcome, ScenarioOutcome, Summary, Verdict};
+pub use self::recovery::run_caught;
+pub use self::request::{RunRequest, Subject};
+pub use self::seeds::seeds;
+pub use self::severity::Severity;
+pub use self::symptoms::{failed_check, first_words};
+pub use self::tally::Tally;
+pub use crate::trial::cancel::{
+    GRACE, cancellable, cancellation, interrupt, is_cancelled, is_interrupted, unless_interrupted, with_grace,
+};
+pub use crate::trial::hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
+pub use crate::trial::marks::{Mark, MarkClass, Marks};
+pub use crate::trial::monitor::{guard_memory, memory_of_machine, show_progress};
+pub use crate::trial::untested::Untested;
+pub use crate::trial::world::{Refined, World, WorldError};
+pub use crate::trial::{AckLatency, EndsAt, How, Signature, Struck, Trial, Violation, counts, judge};
 
 /// How runs are executed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,11 +15,10 @@ use tribunal_language::Plan;
 use tribunal_model::Property;
 use tribunal_reports::{ReportError, RunFolder};
 
-use super::How;
-use super::cancel::{GRACE, is_interrupted, is_past_grace, own_grace, with_grace};
-use super::outcome::{Trial, Violation};
 use super::panics::caught;
-use super::world::World;
+use crate::trial::cancel::{GRACE, is_interrupted, is_past_grace, own_grace, with_grace};
+use crate::trial::world::World;
+use crate::trial::{How, Trial, Violation};
 
 /// Runs a plan. A panic becomes a violation and never ends the tool.
 ///

@@ -6,7 +6,8 @@ use tribunal_language::Plan;
 use tribunal_reports::words::list;
 use tribunal_reports::{KeyFigures, ReportError};
 
-use crate::run::{EndsAt, How, Trial, World, judge, run_caught};
+use crate::run::run_caught;
+use crate::trial::{EndsAt, How, Trial, World, judge};
 
 /// The most reruns for one run, and the events that they may cost together.
 const MOST_RERUNS: u64 = 5;

@@ -10,16 +10,16 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::Plan;
 use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
 
-use super::cancel::unless_interrupted;
 use super::error::RunError;
 use super::folders::Folders;
-use super::outcome::{RunOutcome, Trial, Verdict};
+use super::outcome::{RunOutcome, Verdict};
 use super::recovery::{Recovery, is_cut_short, run_even_in_part};
 use super::request::{RunRequest, Subject, scenario_indexes};
-use super::tally::has_failure;
-use super::world::World;
-use super::{How, Reporter, RunOptions};
+use super::{Reporter, RunOptions};
 use crate::run::remedies;
+use crate::trial::cancel::unless_interrupted;
+use crate::trial::world::World;
+use crate::trial::{How, Trial, has_failure};
 
 /// The number of failed runs of a scenario that get a folder. The others are only reported.
 const FOLDERS_OF_A_SCENARIO: u64 = 10;

@@ -2,7 +2,7 @@
 
 use tribunal_model::Property;
 
-use crate::run::Violation;
+use crate::trial::Violation;
 
 /// The start of a sentence without its numbered names. It tells apart the checks of a property that has many.
 pub fn first_words(detail: &str, count: usize) -> String {

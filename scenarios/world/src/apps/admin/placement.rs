@@ -3,6 +3,7 @@
 //! Kafka creates no topic whose lists differ in length. Such a topic starts with the first replicas of each list, and a
 //! reassignment adds the others.
 
+use tribunal_common::BrokerConfig;
 use tribunal_contract::SortedMap;
 use tribunal_language::{Assignment, Plan};
 use tribunal_protocol::messages::alter_partition_reassignments_request::{
@@ -26,8 +27,8 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    /// Adds the plan's lists to the requests for its topics.
-    pub(crate) fn of(plan: &Plan, topics: &mut [CreatableTopic]) -> Placement {
+    /// Adds the plan's lists to the requests for its topics. `brokers` are the settings that shape the internal topics.
+    pub(crate) fn of(plan: &Plan, brokers: &BrokerConfig, topics: &mut [CreatableTopic]) -> Placement {
         let mut placement = Placement::default();
         if plan.cluster.assignment.is_none() {
             return placement;
@@ -35,10 +36,9 @@ impl Placement {
         for (request, topic) in topics.iter_mut().zip(&plan.topics) {
             plan.cluster.replicas_that_fit(topic).into_iter().for_each(|lists| placement.assign(request, lists));
         }
-        let brokers = crate::build::broker_settings(plan);
         for (name, mut request) in [
-            (Assignment::OFFSETS, tribunal_core::offsets_topic(&brokers)),
-            (Assignment::TRANSACTIONS, tribunal_core::transactions_topic(&brokers)),
+            (Assignment::OFFSETS, tribunal_core::offsets_topic(brokers)),
+            (Assignment::TRANSACTIONS, tribunal_core::transactions_topic(brokers)),
         ] {
             let exist = |lists: &&[Vec<u32>]| lists.iter().flatten().all(|id| *id <= plan.cluster.first_brokers());
             if let Some(lists) = plan.cluster.replicas_of(name).filter(exist) {

@@ -8,7 +8,7 @@ use tribunal_protocol::messages::MetadataResponse;
 use tribunal_protocol::{Str, Uuid};
 
 use super::{ExternalChecks, Input};
-use crate::external::Facts;
+use crate::outside::Facts;
 
 const LEADERS: Input = Input("polled leader", &[MonotonicEpochs, OneLeaderPerEpoch]);
 const OFFSETS: Input = Input("polled high watermark", &[MonotonicHighWatermark]);

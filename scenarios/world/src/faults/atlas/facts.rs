@@ -3,7 +3,8 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::NodeId;
 
-use crate::faults::SimKernel;
+use crate::cluster;
+use crate::kernel::SimKernel;
 use crate::node::Node;
 
 /// Whether the logs show that a leader has committed records without the copies that it has promised.
@@ -51,10 +52,10 @@ pub(super) fn known(kernel: &SimKernel, voter: NodeId) -> Option<Known> {
 
 /// Whether `node` runs under its newest registration.
 pub(super) fn is_registered(kernel: &SimKernel, node: NodeId) -> bool {
-    kernel.observer().cluster.is_registered(kernel, node)
+    cluster::of(kernel).is_registered(kernel, node)
 }
 
 /// The newest broker epoch of `node` that any broker knows.
 pub(super) fn broker_epoch(kernel: &SimKernel, node: NodeId) -> i64 {
-    kernel.observer().cluster.broker_epoch(kernel, node)
+    cluster::of(kernel).broker_epoch(kernel, node)
 }

@@ -7,6 +7,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
 use tribunal_core::Broker;
+use tribunal_explain::evidence::AppChange;
 use tribunal_language::{Action, Fault, Plan, Target, Trigger};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{RequestBody, ResponseBody};
@@ -16,9 +17,11 @@ use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
-use crate::external::{AppChange, WireClients};
+use crate::cluster;
 use crate::faults::Task;
+use crate::kernel::observer::reported::WireClients;
 use crate::node::{Node, NodeInput};
+use crate::outside::ServedProgram;
 use crate::phases::Run;
 
 /// A run between two of its events. Faults are known by their index in [`Control::plan`].
@@ -148,7 +151,7 @@ impl Control<'_, '_> {
 
     /// The run's time at so long after the Unix epoch. `None` before the run.
     pub fn time_of(&self, wall: Span) -> Option<Time> {
-        let began = self.0.kernel.clock(crate::build::ADMIN).0 - self.0.kernel.now().0;
+        let began = self.0.kernel.clock(crate::ids::ADMIN).0 - self.0.kernel.now().0;
         Some(Time(wall.0.checked_sub(began)?).max(self.0.zero))
     }
 
@@ -165,14 +168,14 @@ impl Control<'_, '_> {
     }
 
     /// Notes that such a client has got an error after which the program must replace it.
-    pub fn record_failure(&mut self, at: Time, client: NodeId, error: crate::external::SeenError) {
+    pub fn record_failure(&mut self, at: Time, client: NodeId, error: crate::apps::client_errors::SeenError) {
         self.0.kernel.observer_mut().note_client_error(at, client, error);
         self.record_call(client, AppCall::Open, at..at);
     }
 
     /// Shows the checks a request of the program.
     pub fn produce(&mut self, request: &tribunal_protocol::messages::ProduceRequest) {
-        let clock = self.0.kernel.clock(crate::build::ADMIN);
+        let clock = self.0.kernel.clock(crate::ids::ADMIN);
         crate::checks::expiry::note_batches(&mut self.0.kernel.observer_mut().checks.invariants, request, None, clock);
     }
 
@@ -186,7 +189,7 @@ impl Control<'_, '_> {
     /// Hands a request to a simulated broker, past the network and its faults. `None` if the broker does not run. The inner
     /// `None` is a response that has to wait, and is then lost.
     pub fn ask(&mut self, broker: NodeId, version: i16, body: RequestBody) -> Option<Option<ResponseBody>> {
-        let (kernel, peer) = (&mut self.0.kernel, crate::build::ADMIN);
+        let (kernel, peer) = (&mut self.0.kernel, crate::ids::ADMIN);
         (kernel.mode(broker) == Mode::Running).then_some(())?;
         // A late response must not reach the next request.
         self.0.served.asked += 1;
@@ -197,7 +200,7 @@ impl Control<'_, '_> {
             attempt: u32::MAX - self.0.served.asked,
         };
         kernel.ask(conn, Event::Up { conn, peer, inbound: true });
-        let response = crate::checks::examination::ask(kernel, conn, version, body);
+        let response = crate::examination::ask(kernel, conn, version, body);
         kernel.ask(conn, Event::Down { conn, peer });
         Some(response)
     }
@@ -366,7 +369,7 @@ impl Control<'_, '_> {
         let (down, up): (Vec<NodeId>, Vec<NodeId>) =
             self.0.faults.brokers.iter().partition(|node| matches!(kernel.mode(**node), Mode::Down | Mode::Off));
         self.0.temporary().iter().all(is_mild)
-            && up.iter().all(|node| observer.cluster.is_registered(kernel, *node))
+            && up.iter().all(|node| cluster::of(kernel).is_registered(kernel, *node))
             && observer.known.partitions.keys().all(|id| self.0.is_in_sync(*id, &down))
     }
 }
@@ -411,3 +414,9 @@ impl fmt::Display for InjectError {
 }
 
 impl std::error::Error for InjectError {}
+
+/// A served program that can be given control of its run.
+pub trait Program: ServedProgram {
+    /// Lets it inspect and change the run. It is called between any two tasks of faults.
+    fn control(&self, run: &mut Control<'_, '_>);
+}

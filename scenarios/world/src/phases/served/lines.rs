@@ -7,9 +7,9 @@ use tribunal_language::{Action, Family, RequestFault, Scene, Target, Trigger};
 use tribunal_reports::FaultRecord;
 use tribunal_reports::words::count;
 
-use crate::Node;
-use crate::build::ADMIN;
 use crate::faults::deviations::Absent;
+use crate::ids::ADMIN;
+use crate::node::Node;
 use crate::phases::Run;
 use crate::requests::rule_of;
 

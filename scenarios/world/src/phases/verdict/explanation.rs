@@ -5,8 +5,8 @@ use tribunal_reports::{Answer, thousands};
 
 use super::Judged;
 use crate::capabilities::Feature;
+use crate::kernel::recorded;
 use crate::phases::Run;
-use crate::recording::explain::Observations;
 use crate::recording::spool::MAX_EXPLAINED;
 
 impl Run<'_> {
@@ -21,7 +21,7 @@ impl Run<'_> {
         if !self.output.has_spilled {
             let found = &judged.checked.violations[..judged.of_cluster];
             let told = &mut judged.told[..judged.of_cluster];
-            Observations::new(&self.kernel, &self.names, self.zero).explain(found, &judged.checked.seen_at, told);
+            recorded::observations(&self.kernel, &self.names, self.zero).explain(found, &judged.checked.seen_at, told);
         } else if self.size() <= MAX_EXPLAINED {
             self.output.needs_second_run.set(self.limit.is_none());
         } else if !judged.told.is_empty() {

@@ -7,7 +7,7 @@ use super::measurements::Measurements;
 use crate::checks::safer::why_inconclusive;
 use crate::faults::operations::refused_changes;
 use crate::phases::Run;
-use crate::run::Untested;
+use crate::trial::Untested;
 
 /// Where the cluster of a run has not behaved as its scenario assumes.
 pub(super) struct Caveats {
@@ -40,7 +40,8 @@ impl Run<'_> {
             notes.extend(refused.clone());
         }
         notes.extend(self.saturation_note());
-        let safer_notes = observer.tallies.safer.notes(self.plan, self.real().as_deref());
+        let of_real_brokers = self.real().map(|real| real.safer_paths()).unwrap_or_default();
+        let safer_notes = observer.tallies.safer.notes(self.plan, of_real_brokers);
         let unlike_kafka = why_inconclusive(self.plan, &safer_notes, self.serving().is_some());
         if has_violations || unlike_kafka.is_none() {
             notes.extend(safer_notes);

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::Span;
-use tribunal_language::{Plan, Topic, Workload};
-use tribunal_model::{Pipeline, Promises, Property};
+use tribunal_contract::{NodeId, Span, Time};
+use tribunal_language::{Acks, Consumer, From, Group, Isolation, Partitioner, Plan, Topic, Workload};
+use tribunal_model::{Begin, Pipeline, Promises, Property};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::checks::service;
 use crate::phases::Run;
+use crate::plans::producers;
 
 /// The cycles of dependencies between transactions. They are searched only if the scenario names one.
 const CYCLES: [Property; 8] = [
@@ -57,8 +58,68 @@ impl Run<'_> {
             pipelines: pipelines(self.plan, &self.faults.ids, self.ending.is_stuck),
             ..Promises::default()
         };
-        service::promise(&mut promises, self.plan, &self.nodes, self.zero, &self.kernel);
+        self.add_order_of_producers(&mut promises);
+        self.add_beginnings_of_readers(&mut promises);
         promises
+    }
+
+    /// Adds the producers that may rely on the order of their records, and those that partition by key.
+    fn add_order_of_producers(&self, promises: &mut Promises) {
+        // Nodes are numbered in the order of the workloads. A producer with an outbox runs as an application.
+        let mut nodes = self.nodes.producers.iter();
+        for producer in producers(self.plan).filter(|producer| producer.outbox.is_none()) {
+            let retries_keep_order = producer.is_idempotent() || producer.max_in_flight == 1;
+            let is_ordered = producer.acks == Acks::All && producer.transactional_id.is_none() && retries_keep_order;
+            for &node in nodes.by_ref().take(producer.clients as usize) {
+                if is_ordered {
+                    promises.ordered.insert(node);
+                }
+                if producer.partitioner == Partitioner::Key {
+                    promises.keyed.insert(node);
+                }
+            }
+        }
+    }
+
+    /// Adds where each consumer begins, and which readers go to the earliest offset when theirs is out of range.
+    fn add_beginnings_of_readers(&self, promises: &mut Promises) {
+        // Nodes are numbered in the order of the workloads.
+        let mut nodes = self.nodes.consumers.iter();
+        for workload in &self.plan.workloads {
+            match workload {
+                Workload::Consumer(consumer) => {
+                    for &node in nodes.by_ref().take(consumer.clients as usize) {
+                        if matches!(consumer.from, From::Earliest | From::MaxTimestamp) {
+                            promises.to_earliest.insert(node);
+                        }
+                        promises.begins.insert(node, self.beginning(node, consumer));
+                    }
+                }
+                Workload::Group(Group { group, from: From::Earliest, .. }) => {
+                    let same_group = self.nodes.groups.iter().filter(|(name, _)| name == group);
+                    promises.to_earliest.extend(same_group.flat_map(|(_, members)| members));
+                }
+                Workload::Group(_) | Workload::Producer(_) | Workload::Registry(_) => {}
+            }
+        }
+        promises.to_earliest.extend(promises.auditor);
+    }
+
+    /// The time at which the consumer on this node asks for its first offset, and the place in the log that it must get.
+    fn beginning(&self, node: NodeId, consumer: &Consumer) -> (Time, Begin) {
+        let asked = self.zero + consumer.start;
+        let begin = match consumer.from {
+            From::Earliest => Begin::Earliest,
+            // The end of what a reader of committed records may read is the last stable offset.
+            _ if consumer.isolation == Isolation::ReadCommitted => Begin::Stable,
+            From::Latest => Begin::Latest,
+            From::MaxTimestamp => Begin::MaxTimestamp,
+            From::ByDuration(age) => {
+                let clock_ahead = self.kernel.clock(node).since(self.kernel.now());
+                Begin::Time((asked + clock_ahead).as_millis() - age.as_millis() as i64)
+            }
+        };
+        (asked, begin)
     }
 
     /// Takes back the promise of order for the producers whose client library makes none.
@@ -106,7 +167,7 @@ fn pipelines(plan: &Plan, ids: &BTreeMap<Str, Uuid>, is_stuck: bool) -> Vec<Pipe
         Workload::Group(group) => {
             let to = group.to.as_ref()?;
             let from = group.topics.iter().filter_map(|topic| ids.get(topic.as_str()).copied()).collect();
-            let reads_all = group.from == tribunal_language::From::Earliest && !is_stuck;
+            let reads_all = group.from == From::Earliest && !is_stuck;
             Some(Pipeline { name: group.group.clone(), from, reads_all, to: *ids.get(to.as_str())? })
         }
         _ => None,

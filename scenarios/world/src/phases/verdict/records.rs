@@ -9,11 +9,13 @@ use tribunal_reports::{
 };
 
 use super::Judged;
-use crate::build::{self, ADMIN};
+use crate::build;
+use crate::ids::ADMIN;
+use crate::kernel::recorded;
 use crate::phases::Run;
 use crate::recording::spool::{Contents, Spool};
 use crate::recording::{records, series};
-use crate::run::Violation;
+use crate::trial::Violation;
 
 const COMPRESSED: &str = "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them";
 
@@ -39,10 +41,10 @@ impl Run<'_> {
         let waits = judged.measurements.waits.as_ref();
         // A long run has begun to write its large files already.
         let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?;
-        let spool = spool.add(Contents::of(&self.kernel), &self.names, self.zero)?;
+        let spool = spool.add(recorded::contents(&self.kernel), &self.names, self.zero)?;
         let note = spool.is_compressed.then(|| COMPRESSED.to_owned());
         folder.write_conditions(&self.stored_conditions(judged))?;
-        spool.finish(Contents { waits, ..Contents::of(&self.kernel) }, &self.names, self.zero)?;
+        spool.finish(Contents { waits, ..recorded::contents(&self.kernel) }, &self.names, self.zero)?;
         folder.write_run(&self.run_record(&judged.checked.promises.read_committed))?;
         self.write_faults(folder)?;
         folder.write_properties(&self.served.results.with_outcomes(outcomes.to_vec()))?;
@@ -52,7 +54,8 @@ impl Run<'_> {
 
     /// A run in real time cannot be repeated without its folder, so the error keeps what it has found.
     fn with_verdict(&self, error: ReportError, told: &[Violation]) -> ReportError {
-        let failure = told.iter().find(|one| crate::run::counts(&self.plan.expect, one.property, one.topic.as_deref()));
+        let failure =
+            told.iter().find(|one| crate::trial::counts(&self.plan.expect, one.property, one.topic.as_deref()));
         match (error, failure) {
             (ReportError::Io { path, source }, Some(one)) if self.real().is_some() => {
                 let text = format!("{source}; the run has violated {}: {}", one.name(), one.detail);

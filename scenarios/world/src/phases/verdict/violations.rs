@@ -15,8 +15,8 @@ use tribunal_sim::Stop;
 use crate::node::Node;
 use crate::phases::served::Served;
 use crate::phases::vanished::Vanished;
+use crate::phases::verdict::snapshots;
 use crate::phases::{Run, outcomes, unchecked};
-use crate::recording::explain::snapshots;
 
 /// What the checks have found in a whole run.
 pub(super) struct Checked {

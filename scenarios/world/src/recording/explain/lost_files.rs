@@ -6,14 +6,12 @@ use tribunal_model::{CauseStep, Entity, Names, Property, Violation};
 use tribunal_reports::words::{count, list};
 use tribunal_sim::{NodeDisk, stable_hash};
 
-use crate::faults::SimKernel;
-
 /// An explanation has so many starts, and names so many files of each.
 const MOST_STARTS: usize = 2;
 const MOST_FILES: usize = 3;
 
 /// The length of each file, and a hash of those that are replaced as a whole.
-type Listing = SortedMap<String, (u64, Option<u64>)>;
+pub(crate) type Listing = SortedMap<String, (u64, Option<u64>)>;
 
 #[derive(Default)]
 pub(crate) struct LostFiles {
@@ -39,7 +37,7 @@ enum Loss {
     Back,
 }
 
-fn listing(disk: &NodeDisk) -> Listing {
+pub(crate) fn listing(disk: &NodeDisk) -> Listing {
     let entry = |path: &str| {
         let is_appended = path.ends_with(".log") || path.ends_with("index");
         Some((path.to_owned(), (disk.lengths(path)?.0, (!is_appended).then(|| stable_hash(&disk.contents(path))))))
@@ -62,12 +60,9 @@ fn losses(before: &Listing, after: &Listing) -> Vec<(Loss, String)> {
 }
 
 impl LostFiles {
-    /// Lists the files of a broker that a fault is about to stop.
-    pub(crate) fn before_stop(kernel: &mut SimKernel, node: NodeId) {
-        if kernel.observer().records.record.is_some() {
-            let files = listing(kernel.disk(node));
-            kernel.observer_mut().records.lost_files.before.entry(node).or_insert(files);
-        }
+    /// Lists the files of a broker that is about to stop.
+    pub(crate) fn before_stop(&mut self, node: NodeId, files: Listing) {
+        self.before.entry(node).or_insert(files);
     }
 
     pub(crate) fn before_step(&mut self, at: Time, node: NodeId, disk: &NodeDisk, is_start: bool) {

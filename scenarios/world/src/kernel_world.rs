@@ -1,0 +1,62 @@
+//! The world that runs plans on the kernel alone.
+
+use tribunal_language::Plan;
+use tribunal_reports::ReportError;
+
+use crate::capabilities::Capabilities;
+use crate::node::app::Extras;
+use crate::phases::{self, complete};
+use crate::trial::{How, Trial, World};
+
+/// Runs plans on the kernel.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct KernelWorld;
+
+impl World for KernelWorld {
+    fn can_branch(&self) -> bool {
+        true
+    }
+
+    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        KernelWithExtras(&Extras::default()).run(plan, how)
+    }
+}
+
+/// Runs plans on the kernel, with the applications and properties that a test adds.
+#[derive(Clone, Copy, Debug)]
+pub struct KernelWithExtras<'e>(pub &'e Extras);
+
+impl World for KernelWithExtras<'_> {
+    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        refuse_what_needs_processes(plan)?;
+        let run = phases::Run::new(plan, how, self.0, None);
+        // `finish` consumes the run, and sets this cell if the trace was too long to stay in memory.
+        let needs_second_run = run.output.needs_second_run.clone();
+        let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
+        if let Some(folder) = how.folder
+            && needs_second_run.get()
+            && !trial.violations.is_empty()
+        {
+            // Without a folder, a run keeps its whole trace in memory, and so finds the causal chains.
+            let again = self.run(plan, &How { folder: None, explain: true, answer: true, ..*how })?;
+            if again.trace_hash == trial.trace_hash {
+                (trial.violations, trial.answer) = (again.violations, again.answer);
+                folder.write_answer(&trial.answer)?;
+            }
+        }
+        Ok(trial)
+    }
+}
+
+/// Refuses a plan with a client library, or with a feature that only Apache Kafka has.
+/// The kernel would otherwise run the plan without them, and its verdict would mislead.
+fn refuse_what_needs_processes(plan: &Plan) -> Result<(), ReportError> {
+    let has_library = plan.workloads.iter().any(|workload| workload.driver().is_some());
+    let needs_kafka = !Capabilities::left_to_kafka(plan).is_empty();
+    if (has_library || needs_kafka)
+        && let Some(refusal) = Capabilities::SIMULATOR.error("sim", plan)
+    {
+        return Err(refusal);
+    }
+    Ok(())
+}
