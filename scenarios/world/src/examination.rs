@@ -22,15 +22,15 @@ mod settings;
 mod tests;
 
 use tribunal_common::{TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::Broker;
 use tribunal_language::{Action, Plan};
 use tribunal_model::{Case, Names, Property, Violation};
-use tribunal_oracles::examination::{Finding, answers, descriptions, files, memory, stored};
+use tribunal_oracles::examination::answers::{self, Replica};
+use tribunal_oracles::examination::stored::{Folder, Stored};
+use tribunal_oracles::examination::{Finding, descriptions, files, memory};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
-use crate::examination::answers::Replica;
-use crate::examination::stored::{Folder, Stored};
 use crate::ids::ADMIN;
 use crate::kernel::SimKernel;
 use crate::node::Node;
@@ -49,91 +49,160 @@ pub(crate) fn examine(
     only: Option<&SortedSet<(NodeId, TopicIdPartition)>>,
     names: &Names,
 ) -> Vec<Violation> {
-    let (at, mut found) = (kernel.now(), SortedMap::new());
     let controller = kernel.observer().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
-    let altered = match kernel.machine(ADMIN) {
-        Some(Node::Admin(admin)) => admin.altered().cloned(),
-        _ => None,
-    };
+    let mut examination = Examination { at: kernel.now(), kernel, plan, names, found: SortedMap::new() };
     for &node in brokers {
-        let Some(broker) = serving(kernel, node) else { continue };
-        let mut note = |property, partition: Option<TopicIdPartition>, finding: Finding| {
-            let Err(wrong) = finding else { return };
-            let place = partition.map_or_else(String::new, |id| format!("{}: ", names.of_partition(id)));
-            let detail = format!("{place}{} {wrong}", names.of_node(node));
-            found
-                .entry(property)
-                .or_insert(Violation { node: Some(node), ..Violation::new(property, partition, at, detail) });
-        };
-        let interval = broker.config().log.index_interval_bytes;
-        let is_controller = only.is_none() && controller == Some(node) && broker.is_active_controller();
-        let states = broker
-            .image()
-            .filter(|_| is_controller)
-            .map(|image| descriptions::states(image, &kernel.observer().known.partitions));
-        let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
-        let recent = kernel.clock(node).as_millis() - remembered;
-        let clock_error = kernel.observer().checks.invariants.truth().age_error(None, at);
-        let mut replicas = sample(broker, plan.seed);
+        examination.examine_broker(node, only, only.is_none() && controller == Some(node));
+    }
+    examination.found.into_values().collect()
+}
+
+/// One examination of a run's brokers.
+struct Examination<'e> {
+    kernel: &'e mut SimKernel,
+    plan: &'e Plan,
+    names: &'e Names,
+    at: Time,
+    /// The first violation of each property.
+    found: SortedMap<Property, Violation>,
+}
+
+/// The broker under examination.
+struct Examined {
+    node: NodeId,
+    /// The connection on which it is asked.
+    conn: ConnId,
+    index_interval: u32,
+    /// It must know the producers that have written since this time of its clock, in milliseconds.
+    recent: i64,
+    /// How far a moved clock may have falsified the age of a record.
+    clock_error: Span,
+}
+
+impl Examination<'_> {
+    /// Examines a sample of a broker's replicas, if it serves. `only` narrows the sample. With `describes_cluster`, an active
+    /// controller is also asked about the whole cluster.
+    fn examine_broker(
+        &mut self,
+        node: NodeId,
+        only: Option<&SortedSet<(NodeId, TopicIdPartition)>>,
+        describes_cluster: bool,
+    ) {
+        let Some(broker) = serving(self.kernel, node) else { return };
+        let examined = self.examined(node, broker);
+        let image = if describes_cluster && broker.is_active_controller() { broker.image() } else { None };
+        let states = image.map(|image| descriptions::states(image, &self.kernel.observer().known.partitions));
+        let is_disk_sound = !excuses(self.kernel, Property::FilesAgree, Case::Disk(node));
+        let mut replicas = if is_disk_sound { sample(broker, self.plan.seed) } else { Vec::new() };
         replicas.retain(|replica| only.is_none_or(|only| only.contains(&(node, replica.id))));
-        replicas.retain(|_| !excuses(kernel, Property::FilesAgree, Case::Disk(node)));
         // A sync round closes its files when it is complete, also those that were removed meanwhile.
-        let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
-        if only.is_none() && !syncs && !excuses(kernel, Property::FilesAgree, Case::Disk(node)) {
-            note(Property::FilesAgree, None, disk::leftovers(kernel.disk(node), &replicas));
+        let is_syncing = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
+        if only.is_none() && is_disk_sound && !is_syncing {
+            self.note(node, Property::FilesAgree, None, disk::leftovers(self.kernel.disk(node), &replicas));
         }
-        let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };
-        kernel.ask(conn, Event::Up { conn, peer: ADMIN, inbound: true });
-        for replica in replicas {
-            let folder = disk::read(kernel.disk(node), &replica.dir);
-            let id = Some(replica.id);
-            match Stored::of(&folder) {
-                Err(wrong) => note(Property::FilesAgree, id, Err(wrong)),
-                Ok(None) => {}
-                Ok(Some(stored)) => {
-                    let own = serving(kernel, node).and_then(|broker| broker.replicas()?.get(replica.id));
-                    if let Some(own) = own.filter(|_| kernel.observer().rules.is_some()) {
-                        note(Property::FilesAgree, id, memory::compare(&own.log, &stored));
-                    }
-                    let ask = &mut |version, body| ask(kernel, conn, version, body);
-                    note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
-                    note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));
-                    // Our broker searches all segments for a time, so only its newest record can be hidden.
-                    let wrong_lookup = answers::lookups(&replica, &stored, ask).err().map(|wrong| {
-                        let is_newest = &|asked| asked == answers::MAX_TIMESTAMP;
-                        (wrong, answers::lookups_unless(&replica, &stored, ask, is_newest).is_ok())
-                    });
-                    note(Property::AnswersAgree, id, answers::size(&replica, &stored, ask));
-                    if let Err(wrong) = answers::producers(&replica, &stored, Some(recent), ask) {
-                        // Without a time, only the producers that the broker still knows are compared.
-                        let is_forgotten = answers::producers(&replica, &stored, None, ask).is_ok();
-                        let surely_recent = Some(recent + clock_error.as_millis() as i64);
-                        let by_clock = answers::producers(&replica, &stored, surely_recent, ask).ok();
-                        let by_clock = by_clock.map(|()| Case::AgeError(None, clock_error));
-                        let mut cases = [Case::ProducersIn(replica.id)].into_iter().chain(by_clock);
-                        if !is_forgotten || !cases.any(|case| excuses(kernel, Property::AnswersAgree, case)) {
-                            note(Property::AnswersAgree, id, Err(wrong));
-                        }
-                    }
-                    if let Some((wrong, is_only_newest)) = wrong_lookup {
-                        let undeleted = replica.readable.start..i64::MAX;
-                        let case = answers::lookup_case(&replica, &stored, &undeleted, answers::MAX_TIMESTAMP);
-                        if !is_only_newest || !excuses(kernel, Property::OffsetLookup, case) {
-                            note(Property::OffsetLookup, id, Err(wrong));
-                        }
-                    }
-                }
-            }
+        self.kernel.ask(examined.conn, Event::Up { conn: examined.conn, peer: ADMIN, inbound: true });
+        for replica in &replicas {
+            self.examine_replica(&examined, replica);
         }
         if let Some(states) = states {
-            let ask = &mut |version, body| ask(kernel, conn, version, body);
-            note(Property::AnswersAgree, None, descriptions::partitions(&states, ask));
-            let given = settings::of_topics(plan, altered.as_ref());
-            note(Property::AnswersAgree, None, descriptions::settings(given, altered.is_some(), node, ask));
-            note(Property::AnswersAgree, None, descriptions::quorum(plan.cluster.controller_ids(), node, ask));
+            let partitions = descriptions::partitions(&states, &mut self.asking(&examined));
+            self.note(node, Property::AnswersAgree, None, partitions);
+            self.examine_settings_and_quorum(&examined);
         }
     }
-    found.into_values().collect()
+
+    fn examined(&self, node: NodeId, broker: &Broker) -> Examined {
+        let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
+        Examined {
+            node,
+            conn: ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX },
+            index_interval: broker.config().log.index_interval_bytes,
+            recent: self.kernel.clock(node).as_millis() - remembered,
+            clock_error: self.kernel.observer().checks.invariants.truth().age_error(None, self.at),
+        }
+    }
+
+    /// Reads the files of a replica, and compares them with each other, with the broker's memory and with its responses.
+    fn examine_replica(&mut self, broker: &Examined, replica: &Replica) {
+        let (node, id) = (broker.node, Some(replica.id));
+        let folder = disk::read(self.kernel.disk(node), &replica.dir);
+        let stored = match Stored::of(&folder) {
+            Ok(Some(stored)) => stored,
+            Ok(None) => return,
+            Err(wrong) => return self.note(node, Property::FilesAgree, id, Err(wrong)),
+        };
+        if self.kernel.observer().rules.is_some()
+            && let Some(in_memory) = serving(self.kernel, node).and_then(|broker| broker.replicas()?.get(replica.id))
+        {
+            self.note(node, Property::FilesAgree, id, memory::compare(&in_memory.log, &stored));
+        }
+        self.note(node, Property::FilesAgree, id, files::indexes(&folder, &stored, broker.index_interval));
+        self.note(node, Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(self.plan, &replica.topic)));
+        self.examine_lookups(broker, replica, &stored);
+        let size = answers::size(replica, &stored, &mut self.asking(broker));
+        self.note(node, Property::AnswersAgree, id, size);
+        self.examine_producers(broker, replica, &stored);
+    }
+
+    /// Compares a broker's offset lookups with a replica's files. Our broker searches all segments for a time, so only a
+    /// wrong answer about the newest record can have an excuse.
+    fn examine_lookups(&mut self, broker: &Examined, replica: &Replica, stored: &Stored) {
+        let Err(wrong) = answers::lookups(replica, stored, &mut self.asking(broker)) else { return };
+        let is_newest = &|asked| asked == answers::MAX_TIMESTAMP;
+        let others_are_right = answers::lookups_unless(replica, stored, &mut self.asking(broker), is_newest).is_ok();
+        let undeleted = replica.readable.start..i64::MAX;
+        let case = answers::lookup_case(replica, stored, &undeleted, answers::MAX_TIMESTAMP);
+        let is_excused = others_are_right && excuses(self.kernel, Property::OffsetLookup, case);
+        if !is_excused {
+            self.note(broker.node, Property::OffsetLookup, Some(replica.id), Err(wrong));
+        }
+    }
+
+    /// Compares the producers that a broker describes with those in a replica's files. Having forgotten a recent producer
+    /// can have an excuse, such as a moved clock. Describing one wrongly has none.
+    fn examine_producers(&mut self, broker: &Examined, replica: &Replica, stored: &Stored) {
+        let mut compare_since = |since| answers::producers(replica, stored, since, &mut self.asking(broker));
+        let Err(wrong) = compare_since(Some(broker.recent)) else { return };
+        // Without a time, only the producers that the broker still knows are compared.
+        let has_only_forgotten = compare_since(None).is_ok();
+        let surely_recent = broker.recent + broker.clock_error.as_millis() as i64;
+        let clock_may_explain = compare_since(Some(surely_recent)).is_ok();
+        let is_excuse = |case| excuses(self.kernel, Property::AnswersAgree, case);
+        let has_excuse = is_excuse(Case::ProducersIn(replica.id))
+            || clock_may_explain && is_excuse(Case::AgeError(None, broker.clock_error));
+        if !(has_only_forgotten && has_excuse) {
+            self.note(broker.node, Property::AnswersAgree, Some(replica.id), Err(wrong));
+        }
+    }
+
+    /// Compares the controller's descriptions of the topics' settings and of the quorum with the plan, and with what the
+    /// admin has altered.
+    fn examine_settings_and_quorum(&mut self, controller: &Examined) {
+        let (node, plan) = (controller.node, self.plan);
+        let altered = match self.kernel.machine(ADMIN) {
+            Some(Node::Admin(admin)) => admin.altered().cloned(),
+            _ => None,
+        };
+        let given = settings::of_topics(plan, altered.as_ref());
+        let settings = descriptions::settings(given, altered.is_some(), node, &mut self.asking(controller));
+        self.note(node, Property::AnswersAgree, None, settings);
+        let quorum = descriptions::quorum(plan.cluster.controller_ids(), node, &mut self.asking(controller));
+        self.note(node, Property::AnswersAgree, None, quorum);
+    }
+
+    /// A function that gives a broker a request with its version, and returns the response.
+    fn asking(&mut self, broker: &Examined) -> impl FnMut(i16, RequestBody) -> Option<ResponseBody> {
+        move |version, body| ask(self.kernel, broker.conn, version, body)
+    }
+
+    /// Keeps what a comparison has found wrong, unless the property has a violation already.
+    fn note(&mut self, node: NodeId, property: Property, partition: Option<TopicIdPartition>, finding: Finding) {
+        let Err(wrong) = finding else { return };
+        let place = partition.map_or_else(String::new, |id| format!("{}: ", self.names.of_partition(id)));
+        let detail = format!("{place}{} {wrong}", self.names.of_node(node));
+        let violation = Violation { node: Some(node), ..Violation::new(property, partition, self.at, detail) };
+        self.found.entry(property).or_insert(violation);
+    }
 }
 
 fn excuses(kernel: &SimKernel, property: Property, case: Case<'_>) -> bool {

@@ -36,7 +36,7 @@
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `kernel/observer/triggers.rs`, `faults/healing.rs` |
 //! | broker settings, quotas, throttles and log directories on Kafka | `faults/operations.rs`, `apps/admin/configs.rs` |
 //! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `kernel/observer/eligible.rs` |
-//! | passing observations to the properties | `kernel/observer.rs` |
+//! | passing observations to the properties | `kernel/observer.rs`, `kernel/observer/hooks.rs` |
 //! | what applications hand to their clients, and get back | `apps/calls.rs`, `checks/feed.rs`, `phases/catch_up.rs` |
 //! | the coverage that guides hunts | `checks/coverage.rs`, `trial/activities.rs` |
 //! | the files and the answers of brokers at the end | `examination.rs` |

@@ -92,41 +92,47 @@ pub(super) struct Run<'p> {
 }
 
 impl<'p> Run<'p> {
-    /// Runs all phases and judges the run.
+    /// Runs all phases and judges the run. `folder` gives it its folder, if it gets one.
     pub(super) async fn finish(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
-        if self.kernel.observer().process_control().is_none()
-            && self.plan.faults.iter().any(|fault| matches!(fault.action, Action::Process(_)))
-        {
-            self.limit = Some("a `process` fault has no effect without --deterministic".to_owned());
+        self.note_ineffective_faults();
+        let is_up = self.warm_up().await;
+        if !is_up {
+            return self.conclude(folder).await;
         }
-        if self.warm_up().await {
-            self.begin_workload();
-            if self.serving().is_some() {
-                let plan = self.serve_program().await;
-                let mut run = Run { plan: &plan, ..self };
-                run.end_program().await;
-                return run.conclude(folder).await;
-            }
-            self.safety().await;
-            self.liveness().await;
-            self.await_retention().await;
+        self.begin_workload();
+        if self.serving().is_some() {
+            // The program may have added faults, so the run ends with another plan than it began with.
+            let plan = self.serve_program().await;
+            let mut run = Run { plan: &plan, ..self };
+            run.end_program().await;
+            return run.conclude(folder).await;
         }
+        self.safety().await;
+        self.liveness().await;
+        self.await_retention().await;
         self.conclude(folder).await
     }
 
-    fn can(&self) -> Capabilities {
-        let observer = self.kernel.observer();
-        observer
-            .outside
-            .attachment
-            .as_ref()
-            .map_or_else(|| cluster::of(&self.kernel).capabilities(), |attached| attached.capabilities())
+    /// Makes a run inconclusive that has a `process` fault and no simulated processes.
+    fn note_ineffective_faults(&mut self) {
+        let has_process_fault = self.plan.faults.iter().any(|fault| matches!(fault.action, Action::Process(_)));
+        if has_process_fault && self.kernel.observer().process_control().is_none() {
+            self.limit = Some("a `process` fault has no effect without --deterministic".to_owned());
+        }
     }
 
+    /// What the world of this run can do.
+    fn can(&self) -> Capabilities {
+        match &self.kernel.observer().outside.attachment {
+            Some(attachment) => attachment.capabilities(),
+            None => cluster::of(&self.kernel).capabilities(),
+        }
+    }
+
+    /// Ends a run whose phases are over: examines the brokers, ends the processes, and judges what has happened.
     async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         if self.is_cut_short() {
-            self.kernel.observer().process_control().iter().for_each(|control| control.see_early_end());
-            self.real().iter().for_each(|real| real.see_early_end());
+            self.announce_early_end();
         }
         self.note_disturbances();
         if let Some(real) = self.real() {
@@ -137,6 +143,15 @@ impl<'p> Run<'p> {
         self.finish_processes();
         self.note_topic_events();
         self.into_trial(folder)
+    }
+
+    fn announce_early_end(&self) {
+        if let Some(processes) = self.kernel.observer().process_control() {
+            processes.see_early_end();
+        }
+        if let Some(real) = self.real() {
+            real.see_early_end();
+        }
     }
 
     fn attachment(&self) -> Option<Rc<dyn Attachment>> {

@@ -4,7 +4,9 @@
 //! for it: the node's faults become [`Order`]s, and what the cluster sees of the broker becomes the node's observations.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::Context;
 
 use tribunal_language::Plan;
 use tribunal_protocol::Str;
@@ -12,6 +14,7 @@ use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignm
 use tribunal_reports::ReportError;
 
 use crate::hosts::{Host, Hub};
+use crate::kernel::KernelSlot;
 use crate::node::app::Extras;
 use crate::phases::Run;
 use crate::trial::{How, Trial};
@@ -51,30 +54,47 @@ pub async fn run_phases(
     plan: &Plan,
     how: &How<'_>,
 ) -> Result<Trial, ReportError> {
-    let (attachment, hub, processes): (Rc<dyn Attachment>, _, _) = match attached {
-        Attached::Real(cluster) => {
-            let served = program.clone().map(|program| program as _);
-            (cluster.clone(), Some(Hub::of_cluster(cluster, served, plan)), None)
-        }
-        Attached::OnKernel(processes) => (processes.clone(), None, Some(processes)),
-    };
-    let slot = hub.as_ref().map(|hub| hub.kernel.clone()).unwrap_or_default();
-    attachment.process_control().iter().for_each(|control| control.use_links(SharedLinks(Rc::downgrade(&slot))));
-    let mut hosts =
-        Vec::from_iter(hub.iter().flat_map(|hub| hub.nodes().map(|node| Host::new(hub.clone(), node, None))));
     let mut folder = |_: &[_]| Ok(how.folder.cloned());
-    let run = Run::with_processes(plan, how, &Extras::default(), hub.clone(), processes, program);
-    let mut phases = Box::pin(run.finish(&mut folder));
-    let polls = std::future::poll_fn(|cx| {
-        let Some(hub) = &hub else { return phases.as_mut().poll(cx) };
-        attachment.facts().borrow_mut().waker = Some(cx.waker().clone());
+    match attached {
+        Attached::OnKernel(processes) => {
+            let slot = Rc::default();
+            share_links(&*processes, &slot);
+            let run = Run::with_processes(plan, how, &Extras::default(), None, Some(processes), program);
+            Box::pin(run.finish(&mut folder)).await
+        }
+        Attached::Real(cluster) => {
+            let hub = Hub::of_cluster(cluster.clone(), program.clone().map(|program| program as _), plan);
+            share_links(&*cluster, &hub.kernel);
+            let hosts = Vec::from_iter(hub.nodes().map(|node| Host::new(hub.clone(), node, None)));
+            let run = Run::with_processes(plan, how, &Extras::default(), Some(hub.clone()), None, program);
+            poll_with_hosts(Box::pin(run.finish(&mut folder)), hosts, &hub, &*cluster).await
+        }
+    }
+}
+
+/// Lets simulated processes, if there are any, use the kernel's links while the kernel is in this slot.
+fn share_links(attachment: &dyn Attachment, slot: &Rc<KernelSlot>) {
+    if let Some(control) = attachment.process_control() {
+        control.use_links(SharedLinks(Rc::downgrade(slot)));
+    }
+}
+
+/// Polls the phases of a run on real brokers to their end, and with them the hosts that step the kernel's nodes.
+async fn poll_with_hosts<T>(
+    mut phases: impl Future<Output = T> + Unpin,
+    mut hosts: Vec<Host>,
+    hub: &Hub,
+    cluster: &dyn RealCluster,
+) -> T {
+    let poll_all = |cx: &mut Context<'_>| {
+        cluster.facts().borrow_mut().waker = Some(cx.waker().clone());
         hub.catch_up(|| {
-            let polled = phases.as_mut().poll(cx);
+            let polled = Pin::new(&mut phases).poll(cx);
             hosts.iter_mut().for_each(|host| host.poll(cx));
             polled
         })
-    });
-    polls.await
+    };
+    std::future::poll_fn(poll_all).await
 }
 
 /// The clock, the network and the disks of a simulated run of the plan.
@@ -96,11 +116,16 @@ pub fn creatable_topics(plan: &Plan) -> Vec<CreatableTopic> {
 
 /// Gives a new topic the replicas of a [`placement`], if that has all its partitions.
 pub fn place(topic: &mut CreatableTopic, placement: &BTreeMap<(Str, i32), Vec<i32>>) {
-    let placed = (0..topic.num_partitions).map(|partition_index| {
+    if !topic.assignments.is_empty() {
+        return;
+    }
+    let assignment = |partition_index| {
         let broker_ids = placement.get(&(topic.name.clone(), partition_index))?.clone();
         Some(CreatableReplicaAssignment { partition_index, broker_ids })
-    });
-    if let Some(placed) = placed.collect::<Option<_>>().filter(|_| topic.assignments.is_empty()) {
-        (topic.assignments, topic.num_partitions, topic.replication_factor) = (placed, -1, -1);
-    }
+    };
+    let Some(assignments) = (0..topic.num_partitions).map(assignment).collect() else { return };
+    topic.assignments = assignments;
+    // Kafka takes either assignments or these two numbers.
+    topic.num_partitions = -1;
+    topic.replication_factor = -1;
 }

@@ -175,34 +175,46 @@ impl Hub {
         self.pass_faults_on(lent);
         self.kernel.replace(lent.0.take());
         self.wakers.borrow().values().for_each(Waker::wake_by_ref);
-        let (mut alarm, mut has_yielded) = (Alarm::default(), false);
-        let ran = std::future::poll_fn(|cx| {
-            let mut kernel = self.kernel.borrow_mut();
-            let kernel = kernel.as_mut().expect("only the phases take the kernel");
-            kernel.advance(self.now());
-            self.take_news(kernel);
-            let control = self.real.as_ref().and_then(|real| real.process_control());
-            control
-                .filter(|control| control.has_new_processes())
-                .iter()
-                .for_each(|control| control.follow(&Nodes(kernel)));
-            // The hosts have a turn first, so that a program never sees a broker down whose start is due.
-            let is_asked = std::mem::replace(&mut has_yielded, true)
-                && self.program.as_ref().is_some_and(|program| program.is_waiting());
-            let has_fired = self.real.is_some() && kernel.observer().triggers.has_fired();
-            let affected =
-                (is_asked || has_fired || kernel.observer().requests.borrow().has_fresh()).then_some(Ran::Interrupted);
-            let ran = kernel.take_interruption().or(affected).or((kernel.now() >= limit).then_some(Ran::Limit));
+        let mut alarm = Alarm::default();
+        let mut hosts_had_a_turn = false;
+        let poll = |cx: &mut Context<'_>| {
+            let ran = self.reason_to_return(limit, hosts_had_a_turn);
+            hosts_had_a_turn = true;
             if ran.is_none() {
                 alarm.wake_at(self, limit, cx);
             }
             ran.map_or(Poll::Pending, Poll::Ready)
-        });
-        let ran = ran.await;
+        };
+        let ran = std::future::poll_fn(poll).await;
         lent.0 = self.kernel.take();
         ran
     }
 
+    /// Brings the kernel up to the present, and says why the phases must take it back now. `None` if they wait on until `limit`.
+    fn reason_to_return(&self, limit: Time, hosts_had_a_turn: bool) -> Option<Ran> {
+        let mut kernel = self.kernel.borrow_mut();
+        let kernel = kernel.as_mut().expect("only the phases take the kernel");
+        kernel.advance(self.now());
+        self.take_news(kernel);
+        if let Some(control) = self.real.as_ref().and_then(|real| real.process_control())
+            && control.has_new_processes()
+        {
+            control.follow(&Nodes(kernel));
+        }
+        // The hosts have a turn first, so that a program never sees a broker down whose start is due.
+        let program_waits = hosts_had_a_turn && self.program.as_ref().is_some_and(|program| program.is_waiting());
+        let trigger_has_fired = self.real.is_some() && kernel.observer().triggers.has_fired();
+        let request_is_affected = kernel.observer().requests.borrow().has_fresh();
+        if let Some(interruption) = kernel.take_interruption() {
+            Some(interruption)
+        } else if program_waits || trigger_has_fired || request_is_affected {
+            Some(Ran::Interrupted)
+        } else {
+            (kernel.now() >= limit).then_some(Ran::Limit)
+        }
+    }
+
+    /// Tells the other simulator of the links that were cut or healed since the last call.
     fn apply_cuts(&self, kernel: &mut SimKernel) {
         let wanted = kernel.cuts().clone();
         for &(a, b) in self.cuts.replace(wanted.clone()).symmetric_difference(&wanted) {

@@ -4,9 +4,11 @@ mod elections;
 pub(crate) mod eligible;
 mod hooks;
 mod known_cluster;
+mod observations;
 mod parts;
 mod produces;
 pub(crate) mod reported;
+mod steps;
 pub(crate) mod triggers;
 
 use std::cell::RefCell;

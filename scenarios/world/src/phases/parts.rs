@@ -8,7 +8,7 @@ use tribunal_oracles::Images;
 use tribunal_protocol::Str;
 use tribunal_reports::{ReportError, RunFolder};
 
-use crate::node::app::AppSpec;
+use crate::node::app::{AppSpec, Extras};
 use crate::recording::spool::Spool;
 
 /// What a Rust test has added to the run.
@@ -20,6 +20,13 @@ pub(crate) struct TestApps {
     /// The partitions of topics that applications have made. The auditor reads them too.
     pub(super) made: Rc<RefCell<Vec<(Str, i32)>>>,
     pub(super) has_watches: bool,
+}
+
+impl TestApps {
+    pub(super) fn of(extras: &Extras) -> TestApps {
+        let has_watches = !extras.watches.is_empty();
+        TestApps { apps: extras.apps.clone(), settle: extras.settle, made: Rc::default(), has_watches }
+    }
 }
 
 /// How far the run has come after its faults.

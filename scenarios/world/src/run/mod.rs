@@ -122,20 +122,32 @@ const FULL_FINDINGS: usize = 3;
 
 /// The findings of a run as lines for a terminal. `path` is the scenario's file. A world that gives no answer has only violations.
 pub fn findings_text(answer: &Answer, violations: &[Violation], path: &str) -> String {
-    let plain = |one: &Violation| {
-        let mut lines = Finding::of_violation(one.name(), &one.detail, &one.chain).lines(path);
-        lines.extend((one.chain.is_empty() && !one.cause.is_empty()).then(|| format!("  {}", one.cause)));
-        lines.into_iter().chain(one.line.map(|line| format!("  at {path}:{line}")))
-    };
-    let mut lines: Vec<String> = violations.iter().filter(|_| answer.findings.is_empty()).flat_map(plain).collect();
+    let mut lines = Vec::new();
+    if answer.findings.is_empty() {
+        lines.extend(violations.iter().flat_map(|violation| violation_lines(violation, path)));
+    }
     for (nth, finding) in answer.findings.iter().enumerate() {
-        lines.extend((1..=FULL_FINDINGS).contains(&nth).then(String::new));
-        match nth {
-            ..FULL_FINDINGS => lines.extend(finding.lines(path)),
-            _ => lines.push(format!("  also: {} ({})", finding.harm, finding.properties.join(", "))),
+        // An empty line follows each finding that is shown in full.
+        if (1..=FULL_FINDINGS).contains(&nth) {
+            lines.push(String::new());
+        }
+        if nth < FULL_FINDINGS {
+            lines.extend(finding.lines(path));
+        } else {
+            lines.push(format!("  also: {} ({})", finding.harm, finding.properties.join(", ")));
         }
     }
     lines.iter().map(|line| text::message(line) + "\n").collect()
+}
+
+/// The lines of a violation that has no finding. `path` is the scenario's file.
+fn violation_lines(violation: &Violation, path: &str) -> Vec<String> {
+    let mut lines = Finding::of_violation(violation.name(), &violation.detail, &violation.chain).lines(path);
+    if violation.chain.is_empty() && !violation.cause.is_empty() {
+        lines.push(format!("  {}", violation.cause));
+    }
+    lines.extend(violation.line.map(|line| format!("  at {path}:{line}")));
+    lines
 }
 
 /// A reporter that keeps what it receives.

@@ -1,35 +1,24 @@
 //! What the kernel calls at each step, message and observation.
 
-use tribunal_common::{ClientObs, Obs, SaferPath, TopicIdPartition};
+use tribunal_common::SaferPath;
 use tribunal_contract::{Caller, ConnId, Event, NodeId, Time};
 use tribunal_model::{AppEvent, RunEvent};
-use tribunal_oracles::Oracles;
-use tribunal_protocol::{ApiKey, Message, Uuid};
+use tribunal_protocol::Message;
 use tribunal_sim::{Judge, Lifecycle, Machines, Step};
 
 use super::{Ended, Observer};
 use crate::apps::client_errors::SeenError;
-use crate::checks::coverage::Known;
-use crate::kernel::observer::triggers::Scene;
+use crate::checks::feed;
 use crate::node::packet::{Packet, Report};
 use crate::node::{Node, NodeInput};
-use crate::trial::activities::{Activity, error_of};
 
 impl Judge<Node> for Observer {
     type Violation = Ended;
 
+    /// Passes an observation of a node to the checks, the tallies, the triggers and the records, in that order.
     fn observe(&mut self, at: Time, node: NodeId, report: &Report) {
         let obs = &report.obs;
-        if let Obs::Client(ClientObs::Send {
-            id,
-            partition: TopicIdPartition { topic: Uuid::ZERO, partition: -1 },
-            key,
-            value,
-        }) = obs
-            && let Some(&topic) = self.producer_topics.get(&node)
-        {
-            let (partition, key, value) = (TopicIdPartition { topic, partition: -1 }, key.clone(), value.clone());
-            let obs = Obs::Client(ClientObs::Send { id: *id, partition, key, value });
+        if let Some(obs) = self.send_with_topic(node, obs) {
             return self.observe(at, node, &Report { obs, client: report.client });
         }
         // The client or process that properties speak of.
@@ -37,84 +26,17 @@ impl Judge<Node> for Observer {
             None => node,
             Some(client) => self.speaker(node, client, obs),
         };
-        if let Obs::PartitionCommitted { state, .. } = obs {
-            self.note_election(state);
-        }
-        self.checks.observe(at, (node, speaker), obs, self.auditor);
-        if self.auditor.is_some_and(|last| node <= last) {
-            self.calls.observe(node, obs);
-        }
-        self.rules.iter_mut().for_each(|rules| rules.observe(speaker, obs));
-        self.beliefs.observe(obs);
-        if let Some(external) = self.outside.external.as_ref().filter(|_| !self.checks.has_truth) {
-            external.borrow_mut().see_observation(at, speaker, obs);
-            external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
-        }
-        while !self.checks.found.violations.is_empty() {
-            let first = self.checks.found.violations.remove(0);
-            self.broken(first);
-        }
-        if let Obs::HighWatermark { partition, leader: true, .. }
-        | Obs::LeaderStarted { partition, .. }
-        | Obs::TransactionMarked { partition, .. } = obs
-            && self.checks.transactions.knows(*partition)
-        {
-            self.unsettled.push(*partition);
-        }
-        if let Obs::LeaderStarted { partition, .. } = obs
-            && self.checks.invariants.truth().names().of_topic(*partition).is_none()
-        {
-            self.unnamed.push(*partition);
-        }
+        self.pass_to_checks(at, node, speaker, obs);
+        self.plan_checks_after_event(obs);
         if !self.watches.is_empty() {
             self.watch(at, node, obs);
         }
-        self.tallies.observed += 1;
-        if let Some(record) = &mut self.records.record {
-            record.push((at, node, obs.clone()));
-        }
-        self.tallies.operations += u64::from(
-            self.checks.has_history && matches!(obs, Obs::Client(ClientObs::Send { .. } | ClientObs::Polled { .. })),
-        );
+        self.keep(at, node, obs);
         let before = self.known.observe(node, obs);
-        match obs {
-            Obs::Client(ClientObs::Failed { error, .. }) if self.counts_errors(node) => {
-                self.note_error(at, SeenError::of_send(*error))
-            }
-            Obs::PartitionCommitted { state, .. } if before.is_some() && state.leader >= 0 && !state.elr.is_empty() => {
-                self.below_min_insync.push(state.partition)
-            }
-            Obs::DeletionAcknowledged { .. } => self.tallies.safer.last_deletion = Some(at),
-            _ => {}
-        }
-        let is_again = self.known.repeats_generation(obs);
-        if matches!(obs, Obs::Client(ClientObs::Acknowledged { .. })) && self.hears_real_brokers() {
-            // The broker's report of it has counted.
-        } else if self.open {
-            if !is_again {
-                self.count(at, obs);
-            }
-            self.note_shrink(at, obs, before.as_ref());
-            if let Some(coverage) = &mut self.records.coverage {
-                let known = Known {
-                    before: before.as_ref(),
-                    partitions: &self.known.partitions,
-                    truth: self.checks.invariants.truth(),
-                };
-                coverage.observe(at, node, obs, &known);
-            }
-            let scene = Scene { partitions: &self.known.partitions, before: before.as_ref() };
-            self.triggers.observe(node, obs, scene);
-        } else {
-            self.tallies.warm_up.note(obs);
-        }
-        if let Some(events) = self.records.events.as_mut().filter(|_| !is_again) {
-            self.records.identities.observe(at, obs);
-            events.observe(at, node, obs, before.as_ref());
-        }
-        if let Some(series) = &mut self.records.series {
-            series.observe(at, node, obs, &self.known.partitions);
-        }
+        self.note_special_kinds(at, node, obs, before.as_ref());
+        let is_repeated = self.known.repeats_generation(obs);
+        self.count_and_trigger(at, node, obs, before.as_ref(), is_repeated);
+        self.pass_to_records(at, node, obs, before.as_ref(), is_repeated);
     }
 
     #[inline]
@@ -137,16 +59,10 @@ impl Judge<Node> for Observer {
         }
     }
 
+    /// Makes the checks that the observations of an event have asked for, and that need the state of its broker.
+    /// Stops the kernel if a violation has ended the run.
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {
-        // Checks know the fuzzer's topics by name, from their first record on.
-        while let Some(id) = self.unnamed.pop() {
-            if let Some(Node::Broker(broker)) = machines.get(node)
-                && let Some(replica) = broker.replicas().and_then(|all| all.get(id))
-                && replica.topic.starts_with(tribunal_model::FUZZED)
-            {
-                self.checks.invariants.name_topic(id.topic, &replica.topic);
-            }
-        }
+        self.name_fuzzed_topics(node, machines);
         self.read_election_settings(node, machines);
         while let Some(id) = self.below_min_insync.pop() {
             self.note_stale_min_insync(at, node, id, machines);
@@ -171,173 +87,110 @@ impl Judge<Node> for Observer {
         self.outside.callers.get(&conn).map(|name| Caller { name, host: "/127.0.0.1" }).unwrap_or_default()
     }
 
+    /// Shows the checks and the records the event that a machine is about to take.
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
         self.note_produce_event(&step, event);
         if step.is_harmed {
             self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
         }
-        if let Some(rules) = &mut self.rules {
-            crate::checks::feed::begin_step(rules, &step, event, self.checks.invariants.truth());
-        } else if let Node::Broker(broker) = step.machine {
-            let received = if let Event::Msg { conn, msg, .. } = event { Some((*conn, &*msg.0)) } else { None };
-            self.beliefs.begin_step(broker, received);
-        }
+        self.begin_step_of_rules(&step, event);
         if self.records.record.is_some() {
             crate::kernel::recorded::note_step(self, &step, event);
         }
-        if self.counts_errors(step.node)
-            && let Node::Consumer(_) | Node::Listener(_) | Node::Member(_) | Node::Producer(_) = step.machine
-            && let Event::Msg { msg: Packet(message), .. } = event
-            && let Message::Response { body, .. } = &**message
-        {
-            SeenError::of_response(body).for_each(|error| self.note_client_error(step.at, step.node, error));
-        }
-        if let (Node::App(_) | Node::Listener(_), Event::Msg { msg: Packet(message), .. }) = (step.machine, event)
-            && let Message::Response { body, .. } = &**message
-        {
-            let event = self.commit_waits.response(step.node, body);
-            self.note_application(step.at, step.node, event.as_slice());
-        }
-        if let (Node::Listener(_) | Node::Member(_), Event::Msg { conn, msg: Packet(response), .. }) =
-            (step.machine, event)
-        {
-            // The responses of real brokers are not sent through the kernel.
-            if self.checks.oracles.is_none() && !self.checks.has_truth {
-                self.checks.excuses.sent_with_polls(step.at, *conn, response);
-            }
-            return self.calls.message(step.at, step.node, response, self.checks.invariants.truth().names());
-        }
-        if self.outside.processes.is_some() && matches!(step.machine, Node::Broker(_)) {
-            self.note_caller(event);
-        }
-        let (Node::Broker(_), Some(oracles)) = (step.machine, &mut self.checks.oracles) else { return };
-        match event {
-            Event::Msg { conn, msg: Packet(message), .. } => {
-                if let Message::Request { version, body } = &**message {
-                    self.checks.excuses.arrived(step.at, *conn, message);
-                    crate::checks::expiry::note_request(&mut self.checks.invariants, &step, body);
-                    self.consult(step, |oracles, view| oracles.request(view, *conn, *version, body));
-                }
-            }
-            Event::Up { conn, inbound: true, .. } => oracles.connected(*conn),
-            Event::Down { conn, .. } if conn.acceptor == step.node => oracles.closed(*conn),
-            Event::Timer(_) => oracles.timer(step.node),
-            _ => {}
+        if let Node::Broker(_) = step.machine {
+            self.see_event_of_broker(step, event);
+        } else if let Event::Msg { conn, msg: Packet(message), .. } = event {
+            self.see_message_to_client(&step, *conn, message);
         }
     }
 
+    /// Shows the checks a message that a machine sends. Without a packet, the machine closes the connection.
     #[inline]
     fn sent(&mut self, at: Time, conn: ConnId, packet: Option<&Packet>) {
-        packet.into_iter().for_each(|Packet(message)| self.note_produce_sent(at, conn, message));
-        match (packet.map(|packet| &*packet.0), &mut self.records.coverage) {
-            (Some(request @ Message::Request { body, .. }), _) if body.api_key() == ApiKey::OffsetCommit => {
-                self.calls.message(at, conn.initiator, request, self.checks.invariants.truth().names());
-            }
-            (Some(Message::Request { body, .. }), _) => {
-                self.commit_waits.request(conn.initiator, body);
-                self.elections.see_request(body);
-            }
-            (Some(Message::Response { body, .. }), Some(coverage)) if let Some(code) = error_of(body) => {
-                coverage.activities.note(at, conn.acceptor, Activity::Error(body.api_key(), code));
-            }
-            _ => {}
-        }
-        if let Some(processes) = &self.outside.processes
-            && let Some(Message::Response { body, .. }) = packet.map(|packet| &*packet.0)
-        {
-            processes.responded(conn, body);
-        }
-        let Some(oracles) = &mut self.checks.oracles else {
-            if let Some(Packet(message)) = packet.filter(|_| !self.checks.has_truth) {
-                self.checks.excuses.sent_with_polls(at, conn, message);
+        let Some(Packet(message)) = packet else {
+            if let Some(oracles) = &mut self.checks.oracles {
+                oracles.closed(conn);
             }
             return;
         };
-        let Some(Packet(message)) = packet else { return oracles.closed(conn) };
-        oracles.sent(conn, message);
-        self.rules.iter_mut().for_each(|rules| rules.sent(conn, message));
-        self.checks.excuses.sent(at, conn, message);
+        self.note_produce_sent(at, conn, message);
+        self.see_sent_message(at, conn, message);
+        self.check_sent_message(at, conn, message);
     }
 
+    /// Checks the step that a machine has taken. Returns whether the kernel must pause: a violation has ended the run, or
+    /// simulated processes must run first.
     #[inline]
     fn after_step(&mut self, step: Step<'_, Node>) -> bool {
-        if let Some(rules) = &mut self.rules
-            && let Some(broken) = crate::checks::feed::end_step(
-                rules,
-                &step,
-                self.checks.oracles.as_ref(),
-                self.checks.invariants.truth(),
-            )
-        {
-            self.found(broken);
-        }
+        self.end_step_of_rules(&step);
         self.note_produce_step(&step);
         if self.beliefs.end_step() {
-            crate::checks::feed::with_view(&step, self.checks.invariants.truth(), |view| self.beliefs.compare(view));
+            feed::with_view(&step, self.checks.invariants.truth(), |view| self.beliefs.compare(view));
         }
         if let Node::App(_) | Node::Listener(_) = step.machine {
             let event = self.commit_waits.after_step(step.node);
             self.note_application(step.at, step.node, event.as_slice());
         }
-        let mut check =
-            |calls: &[_]| self.calls.step(step.at, step.node, calls, self.checks.invariants.truth().names());
-        match (step.machine, &self.outside.attachment) {
-            (Node::Consumer(app), _) => check(&app.calls),
-            (Node::Member(app), _) => {
-                check(&app.calls);
-                if let Some(auto) = &app.auto_commits {
-                    let interval = self.rules.is_some().then_some(auto.interval);
-                    self.calls.auto_commits(
-                        (step.at, step.node),
-                        &auto.calls,
-                        interval,
-                        self.checks.invariants.truth().names(),
-                    );
-                }
-                self.note_application(step.at, step.node, &app.waiting.events);
-            }
-            (Node::Producer(app), _) => {
-                check(&app.calls);
-                self.note_application(step.at, step.node, &app.waiting.events);
-            }
-            (Node::App(_) | Node::StandIn(..), Some(attached)) => {
-                check(&std::mem::take(&mut attached.facts().borrow_mut().calls));
-                let errors = std::mem::take(&mut attached.facts().borrow_mut().errors);
-                let events = std::mem::take(&mut attached.facts().borrow_mut().events);
-                for incident in
-                    attached.facts().borrow_mut().incidents.iter_mut().rev().take_while(|one| one.at.is_none())
-                {
-                    incident.at = Some(step.at);
-                }
-                errors.into_iter().for_each(|error| self.note_client_error(step.at, step.node, error));
-                self.note_application(step.at, step.node, &events);
-            }
-            _ => self.consult(step, Oracles::stepped),
-        }
+        self.check_machine(step);
         self.failures.ended || self.is_awaited()
     }
 
+    /// Tells the records and the checks that the process of a node has started or stopped.
     fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
-        self.records.events.iter_mut().for_each(|events| events.lifecycle(at, node, change));
-        let is_replica = || self.known.partitions.values().any(|state| state.replicas.contains(&(node.0 as i32)));
-        if !matches!(change, Lifecycle::Started(_)) && is_replica() {
+        if let Some(events) = &mut self.records.events {
+            events.lifecycle(at, node, change);
+        }
+        let is_start = matches!(change, Lifecycle::Started(_));
+        if !is_start && self.has_replicas(node) {
             self.tallies.safer.stopped(at, self.outside.real.as_ref().and_then(|real| real.last_deletion()));
         }
-        if self.hears_real_brokers()
-            && self.outside.reported.as_ref().is_some_and(|reported| reported.brokers.contains(&node.0))
-        {
-            // The broker says itself when it starts and ends, in order with its observations.
+        if self.reports_own_lifecycle(node) {
             return;
         }
-        match (change, &mut self.checks.service) {
-            (Lifecycle::Started(_), _) => return self.checks.on_start(at, node),
-            // An application halts when its function returns.
-            (Lifecycle::Halted(_), Some(_)) if self.auditor.is_some_and(|auditor| node > auditor) => {
-                _ = self.returned.insert(node)
+        if is_start {
+            self.checks.on_start(at, node);
+        } else {
+            self.note_stop(at, node, change);
+        }
+    }
+}
+
+impl Observer {
+    /// Gives the checks the names of the fuzzer's topics that have got a leader on this node. They know those by name, from
+    /// their first record on.
+    #[inline]
+    fn name_fuzzed_topics(&mut self, node: NodeId, machines: Machines<'_, Node>) {
+        while let Some(id) = self.unnamed.pop() {
+            if let Some(Node::Broker(broker)) = machines.get(node)
+                && let Some(replica) = broker.replicas().and_then(|all| all.get(id))
+                && replica.topic.starts_with(tribunal_model::FUZZED)
+            {
+                self.checks.invariants.name_topic(id.topic, &replica.topic);
             }
-            (Lifecycle::Halted(reason), Some(service)) => service.on_halt(at, node, reason),
-            _ => {}
+        }
+    }
+
+    fn has_replicas(&self, node: NodeId) -> bool {
+        self.known.partitions.values().any(|state| state.replicas.contains(&(node.0 as i32)))
+    }
+
+    /// Whether this is a real broker that says itself when it starts and ends, in order with its observations.
+    fn reports_own_lifecycle(&self, node: NodeId) -> bool {
+        self.hears_real_brokers()
+            && self.outside.reported.as_ref().is_some_and(|reported| reported.brokers.contains(&node.0))
+    }
+
+    /// Tells every check that the process of a node has crashed, halted or lost power.
+    fn note_stop(&mut self, at: Time, node: NodeId, change: Lifecycle) {
+        if let (Lifecycle::Halted(reason), Some(service)) = (change, &mut self.checks.service) {
+            let is_application = self.auditor.is_some_and(|auditor| node > auditor);
+            if is_application {
+                // An application halts when its function returns.
+                self.returned.insert(node);
+            } else {
+                service.on_halt(at, node, reason);
+            }
         }
         self.calls.on_stop(node);
         self.records.series.iter_mut().for_each(|series| series.observe_stop(node));
@@ -347,9 +200,7 @@ impl Judge<Node> for Observer {
         self.known.eligible.stopped(node, &self.known.partitions);
         self.checks.on_stop(at, node, self.clients.ended(at, node), change == Lifecycle::PowerLost);
     }
-}
 
-impl Observer {
     /// Passes the events of a workload's application to the objectives, if the run is measured.
     #[inline]
     pub(crate) fn note_application(&mut self, at: Time, node: NodeId, events: &[AppEvent]) {
