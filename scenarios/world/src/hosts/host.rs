@@ -9,6 +9,8 @@ use tribunal_sim::{Fault, Mode};
 
 use super::hub::{Alarm, Hub};
 use super::sockets::Sockets;
+use crate::node::NodeInput;
+use crate::node::packet::Packet;
 
 pub(crate) struct Host {
     hub: Rc<Hub>,
@@ -21,6 +23,8 @@ pub(crate) struct Host {
 }
 
 impl Host {
+    /// The host of a node. A second host of the same node means that the other simulator has restarted it, so the node
+    /// crashes and restarts in the kernel too. `calls` are those of a user's client.
     pub(crate) fn new(hub: Rc<Hub>, node: NodeId, calls: Option<Detached>) -> Host {
         let generation = *hub.generations.borrow_mut().entry(node).and_modify(|count| *count += 1).or_default();
         // The phases make the first start. madsim may drop the former host only after it has made this one.
@@ -33,9 +37,12 @@ impl Host {
         Host { sockets: Sockets::new(hub.clone(), node), hub, node, generation, alarm: Alarm::default(), calls }
     }
 
-    /// Steps the machine until it has nothing to do.
+    /// Steps the node's machine until it has nothing to do: performs its commands on the sockets, and gives it what is due in
+    /// the kernel and what has come from outside. Then sets an alarm for its next timer. Does nothing while the phases have
+    /// the kernel.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
-        let (hub, node) = (&self.hub, self.node);
+        let hub = self.hub.clone();
+        let node = self.node;
         hub.wakers.borrow_mut().insert(node, cx.waker().clone());
         let mut kernel = hub.kernel.borrow_mut();
         let Some(kernel) = kernel.as_mut() else { return };
@@ -58,19 +65,22 @@ impl Host {
             if kernel.mode(node) != Mode::Running {
                 break next;
             }
-            let event = self.sockets.next_event().or_else(|| self.calls.as_ref()?.poll_event(cx.waker()));
-            match event.or_else(|| hub.real.as_ref()?.poll_driver(node, cx).map(Event::Timer)) {
-                Some(event) => {
-                    // Checks must know what a broker has done before they see its response.
-                    hub.take_news(kernel);
-                    kernel.receive(node, event);
-                }
-                None => break next,
-            }
+            let Some(event) = self.next_event(cx) else { break next };
+            // Checks must know what a broker has done before they see its response.
+            hub.take_news(kernel);
+            kernel.receive(node, event);
         };
         if let Some(at) = next.into_iter().chain(self.sockets.deadline()).min() {
-            self.alarm.wake_at(hub, at, cx);
+            self.alarm.wake_at(&hub, at, cx);
         }
+    }
+
+    /// The next event for the machine from outside the kernel: of a socket, a user's task or a client library's driver.
+    fn next_event(&mut self, cx: &mut Context<'_>) -> Option<Event<Packet, NodeInput>> {
+        self.sockets
+            .next_event()
+            .or_else(|| self.calls.as_ref()?.poll_event(cx.waker()))
+            .or_else(|| self.hub.real.as_ref()?.poll_driver(self.node, cx).map(Event::Timer))
     }
 }
 

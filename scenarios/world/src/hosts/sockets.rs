@@ -49,7 +49,7 @@ impl Sockets {
         Sockets { hub, node, listening: Listening::No, opening, accepted, open, closing, silent, events }
     }
 
-    /// Returns whether there is something new to poll.
+    /// Performs a command of the node's machine on its sockets. Returns whether there is something new to poll.
     pub(crate) fn perform(&mut self, command: Command<Packet>, cx: &mut Context<'_>) -> bool {
         let (hub, node) = (self.hub.clone(), self.node);
         match command {
@@ -86,24 +86,36 @@ impl Sockets {
         true
     }
 
+    /// Begins to connect to a peer, or takes over a pending attempt that has timed out. A node without a host refuses.
     fn connect(&mut self, peer: NodeId, lane: Lane) {
         let deadline = Some(self.hub.now() + CONNECT_TIMEOUT);
         let timed_out = self.opening.iter_mut().find(|(to, on, until, _)| (*to, *on, *until) == (peer, lane, None));
-        match (timed_out, self.hub.hosts.get(peer.index()).filter(|_| peer != self.node)) {
-            (Some((_, _, until, _)), _) => *until = deadline,
-            (None, Some(_)) if let Some(real) = &self.hub.real => {
-                self.opening.push((peer, lane, deadline, real.connect_from(self.node, peer)))
-            }
-            (None, Some(host)) => self.opening.push((peer, lane, deadline, self.hub.simulator.connect(host.clone()))),
-            (None, None) => self.events.push_back(Event::Refused { peer, lane }),
+        if let Some((_, _, until, _)) = timed_out {
+            *until = deadline;
+            return;
         }
+        let host = if peer == self.node { None } else { self.hub.hosts.get(peer.index()) };
+        let Some(host) = host else { return self.events.push_back(Event::Refused { peer, lane }) };
+        let opening = match &self.hub.real {
+            Some(real) => real.connect_from(self.node, peer),
+            None => self.hub.simulator.connect(host.clone()),
+        };
+        self.opening.push((peer, lane, deadline, opening));
     }
 
     /// Collects the events of every socket.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
         self.accept(cx);
         self.identify(cx);
-        let Sockets { hub, node, opening, open, events, closing, .. } = self;
+        self.finish_connects(cx);
+        self.receive(cx);
+        self.closing.retain_mut(|connection| !connection.flush(cx));
+    }
+
+    /// Tells the machine of each attempt to connect that has succeeded, failed or timed out. One that has timed out stays
+    /// while it is pending, without a deadline, and the machine hears no more of it.
+    fn finish_connects(&mut self, cx: &mut Context<'_>) {
+        let Sockets { hub, node, opening, open, events, .. } = self;
         opening.retain_mut(|&mut (peer, lane, ref mut deadline, ref mut opening)| {
             let polled = opening.as_mut().poll(cx);
             let is_pending = polled.is_pending();
@@ -125,6 +137,11 @@ impl Sockets {
             }
             is_pending
         });
+    }
+
+    /// Queues the messages that have arrived on open connections, and drops the connections that their peers have closed.
+    fn receive(&mut self, cx: &mut Context<'_>) {
+        let Sockets { node, open, events, .. } = self;
         open.retain(|&conn, connection| {
             let peer = peer_of(conn, *node);
             while let Poll::Ready(message) = connection.poll_next(cx) {
@@ -136,9 +153,9 @@ impl Sockets {
             }
             true
         });
-        closing.retain_mut(|connection| !connection.flush(cx));
     }
 
+    /// Finishes binding the port, and accepts the connections that wait at it. An error ends the listening.
     fn accept(&mut self, cx: &mut Context<'_>) {
         if let Listening::Binding(binding) = &mut self.listening
             && let Poll::Ready(bound) = binding.as_mut().poll(cx)

@@ -3,11 +3,11 @@
 //! A program reports nothing. What it was told is known from the brokers' reports and from its requests.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::{Acks, Plan, Workload};
+use tribunal_language::{Acks, Plan};
 use tribunal_model::{
     Acknowledgements, Check, Excused, Excuses, Groups, Invariants, ModelConfig, Names, Promises, Property, RunEvent,
     Seen, Truth, Violation,
@@ -119,7 +119,7 @@ impl Observer {
                 && (self.tallies.observed < KEPT_IN_FULL || self.tallies.reached.count(obs.kind()) < RARE)
     }
 
-    /// Takes what a real broker has reported, without keeping it.
+    /// Passes what a real broker has reported to the checks, the tallies and the triggers, without adding it to the record.
     pub(crate) fn hear(&mut self, at: Time, node: NodeId, news: News) {
         match news {
             News::Observed(obs) => {
@@ -130,17 +130,7 @@ impl Observer {
             News::Acknowledged { partition, offsets, all } => {
                 self.check_acknowledgement((at, node), partition, offsets.end - 1, all);
                 if self.open {
-                    let count = offsets.end.abs_diff(offsets.start);
-                    self.tallies.reached.note_many(ObsKind::RecordAcknowledged, count);
-                    self.tallies.counts.note_many(at, count, |bound| bound.event == Some(ObsKind::RecordAcknowledged));
-                    let scene = Scene { partitions: &self.known.partitions, before: None };
-                    for offset in offsets.take(if self.triggers.is_empty() { 0 } else { usize::MAX }) {
-                        self.triggers.observe(
-                            node,
-                            &Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }),
-                            scene,
-                        );
-                    }
+                    self.count_acknowledgements(at, node, partition, offsets);
                 }
             }
             News::Named(topic, name) => {
@@ -161,7 +151,22 @@ impl Observer {
         }
     }
 
-    /// The last record of a batch is committed only if the others are.
+    /// Counts the records that a broker has acknowledged, and shows each to the triggers of faults.
+    fn count_acknowledgements(&mut self, at: Time, broker: NodeId, partition: TopicIdPartition, offsets: Range<i64>) {
+        let count = offsets.end.abs_diff(offsets.start);
+        self.tallies.reached.note_many(ObsKind::RecordAcknowledged, count);
+        self.tallies.counts.note_many(at, count, |bound| bound.event == Some(ObsKind::RecordAcknowledged));
+        if self.triggers.is_empty() {
+            return;
+        }
+        let scene = Scene { partitions: &self.known.partitions, before: None };
+        for offset in offsets {
+            self.triggers.observe(broker, &Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }), scene);
+        }
+    }
+
+    /// Checks that a leader has rightly acknowledged a program's batch that ends at `offset`; `all` says that it was sent with
+    /// `acks=all`. Other batches are only noted for the excuses. The last record is committed only if the others are.
     fn check_acknowledgement(
         &mut self,
         (at, leader): (Time, NodeId),
@@ -236,16 +241,20 @@ impl Observer {
     pub(crate) fn program_events(&self, plan: &Plan) -> Vec<RunEvent> {
         let Some(Reported { clients, .. }) = self.outside.reported.as_deref() else { return Vec::new() };
         let names = self.checks.invariants.truth().names();
-        let has_weak =
-            plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
+        let has_weak_workload = crate::plans::producers(plan).any(|producer| producer.acks != Acks::All);
         let mut events = Vec::new();
         let known = self.known.partitions.keys().chain(&clients.weak).chain(&clients.compacted);
         for id in known.copied().filter(|id| !self.is_of_workloads(*id)) {
-            let is_kept =
-                plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
             events.push(RunEvent::ProgramWrites(id));
-            events.extend((has_weak || clients.weak.contains(&id)).then_some(RunEvent::ProgramWritesWeakly(id)));
-            events.extend((!is_kept || clients.compacted.contains(&id)).then_some(RunEvent::ProgramMayCompact(id)));
+            if has_weak_workload || clients.weak.contains(&id) {
+                events.push(RunEvent::ProgramWritesWeakly(id));
+            }
+            // A topic that the plan does not describe may be compacted.
+            let is_uncompacted =
+                plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
+            if !is_uncompacted || clients.compacted.contains(&id) {
+                events.push(RunEvent::ProgramMayCompact(id));
+            }
             events.extend(self.deletion_of_name(id));
         }
         events
@@ -269,7 +278,7 @@ impl Observer {
 pub struct RecordedChecks(Observer);
 
 impl RecordedChecks {
-    /// Times count from `zero`.
+    /// The checks for a recording of this plan, whose program was served as `serving` says. Times count from `zero`.
     pub fn new(plan: &Plan, serving: Serving, zero: Time) -> RecordedChecks {
         let (voters, mut names) = (plan.cluster.controller_ids().map(|id| id as i32).collect(), Names::new(zero));
         names.node(ACKS_ALL, "a client");
@@ -279,7 +288,10 @@ impl RecordedChecks {
             plan,
             &How::default(),
         );
-        (observer.checks.service, observer.checks.oracles, observer.checks.objectives) = (None, None, None);
+        // A recording has neither the state of the brokers nor the waits of the clients.
+        observer.checks.service = None;
+        observer.checks.oracles = None;
+        observer.checks.objectives = None;
         observer.serve(plan, serving);
         RecordedChecks(observer)
     }
@@ -289,19 +301,22 @@ impl RecordedChecks {
         self.0.hear(at, broker, news);
     }
 
-    /// Compares a record that a response gives a consumer with the logs.
+    /// Compares a record that a response gives a consumer with the logs. `is_committed` says that the consumer reads only
+    /// committed records, so that the transactions are checked too.
     pub fn polled(&mut self, at: Time, reader: NodeId, is_committed: bool, polled: ClientObs) {
         let (checks, obs) = (&mut self.0.checks, Obs::Client(polled));
         if !checks.has_truth {
             return;
         }
-        let mut results = [checks.invariants.observe(at, reader, &obs), Ok(())];
+        let mut broken = Vec::from_iter(checks.invariants.observe(at, reader, &obs).err());
         if is_committed {
             let truth = checks.invariants.truth();
             checks.transactions.add_reader(reader);
-            results[1] = checks.transactions.observe(at, reader, &obs, truth.names(), truth);
+            broken.extend(checks.transactions.observe(at, reader, &obs, truth.names(), truth).err());
         }
-        results.into_iter().filter_map(Result::err).for_each(|violation| self.0.found(*violation));
+        for violation in broken {
+            self.0.found(*violation);
+        }
     }
 
     /// Takes a request that reaches a broker at this time since the Unix epoch.
@@ -351,9 +366,10 @@ impl RecordedChecks {
         if let Some(reported) = &observer.outside.reported {
             reported.clients.sift(&mut of_history, &mut observer.checks.invariants);
         }
-        let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.fails_on_lost_write);
+        let fails_on_loss =
+            observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.fails_on_lost_write);
         observer.checks.invariants.finish().into_iter().for_each(|one| observer.found(one));
-        observer.unexcused_losses(|_, _| is_named).into_iter().for_each(|one| observer.fail(one, u64::MAX));
+        observer.unexcused_losses(|_, _| fails_on_loss).into_iter().for_each(|one| observer.fail(one, u64::MAX));
         of_history.into_iter().for_each(|one| observer.found(one));
         Violation::count(&mut observer.failures.violations, &mut observer.failures.seen_at);
         (std::mem::take(&mut observer.failures.violations), std::mem::take(&mut observer.failures.seen_at))
