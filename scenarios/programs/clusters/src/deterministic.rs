@@ -239,7 +239,7 @@ impl DeterministicWorld {
             ));
         }
         servers::installed(&plan.live).map_err(ServerError::Missing)?;
-        external::LoadedSchema::of_plan(plan).map_err(|why| SimulationError::Schemas(why.to_string()))?;
+        external::LoadedSchema::of_plan(plan).map_err(SimulationError::Schemas)?;
         Ok(drivers::refusal(plan, self.capabilities())?)
     }
 

@@ -11,7 +11,7 @@ use tribunal_hosts::excerpt::{excerpt_of_text, headline};
 use tribunal_hosts::{Environment, Mark, Role, Supervisor, registry_requests};
 use tribunal_language::{After, RequestFault};
 use tribunal_process::TEMPORARY;
-use tribunal_world::external::{self, Control, Serving, Signal};
+use tribunal_world::external::{self, Control, ServedProgram, Serving, Signal};
 
 use crate::cluster::ServedCluster;
 use crate::console::attach_on_host;
@@ -188,6 +188,22 @@ fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) 
 }
 
 impl external::Program for Conductor {
+    fn control(&self, run: &mut Control<'_, '_>) {
+        clock::set_time(run.now());
+        loop {
+            self.tasks.run();
+            while let Ok(job) = self.jobs.borrow_mut().try_recv() {
+                self.context.jobs.borrow_mut().push_back(job);
+            }
+            self.context.control(run);
+            if !self.is_waiting() {
+                return;
+            }
+        }
+    }
+}
+
+impl ServedProgram for Conductor {
     fn serving(&self) -> Serving {
         self.context.serving()
     }
@@ -201,20 +217,6 @@ impl external::Program for Conductor {
 
     fn due(&self) -> Option<Time> {
         self.tasks.due()
-    }
-
-    fn control(&self, run: &mut Control<'_, '_>) {
-        clock::set_time(run.now());
-        loop {
-            self.tasks.run();
-            while let Ok(job) = self.jobs.borrow_mut().try_recv() {
-                self.context.jobs.borrow_mut().push_back(job);
-            }
-            self.context.control(run);
-            if !self.is_waiting() {
-                return;
-            }
-        }
     }
 
     fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String> {

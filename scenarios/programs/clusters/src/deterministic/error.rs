@@ -28,7 +28,7 @@ pub enum SimulationError {
     Plan(#[from] UnservablePlan),
     /// The plan's schemas cannot be loaded, for this reason.
     #[error("{0}")]
-    Schemas(String),
+    Schemas(tribunal_world::external::SchemaError),
     /// Kafka cannot be installed. All runs of a command share the error.
     #[error(transparent)]
     Kafka(#[from] Arc<KafkaError>),

@@ -21,7 +21,7 @@ pub enum CheckError {
     },
     /// The scenario's schemas cannot be loaded, for this reason.
     #[error("{0}")]
-    Schemas(String),
+    Schemas(tribunal_world::external::SchemaError),
     /// A verifier has nothing to verify.
     #[error("{key} has no input records; add a producer [[workload]] for the topic that the app reads")]
     NoInput {

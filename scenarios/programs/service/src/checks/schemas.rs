@@ -26,7 +26,7 @@ impl Schemas {
             one.filter != Default::default()
                 || one.output_matched_by.iter().chain([&one.matched_by]).any(|by| matches!(by, Identity::Json(_)))
         });
-        let of_files = LoadedSchema::of_plan(plan).map_err(|why| CheckError::Schemas(why.to_string()))?;
+        let of_files = LoadedSchema::of_plan(plan).map_err(CheckError::Schemas)?;
         Ok(uses_fields.then_some(Schemas { of_files, registered: Vec::new(), codecs: SortedMap::new() }))
     }
 

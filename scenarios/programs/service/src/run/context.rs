@@ -12,7 +12,7 @@ use tokio::task::spawn_local;
 use tribunal_contract::SortedSet;
 use tribunal_language::{After, Plan, RequestFault};
 use tribunal_model::{ProgramCheck, Property};
-use tribunal_world::external::{Control, Program, Serving, Signal};
+use tribunal_world::external::{Control, Program, ServedProgram, Serving, Signal};
 
 use super::activity::Activity;
 use super::apps::Apps;
@@ -237,14 +237,6 @@ impl Context {
 }
 
 impl Program for Context {
-    fn serving(&self) -> Serving {
-        self.scenario.serving
-    }
-
-    fn is_waiting(&self) -> bool {
-        !self.jobs.borrow().is_empty()
-    }
-
     fn control(&self, run: &mut Control<'_, '_>) {
         self.history.iter().for_each(|history| history.borrow_mut().read(run, &*self.cluster));
         loop {
@@ -261,6 +253,16 @@ impl Program for Context {
         if tribunal_hosts::clock::is_simulated() {
             self.note_activity(run);
         }
+    }
+}
+
+impl ServedProgram for Context {
+    fn serving(&self) -> Serving {
+        self.scenario.serving
+    }
+
+    fn is_waiting(&self) -> bool {
+        !self.jobs.borrow().is_empty()
     }
 
     fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String> {
