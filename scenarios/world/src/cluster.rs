@@ -50,7 +50,7 @@ pub(crate) fn of(kernel: &SimKernel) -> &dyn Cluster {
 pub(crate) fn shut_down(kernel: &mut SimKernel, broker: NodeId) {
     match &kernel.observer().outside.real {
         Some(real) => real.perform(Order::ShutDown(broker)),
-        None => _ = kernel.input(broker, NodeInput::Broker(BrokerInput::Shutdown)),
+        None => kernel.input(broker, NodeInput::Broker(BrokerInput::Shutdown)),
     }
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn hold_writes(kernel: &mut SimKernel, broker: NodeId, holds: bool) {
     let input = if holds { BrokerInput::HoldWrites } else { BrokerInput::ReleaseWrites };
     match &kernel.observer().outside.real {
         Some(real) => real.perform(Order::HoldWrites(broker, holds)),
-        None => _ = kernel.input(broker, NodeInput::Broker(input)),
+        None => kernel.input(broker, NodeInput::Broker(input)),
     }
 }
 

@@ -277,7 +277,7 @@ impl Faults {
         }
     }
 
-    /// Performs the task of a token that [`Kernel::at`] scheduled.
+    /// Performs the task of a token that [`Kernel::at`](tribunal_sim::Kernel::at) scheduled.
     pub(super) fn on_token(&mut self, plan: &Plan, kernel: &mut SimKernel, token: u64) {
         let Some((of, task)) = self.tasks.get_mut(token as usize).and_then(Option::take) else { return };
         self.log.resume(of);

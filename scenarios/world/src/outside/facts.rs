@@ -100,9 +100,9 @@ pub struct Facts {
     pub notes: Vec<String>,
     /// The names of the run's nodes. `None` until the workload begins.
     pub names: Option<Names>,
-    /// What [`RealCluster::now`] showed when the workload began.
+    /// What `RealCluster::now` showed when the workload began.
     pub zero: Time,
-    /// The nodes of a user's clients: [`FOREIGN`], and each `client.id` that a fault names.
+    /// The nodes of a user's clients: [`FOREIGN`](crate::ids::FOREIGN), and each `client.id` that a fault names.
     pub guests: BTreeMap<String, NodeId>,
     /// The nodes of the workloads whose requests faults can select.
     pub clients: BTreeSet<NodeId>,

@@ -31,7 +31,7 @@ pub enum Order {
     SetQuotas(Str, tribunal_language::QuotaLimits),
     /// Held requests may have been released.
     Recheck,
-    /// End the brokers, and add what their files show to [`Facts::findings`].
+    /// End the brokers, and add what their files show to [`Facts::findings`](super::Facts::findings).
     Examine,
 }
 

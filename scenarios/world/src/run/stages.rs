@@ -102,7 +102,7 @@ impl Finished {
     }
 }
 
-impl<'r> Runner<'r> {
+impl Runner<'_> {
     /// Executes the request with this index.
     pub(super) fn run(&self, index: usize) -> Result<Finished, RunError> {
         let started = Instant::now();
