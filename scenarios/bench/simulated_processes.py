@@ -58,7 +58,9 @@ class Build:
         observed, images = self.folder / "run/observed.json", self.folder / "run/images"
         shutil.rmtree(images, ignore_errors=True)
         images.mkdir()
+        # The old build takes flags in place of an order.
         flags = ["--observed", str(observed), "--images", str(images), "--early-starts"]
+        order = {"result": str(observed), "images": str(images), "has_early_starts": True, "shares_start": True}
         seconds: list[float] = []
         worker = None
         for scenario in scenarios:
@@ -67,11 +69,10 @@ class Build:
                 seconds.append(self.run(scenario, *flags))
             else:
                 (self.folder / "run/s.toml").write_text(scenario)
-                if worker and worker.stdin:
-                    print(json.dumps({"has_early_starts": True}), file=worker.stdin, flush=True)
-                else:
-                    command = self.serve(*flags, "--more-trials")
+                if not worker:
+                    command = self.serve("--orders", "-")
                     worker = subprocess.Popen(command, cwd=self.folder, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
+                print(json.dumps(order), file=worker.stdin, flush=True)
                 while not observed.exists() and worker.poll() is None:
                     time.sleep(0.05)
                 seconds.append(cpu_seconds(worker.pid) - sum(seconds))

@@ -158,10 +158,11 @@ def images(workspace: Workspace, program: str) -> str:
         script = workspace.folder / "tickets.js"
         script.write_text(SLOW_NODE_START + script.read_text())
     # That file has every request with its time in nanoseconds.
-    serve = ["serve", "--deterministic", "--scenario", write_scenario(workspace, program), "--observed", "observed.json"]
+    serve = ["serve", "--deterministic", "--scenario", write_scenario(workspace, program), "--orders", "order.json"]
     runs = set()
-    for flags in [[], *[["--images", str(folder)]] * 2]:
-        with workspace.start("serve", True, *serve, *flags) as process:
+    for shared in [None, str(folder), str(folder)]:
+        (workspace.folder / "order.json").write_text(json.dumps({"result": "observed.json", "images": shared}))
+        with workspace.start("serve", True, *serve) as process:
             process.wait(600)
         runs.add(((workspace.folder / "observed.json").read_text(), workspace.log("serve")))
         (workspace.folder / "observed.json").unlink()

@@ -3,7 +3,7 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::io::Write;
 
-use crate::commands::Exit;
+use crate::exit::Exit;
 
 /// An allocator that ends the process with exit code 120 where Rust would abort it.
 #[derive(Debug)]

@@ -43,13 +43,19 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | arguments and their help | `commands/args.rs`, `commands/hunt_args.rs`, `commands/lookup_args.rs`, `commands/serve_args.rs` |
+//! | from the words of a command line to the function of its command | `commands/mod.rs`, `commands/spellings.rs`, `commands/implied_flags.rs` |
+//! | the commands, their arguments and their help | `commands/command.rs`, `commands/args.rs`, and the other files that end in `_args.rs` |
+//! | which world a command runs in | `commands/world_choice.rs`, `commands/worlds.rs` |
+//! | `serve` from its flags to its verdict | `commands/serve.rs`, `commands/cluster_config.rs`, `commands/serving.rs`, `commands/serve_verdict.rs` |
+//! | a hunt in a program, and the process of a trial | `commands/hunt_program.rs`, `commands/program_hunt_options.rs`, `commands/trial_orders.rs` |
+//! | Ctrl-C | `commands/signal_handler.rs`, `commands/interrupt.rs` |
 //! | `tribunal explain` | `commands/explain` |
 //! | tests of README and the manual against the command line | `commands/guide.rs` |
 //! | the generator of `docs/reference` | `commands/reference.rs` |
 //! | paths and seeds turned into runs | `commands/select.rs` |
 //! | a command | the file of its name in `commands` |
-//! | terminal output, JSON lines, exit codes | `commands/output.rs`, `commands/terminal.rs`, `commands/json.rs`, `commands/exit.rs` |
+//! | terminal output, JSON lines, exit codes | `commands/output.rs`, `commands/terminal.rs`, `commands/json.rs`, `exit.rs` |
+//! | how an error is printed, and its exit code | `commands/wrong.rs` |
 //!
 //! The crate decides nothing about a run. The crates below it do, one for each floor: `tribunal_language` (scenario
 //! files and plans), `tribunal_world` (runs), `tribunal_hunt` (hunts, shrinking, sweeps), `tribunal_bench`. This crate
@@ -66,6 +72,7 @@ mod pages {
 
 mod allocator;
 pub mod commands;
+mod exit;
 
 /// The id of this build, as `--version` prints it: `VERSION+COMMIT.DIGEST`.
 pub const BUILD: &str = env!("TRIBUNAL_BUILD");

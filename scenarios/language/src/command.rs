@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{PoisonError, RwLock};
 
 use tribunal_common::Bug;
 
-/// The program and the flags that select this process's world, if it is not the default one.
-static WORLD: OnceLock<(&str, Vec<String>)> = OnceLock::new();
+/// The program and the flags that select this process's world.
+static WORLD: RwLock<(&str, Vec<String>)> = RwLock::new(("tribunal", Vec::new()));
 
 /// A command line that starts with `tribunal` and a subcommand.
 pub struct CommandLine(String);
@@ -15,7 +15,7 @@ pub struct CommandLine(String);
 impl CommandLine {
     /// A command line with a subcommand only.
     pub fn new(subcommand: &str) -> CommandLine {
-        let (program, flags) = WORLD.get().map_or(("tribunal", &[][..]), |(program, flags)| (program, flags));
+        let (program, flags) = &*WORLD.read().unwrap_or_else(PoisonError::into_inner);
         let flags = flags.iter().filter(|_| ["hunt", "replay", "run", "shrink", "sweep"].contains(&subcommand));
         flags.fold(CommandLine(format!("{program} {subcommand}")), |line, flag| line.word(flag))
     }
@@ -25,9 +25,9 @@ impl CommandLine {
         CommandLine(format!("tribunal {subcommand}"))
     }
 
-    /// Makes every later command line run in another world. Only the first call counts.
+    /// Makes every later command line run in another world.
     pub fn set_world(program: &'static str, flags: Vec<String>) {
-        WORLD.get_or_init(|| (program, flags));
+        *WORLD.write().unwrap_or_else(PoisonError::into_inner) = (program, flags);
     }
 
     /// Appends a word, quoted where a shell would split or expand it.

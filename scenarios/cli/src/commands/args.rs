@@ -2,99 +2,16 @@
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, ValueEnum};
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
 use tribunal_world::LoggedBroker;
-use tribunal_world::run::RunOptions;
 
 use super::clients::ClientArgs;
-use super::exit::EXIT_CODES;
-use super::hunt_args::{DiffArgs, HuntArgs, MachineArgs, MergeArgs, ShrinkArgs};
-use super::init::InitArgs;
-use super::lookup_args::{CompletionsArgs, ExplainArgs, ListArgs, ManArgs, NewArgs};
-#[cfg(feature = "registry")]
-use super::serve_args::RegistryArgs;
-use super::serve_args::ServeArgs;
-use super::worlds::WorldArgs;
-
-/// Simulates a Kafka cluster deterministically, injects faults, and checks safety and liveness properties.
-#[derive(Debug, Parser)]
-#[command(name = "tribunal", version = crate::BUILD, after_help = EXIT_CODES, max_term_width = 110)]
-pub(crate) struct Cli {
-    /// None shows where to start.
-    #[command(subcommand)]
-    pub(crate) command: Option<Command>,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum Command {
-    /// Runs scenarios at their seeds: the regressions and the catalog, or the files given
-    #[command(after_help = EXIT_CODES)]
-    Run(RunArgs),
-    /// Searches for faults that break your program (after `--`), or generated or given scenarios
-    #[command(after_help = EXIT_CODES)]
-    Hunt(Box<HuntArgs>),
-    /// Loses records under acks=1, then replays, shrinks and prevents the loss
-    #[command(after_help = EXIT_CODES)]
-    Demo(super::demo::DemoArgs),
-    /// Runs the standard failures against your cluster's settings: what is lost, and what stops
-    #[command(after_help = EXIT_CODES)]
-    Drill(super::drill::DrillArgs),
-    /// Finds the smallest plan that still fails in the same way, and saves it as a regression
-    #[command(after_help = EXIT_CODES)]
-    Shrink(ShrinkArgs),
-    /// Finds the first release of Kafka or of a client library at which a scenario fails
-    Bisect(super::bisect::BisectArgs),
-    /// Shows the first event at which two runs differ
-    #[command(after_help = EXIT_CODES)]
-    Diff(DiffArgs),
-    /// Combines the results of a sharded hunt
-    #[command(after_help = EXIT_CODES)]
-    Merge(MergeArgs),
-    /// Repeats one run: a run's folder, a plan, a scenario with a seed, or a recording
-    #[command(after_help = EXIT_CODES)]
-    Replay(ReplayArgs),
-    /// Finds the fewest faults that harm your topics, or tries every interleaving of a small configuration
-    #[command(after_help = EXIT_CODES)]
-    Check(CheckArgs),
-    /// Measures healthy brokers in real time, and fits the simulated link, service and sync times to them
-    Calibrate(super::calibrate::CalibrateArgs),
-    /// Compares scenarios with each other, or with --world each on Tribunal's brokers and on others
-    #[command(after_help = EXIT_CODES)]
-    Compare(super::compare::CompareArgs),
-    /// Checks scenario and plan files without running them
-    #[command(after_help = EXIT_CODES)]
-    Validate(ValidateArgs),
-    /// Lists scenarios, faults, properties, bugs, observations, or scenario keys
-    List(ListArgs),
-    /// Explains a property, bug, fault, observation, rare path, key or exit code
-    Explain(ExplainArgs),
-    /// Writes a commented scenario to start from
-    New(NewArgs),
-    /// Writes a starter scenario and a CI file into your repository; overwrites nothing
-    Init(InitArgs),
-    /// Regenerates the report of a run or a hunt, or compares runs
-    Report(ReportArgs),
-    /// Converts a run for other tools
-    Export(ExportArgs),
-    /// Runs a scenario at several values of one key, over seeds, and compares them
-    #[command(after_help = EXIT_CODES)]
-    Sweep(SweepArgs),
-    /// Measures the speed of the simulator, and compares it with others
-    Bench(BenchArgs),
-    /// Starts brokers that any Kafka client can use, by default Tribunal's in real time, until Ctrl-C
-    Serve(Box<ServeArgs>),
-    /// Starts a schema registry with Confluent's REST API on an existing cluster, until Ctrl-C
-    #[cfg(feature = "registry")]
-    Registry(Box<RegistryArgs>),
-    /// Prints shell completions
-    Completions(CompletionsArgs),
-    /// Prints the manual page, of `tribunal` or of one of its commands
-    Man(ManArgs),
-}
+use super::world_args::WorldArgs;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
@@ -123,7 +40,7 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) client: ClientArgs,
     #[command(flatten)]
-    pub(crate) repeats: super::worlds::RepeatArgs,
+    pub(crate) repeats: super::world_args::RepeatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -191,7 +108,7 @@ pub(crate) struct ReplayArgs {
     #[command(flatten)]
     pub(crate) client: ClientArgs,
     #[command(flatten)]
-    pub(crate) repeats: super::worlds::RepeatArgs,
+    pub(crate) repeats: super::world_args::RepeatArgs,
 }
 
 /// The end of a replay.
@@ -508,55 +425,6 @@ pub(crate) enum Profile {
     Ci,
 }
 
-impl Command {
-    /// The name of a command that has `--junit` and `--github`, and those flags.
-    pub(super) fn files_for_ci(&self) -> Option<(&'static str, &MachineArgs)> {
-        match self {
-            Command::Check(args) => Some(("check", &args.machines)),
-            Command::Drill(args) => Some(("drill", &args.machines)),
-            Command::Hunt(args) => Some(("hunt", &args.machines)),
-            Command::Run(args) => Some(("run", &args.machines)),
-            Command::Serve(args) => Some(("serve", &args.machines)),
-            _ => None,
-        }
-    }
-}
-
-impl RunArgs {
-    pub(crate) fn options(&self) -> RunOptions {
-        let ci = self.profile == Profile::Ci;
-        let cores = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
-        RunOptions {
-            jobs: self.jobs.unwrap_or(cores),
-            bugs: distinct(&self.how.bugs),
-            out: self.how.out.clone().unwrap_or_else(|| DEFAULT_OUT.into()),
-            check_determinism: self.how.check_determinism || ci && !super::worlds::runs_in_real_time(),
-            check_refinement: self.how.check_refinement,
-            fail_fast: !(self.no_fail_fast || ci),
-            report: !self.how.no_report,
-            until: None,
-        }
-    }
-}
-
-impl ReplayArgs {
-    /// The options of a replay. `recorded` are the bugs of the original run, which are planted again unless others are
-    /// given.
-    pub(crate) fn options(&self, recorded: Vec<Bug>) -> RunOptions {
-        RunOptions {
-            jobs: NonZeroUsize::MIN,
-            bugs: if self.how.bugs.is_empty() { recorded } else { distinct(&self.how.bugs) },
-            // The default differs from that of `run`, because the folder of the original run must not change.
-            out: self.how.out.clone().unwrap_or_else(|| PathBuf::from(DEFAULT_OUT).join("replay")),
-            check_determinism: self.how.check_determinism,
-            check_refinement: self.how.check_refinement,
-            fail_fast: true,
-            report: !self.how.no_report,
-            until: None,
-        }
-    }
-}
-
 fn parse_any_bug(id: &str) -> Result<Bug, tribunal_language::BugError> {
     Bug::from_id(id).map_or_else(|| parse_bug(id), Ok)
 }
@@ -568,3 +436,24 @@ pub(crate) fn distinct<B: Copy + PartialEq>(bugs: &[B]) -> Vec<B> {
 
 pub(super) const DEFAULT_OUT: &str = "target/tribunal";
 pub(super) const LATEST_RUN: &str = "target/tribunal/latest";
+
+/// Output for other programs.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct MachineArgs {
+    /// Write JUnit XML to this file
+    #[arg(long, value_name = "FILE", help_heading = "Output")]
+    pub(crate) junit: Option<PathBuf>,
+    /// Print GitHub annotations, and write the step summary to $GITHUB_STEP_SUMMARY
+    #[arg(long, help_heading = "Output")]
+    pub(crate) github: bool,
+}
+
+pub(super) fn parse_budget(text: &str) -> Result<Duration, String> {
+    match parse_span(text).map_err(|error| error.to_string())?.as_nanos() {
+        0 => Err("the time must be more than 0".into()),
+        nanos => Ok(Duration::from_nanos(nanos)),
+    }
+}
+
+/// The output of a command that has no `--message-format`.
+pub(super) const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };

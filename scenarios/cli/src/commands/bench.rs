@@ -12,7 +12,8 @@ use tribunal_world::run::World;
 
 use super::args::{BenchArgs, Benched, MessageFormat, distinct};
 use super::worlds::Worlds;
-use super::{Exit, json, print, say_error};
+use super::wrong::say_error;
+use super::{Exit, json, print};
 
 /// A figure as JSON.
 #[derive(Serialize)]

@@ -1,6 +1,7 @@
 //! `tribunal bisect`: a binary search over releases, in simulated time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -12,12 +13,12 @@ use tribunal_language::{Client, Library, Seeds, parse_seeds};
 use tribunal_reports::words::count;
 use tribunal_world::run::{How, RunRequest, Subject, judge, run_caught, unless_interrupted};
 
-use super::args::{MessageFormat, OutputArgs};
+use super::args::HUMAN;
 use super::clients::ClientArgs;
 use super::output::print_line;
-use super::{Exit, complain, interrupt, say_error, select, worlds};
+use super::wrong::{Cause, complain, fail};
+use super::{Exit, interrupt, select, worlds};
 
-const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 /// The seeds after which the search goes on. Only the last release that passes gets the others, because passing is expensive.
 const FIRST_SEEDS: u64 = 3;
 
@@ -67,11 +68,11 @@ fn parse_releases(text: &str) -> Result<Releases, String> {
 }
 
 impl Releases {
-    fn all(&self) -> Result<Vec<Version>, String> {
+    fn all(&self) -> Result<Vec<Version>, BisectError> {
         let (mut all, ends) = (self.given.clone(), self.given.first()..self.given.last());
         if self.is_range {
             let published = Version::published(self.library.unwrap_or(Library::Java))
-                .map_err(|why| format!("list the releases with commas, because {why}"))?;
+                .map_err(|why| BisectError::Releases(why.into()))?;
             all.extend(published.iter().filter(|version| ends.contains(&Some(version))));
         }
         Ok(all.into_iter().collect())
@@ -112,23 +113,28 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn fails(&mut self, version: Version, tries_all: bool) -> Result<bool, String> {
+    /// The world in which a release runs. A library runs on the brokers of `--world`, and Kafka is its own world.
+    fn world_of(&self, version: Version) -> Result<DeterministicWorld, BisectError> {
         let BisectArgs { releases, world, .. } = self.args;
-        let (name, client) =
-            (releases.name(version), releases.library.map(|library| Client::Library(library, version.to_string())));
-        let brokers = if client.is_some() { world.as_deref().filter(|name| *name != "sim") } else { Some(&*name) };
-        let brokers = brokers
-            .map(|name| {
-                Brokers::named(name, &[""; 0])
-                    .map_err(|error| error.to_string())?
-                    .ok_or(format!("{name:.80?} is no world: choose kafka:VERSION"))
-            })
-            .transpose()?;
-        let (world, request, mut others) = (
-            DeterministicWorld::new(brokers, Default::default()).map_err(|error| error.to_string())?,
-            ClientArgs { client }.applied_to(self.request.clone()),
-            BTreeSet::new(),
-        );
+        let name = match releases.library {
+            Some(_) => world.clone().filter(|name| name != "sim"),
+            None => Some(releases.name(version)),
+        };
+        let mut brokers = None;
+        if let Some(name) = name {
+            let named = Brokers::named(&name, &[""; 0]).map_err(BisectError::of_run)?;
+            brokers = Some(named.ok_or(BisectError::NoWorld(name))?);
+        }
+        DeterministicWorld::new(brokers, Default::default()).map_err(BisectError::of_run)
+    }
+
+    /// Whether a release violates the property at a seed that it has not tried yet. Unless it `tries_all`, only the first few count.
+    fn fails(&mut self, version: Version, tries_all: bool) -> Result<bool, BisectError> {
+        let name = self.args.releases.name(version);
+        let world = self.world_of(version)?;
+        let client = self.args.releases.library.map(|library| Client::Library(library, version.to_string()));
+        let request = ClientArgs { client }.applied_to(self.request.clone());
+        let mut others = BTreeSet::new();
         let end =
             if tries_all { self.seeds.end } else { self.seeds.end.min(self.seeds.start.saturating_add(FIRST_SEEDS)) };
         for seed in self.untried.insert(version, end).unwrap_or(self.seeds.start)..end {
@@ -138,9 +144,11 @@ impl Search<'_> {
             })
             .clone();
             plan.seed = seed;
-            let trial = run_caught(&world, &plan, &How { answer: true, ..How::default() })
-                .map_err(|error| error.to_string())?;
-            trial.limit.map_or(Ok(()), Err)?;
+            let trial =
+                run_caught(&world, &plan, &How { answer: true, ..How::default() }).map_err(BisectError::of_run)?;
+            if let Some(limit) = trial.limit {
+                return Err(BisectError::of_run(limit));
+            }
             let [violated, expected, _] = judge(&plan.expect, trial.violations);
             others.extend(violated.iter().chain(&expected).map(|one| one.name()));
             let worst = trial.answer.findings.first().and_then(|finding| finding.properties.first().cloned());
@@ -161,7 +169,7 @@ impl Search<'_> {
         Ok(false)
     }
 
-    fn run(&mut self) -> Result<Exit, String> {
+    fn run(&mut self) -> Result<Exit, BisectError> {
         let BisectArgs { file, releases, world, .. } = self.args;
         let all = releases.all()?;
         if !self.fails(all[all.len() - 1], true)? {
@@ -202,13 +210,13 @@ impl Search<'_> {
 
 pub(super) fn bisect(args: &BisectArgs) -> Exit {
     worlds::read_files_as_deterministic();
-    let runs = match () {
-        () if args.world.is_some() && args.releases.library.is_none() => {
-            Err(select::Wrong::Usage("the releases of Kafka are the worlds: leave out --world".into()))
-        }
-        () if args.file.is_dir() => Err(select::Wrong::Usage("give one file, such as the plan.toml of a run".into())),
-        () => select::runs(std::slice::from_ref(&args.file), &super::args::SeedArgs { seed: None, seeds: None }),
-    };
+    if args.world.is_some() && args.releases.library.is_none() {
+        return fail(Exit::Usage, BisectError::WorldForKafka);
+    }
+    if args.file.is_dir() {
+        return fail(Exit::Usage, BisectError::Folder);
+    }
+    let runs = select::runs(std::slice::from_ref(&args.file), &super::args::SeedArgs { seed: None, seeds: None });
     let request = match runs {
         Ok(mut runs) => runs.swap_remove(0),
         Err(wrong) => return complain(&wrong, HUMAN),
@@ -217,8 +225,39 @@ pub(super) fn bisect(args: &BisectArgs) -> Exit {
     let seeds = args.seeds.or(args.seed.range).unwrap_or(Seeds { start, end: start.saturating_add(16) });
     Search { args, request, seeds, property: args.property.clone(), failed: 0, untried: BTreeMap::new() }
         .run()
-        .map_err(|why| say_error(why, HUMAN))
-        .unwrap_or(Exit::Failed)
+        .unwrap_or_else(|error| fail(Exit::Failed, error))
+}
+
+/// Why a search, or the test of one release, cannot be made.
+#[derive(Debug)]
+enum BisectError {
+    Folder,
+    NoWorld(String),
+    /// The published releases are not known.
+    Releases(Cause),
+    /// A run cannot be made, or has reached a limit.
+    Run(Cause),
+    WorldForKafka,
+}
+
+impl fmt::Display for BisectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Folder => write!(f, "give one file, such as the plan.toml of a run"),
+            Self::NoWorld(name) => write!(f, "{name:.80?} is no world: choose kafka:VERSION"),
+            Self::Releases(cause) => write!(f, "list the releases with commas, because {cause}"),
+            Self::Run(cause) => write!(f, "{cause}"),
+            Self::WorldForKafka => write!(f, "the releases of Kafka are the worlds: leave out --world"),
+        }
+    }
+}
+
+impl std::error::Error for BisectError {}
+
+impl BisectError {
+    fn of_run(cause: impl Into<Cause>) -> BisectError {
+        BisectError::Run(cause.into())
+    }
 }
 
 #[cfg(test)]

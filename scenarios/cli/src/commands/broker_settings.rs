@@ -1,20 +1,23 @@
 //! `--config` and `--config-file`. A file may hold secrets, so messages name its lines and never quote its values.
 
 mod entries;
+mod error;
 mod machine;
 
 use std::path::{Path, PathBuf};
 
 use tribunal_clusters::processes::Brokers;
-use tribunal_common::settings::{NO_FLUSH_SCHEDULER, Support, broker};
+use tribunal_common::settings::NO_FLUSH_SCHEDULER;
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
-use tribunal_language::nearest::nearest;
 use tribunal_language::properties::{self, Property};
 use tribunal_server::settings::{self, WrongSetting};
 
+use self::error::flag_of;
 use super::output::{note, one_line};
-use super::security::SecurityArgs;
+use super::security_args::SecurityArgs;
 use super::serve_args::ServeArgs;
+
+pub(super) use self::error::{Mistake, SettingsError};
 
 const MAX_MIB: u64 = 1;
 /// A file with more entries that are left out is not a broker's.
@@ -46,7 +49,7 @@ struct ConfigFile {
 }
 
 /// The flags of `serve`, completed from its `--config-file`, and that file's other settings as `NAME=VALUE`.
-pub(super) fn for_serve(args: &ServeArgs) -> Result<(ServeArgs, Vec<String>), String> {
+pub(super) fn for_serve(args: &ServeArgs) -> Result<(ServeArgs, Vec<String>), SettingsError> {
     let target = Target::new(None, &args.security, args.allow_remote || args.peers.is_some());
     let (mut file, mut args) = (ConfigFile::read(args.config_file.as_deref(), target)?, args.clone());
     let listener = file.client_listener()?;
@@ -67,7 +70,7 @@ pub(super) fn for_serve(args: &ServeArgs) -> Result<(ServeArgs, Vec<String>), St
 }
 
 /// The settings of a file without those of its deployment: addresses, folders, security and plugins.
-pub(super) fn portable(path: Option<&Path>, given: &[String], target: Target) -> Result<Vec<String>, String> {
+pub(super) fn portable(path: Option<&Path>, given: &[String], target: Target) -> Result<Vec<String>, SettingsError> {
     let file = ConfigFile::read(path, target)?;
     file.client_listener()?;
     Ok(file.finish(given, |name, value| target.passes(name, value)))
@@ -80,7 +83,7 @@ pub(super) fn for_hunt(
     of_serve: &[String],
     given: &[String],
     target: Target,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, SettingsError> {
     let mut kept = portable(path, given, target)?;
     let name = |setting: &str| split(setting).map(|(name, _)| name.to_owned());
     kept.retain(|setting| of_serve.iter().all(|own| name(own) != name(setting)));
@@ -98,15 +101,20 @@ pub(super) fn for_hunt(
 }
 
 /// Checks a setting of brokers in child processes. A foreign broker decides by itself which names it has.
-pub(super) fn check_for_child(setting: &str, target: Target) -> Result<(), String> {
-    let (name, value) = split(setting).ok_or("--config: write NAME=VALUE")?;
+pub(super) fn check_for_child(setting: &str, target: Target) -> Result<(), SettingsError> {
+    let (name, value) = split(setting).ok_or(SettingsError::NoValue)?;
     if flag_of(name).is_some() || ["metadata.log.dir", "controller.quorum.bootstrap.servers"].contains(&name) {
-        return Err(format!("`{name}`: with --world, Tribunal sets the brokers' addresses and folders; leave it out"));
+        return Err(SettingsError::SetByWorld { name: name.to_owned() });
     }
-    match settings::check(name, value).err().filter(|_| !target.is_foreign) {
-        Some(WrongSetting::Unknown(_)) => Err(unknown(name)),
-        Some(WrongSetting::Value(why)) => Err(format!("{name}: {why}")),
-        None => Ok(()),
+    if target.is_foreign {
+        return Ok(());
+    }
+    match settings::check(name, value) {
+        Ok(_) => Ok(()),
+        Err(WrongSetting::Unknown(_)) => Err(SettingsError::OfFlag(Mistake::Unknown { name: name.to_owned() })),
+        Err(WrongSetting::Value(permitted)) => {
+            Err(SettingsError::OfFlag(Mistake::Value { name: name.to_owned(), permitted }))
+        }
     }
 }
 
@@ -135,65 +143,65 @@ fn split(setting: &str) -> Option<(&str, &str)> {
     setting.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
 }
 
-/// The error for a name that `--config` does not accept.
-pub(super) fn unknown(name: &str) -> String {
-    match (flag_of(name), nearest(name, settings::names())) {
-        (Some(flag), _) => format!("`{name}` is given by {flag}"),
-        (None, Some(near)) => format!("`{name}` is no setting of these brokers; did you mean {near}?"),
-        (None, None) => {
-            format!("`{name}` is no setting of these brokers; they have Kafka 4.1's, such as message.max.bytes")
-        }
-    }
-}
-
-fn flag_of(name: &str) -> Option<&'static str> {
-    match broker(name)?.support {
-        Support::Flag(flag, _) => Some(flag),
-        _ => None,
-    }
-}
-
 impl ConfigFile {
-    fn read(path: Option<&Path>, target: Target) -> Result<ConfigFile, String> {
+    /// Reads and checks the file of `--config-file`. Without a path it has no entries.
+    fn read(path: Option<&Path>, target: Target) -> Result<ConfigFile, SettingsError> {
         let Some(path) = path else { return Ok(ConfigFile { target, ..ConfigFile::default() }) };
-        let shown = path.to_string_lossy();
-        let text =
-            tribunal_text::read_at_most(path, MAX_MIB).map_err(|error| format!("--config-file {shown}: {error}"))?;
-        let entries = properties::parse(&shown, &text).map_err(|error| error.to_string())?;
+        let text = tribunal_text::read_at_most(path, MAX_MIB)
+            .map_err(|error| SettingsError::Unreadable { path: path.to_owned(), error })?;
+        let entries =
+            properties::parse(&path.to_string_lossy(), &text).map_err(|error| SettingsError::Syntax(error.into()))?;
         let entries = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let mut file = ConfigFile { path: path.to_owned(), entries, target };
-        let (mut in_order, mut left_out) = (Vec::from_iter(file.entries.values()), Vec::new());
-        in_order.stable_sort_by_key(|entry| entry.line);
-        for Property { name, value, .. } in in_order {
-            let warning = target.examine(name, value).map_err(|why| file.mistake(name, &why))?;
-            left_out.extend(warning.map(|why| (name.clone(), why)));
-            if left_out.len() > MAX_LEFT_OUT {
-                return Err(file.mistake(name, "too many names are unknown; give a broker's server.properties"));
-            }
-        }
-        if file.entries.contains_key("bootstrap.servers") && !file.entries.keys().any(|name| flag_of(name).is_some()) {
-            return Err(file.mistake("bootstrap.servers", "this is a client's file; give a broker's"));
-        }
-        if file.value("process.roles") == "controller" {
-            return Err(file.mistake("process.roles", "this is a dedicated controller's file; give a broker's"));
-        }
-        for (name, why) in left_out {
-            file.warn(&name, &why);
+        let left_out = file.examine_entries()?;
+        file.check_is_of_broker()?;
+        for (name, warning) in left_out {
+            file.warn(&name, &warning);
             file.entries.remove(&name);
         }
         Ok(file)
+    }
+
+    /// Checks the entries in the order of their lines. Returns the name of each that is left out, with its warning.
+    fn examine_entries(&self) -> Result<Vec<(String, String)>, SettingsError> {
+        let mut in_order = Vec::from_iter(self.entries.values());
+        in_order.stable_sort_by_key(|entry| entry.line);
+        let mut left_out = Vec::new();
+        for Property { name, value, .. } in in_order {
+            let warning = self.target.examine(name, value).map_err(|mistake| self.mistake(name, mistake))?;
+            left_out.extend(warning.map(|warning| (name.clone(), warning)));
+            if left_out.len() > MAX_LEFT_OUT {
+                return Err(self.mistake(name, Mistake::TooManyUnknown));
+            }
+        }
+        Ok(left_out)
+    }
+
+    /// Refuses the file of a client, and that of a dedicated controller.
+    fn check_is_of_broker(&self) -> Result<(), SettingsError> {
+        if self.entries.contains_key("bootstrap.servers") && !self.entries.keys().any(|name| flag_of(name).is_some()) {
+            return Err(self.mistake("bootstrap.servers", Mistake::ClientFile));
+        }
+        if self.value("process.roles") == "controller" {
+            return Err(self.mistake("process.roles", Mistake::ControllerFile));
+        }
+        Ok(())
     }
 
     fn value(&self, name: &str) -> &str {
         self.entries.get(name).map_or("", |entry| &entry.value)
     }
 
-    fn mistake(&self, name: &str, why: &str) -> String {
-        format!("{}:{}: {why}", self.path.display(), self.entries.get(name).map_or(1, |entry| entry.line))
+    fn line_of(&self, name: &str) -> usize {
+        self.entries.get(name).map_or(1, |entry| entry.line)
+    }
+
+    fn mistake(&self, name: &str, mistake: Mistake) -> SettingsError {
+        SettingsError::AtLine { path: self.path.clone(), line: self.line_of(name), mistake }
     }
 
     fn warn(&self, name: &str, what: &str) {
-        note(format!("warning: {}", self.mistake(name, what)));
+        note(format!("warning: {}:{}: {what}", self.path.display(), self.line_of(name)));
     }
 
     /// Returns the file's settings that are kept. Prints one warning for all that has no effect, here or in `given`.

@@ -20,8 +20,10 @@ use tribunal_world::run::{How, World, counts, run_caught};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::output::print_line;
-use super::worlds::{Chosen, WorldArgs};
-use super::{Exit, complain, print, say_error, select};
+use super::world_args::WorldArgs;
+use super::worlds::Chosen;
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, print};
 
 #[derive(Debug, Args)]
 pub(crate) struct CalibrateArgs {
@@ -60,7 +62,7 @@ pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
         .map_or_else(|| Ok(Scenario::parse(Source::new("calibration", DEFAULT))?), Scenario::load)
     {
         Ok(scenario) => scenario,
-        Err(wrong) => return complain(&select::Wrong::File(wrong), human),
+        Err(wrong) => return complain(&Wrong::File(wrong), human),
     };
     let done = measure(&healthy(&scenario, LOAD_LASTS), &healthy(&scenario, SIMULATION_LASTS), world).and_then(
         |(times, start)| {

@@ -8,21 +8,20 @@ use std::path::{Path, PathBuf};
 use tribunal_language::files::LoadError;
 use tribunal_language::text::lines;
 use tribunal_reports::cases::{Case, Failure, Suite};
-use tribunal_reports::overview::{Cell, Grade, INTERRUPTED, Overview};
+use tribunal_reports::overview::{Cell, Grade, INTERRUPTED, Overview, Row};
 use tribunal_reports::secrets::mask_document;
 
-use super::args::OutputArgs;
-use super::hunt_args::MachineArgs;
+use super::args::{MachineArgs, OutputArgs};
 use super::output::{line_of, note, one_line, print_raw};
-use super::select::Wrong;
-use super::{Exit, complain, interrupt, say_error};
+use super::wrong::{Cause, PathError, Wrong, complain, say_error};
+use super::{Exit, interrupt};
 
 /// GitHub drops a larger step summary.
 const MAX_SUMMARY: u64 = 1 << 20;
 
 impl MachineArgs {
     /// Writes what the flags ask for. An interruption is one more failed case.
-    pub(super) fn write(&self, suite: &Suite, summary: &str) -> Result<(), String> {
+    pub(super) fn write(&self, suite: &Suite, summary: &str) -> Result<(), Cause> {
         let (mut suite, mut summary) = (suite.clone(), summary.to_owned());
         if interrupt::has_come() {
             suite.cases.push(Case {
@@ -33,14 +32,13 @@ impl MachineArgs {
             let after_heading = summary.find('\n').map_or(0, |end| end + 1);
             summary.insert_str(after_heading, &format!("\n**{INTERRUPTED}**\n"));
         }
-        let wrong = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         if let Some(path) = &self.junit {
-            let text = mask_document(&suite.junit().map_err(|error| error.to_string())?).into_owned();
+            let text = mask_document(&suite.junit()?).into_owned();
             let folder = path.parent().unwrap_or(Path::new(""));
             fs::create_dir_all(folder)
                 .and_then(|()| tribunal_reports::own_file::check(path, "<testsuite"))
                 .and_then(|()| tribunal_reports::whole_file::write(path, text))
-                .map_err(|error| wrong(path, error))?;
+                .map_err(|error| PathError::new(path, error))?;
         }
         if self.github {
             suite.annotations().iter().for_each(|line| print_raw(&line_of(line)));
@@ -51,7 +49,7 @@ impl MachineArgs {
                     let room = MAX_SUMMARY.saturating_sub(file.metadata()?.len());
                     file.write_all(fitted(lines(&mask_document(&summary)), room as usize).as_bytes())
                 };
-                file.and_then(append).map_err(|error| wrong(&path, error))?;
+                file.and_then(append).map_err(|error| PathError::new(&path, error))?;
             }
         }
         Ok(())
@@ -147,4 +145,12 @@ pub(super) fn counts(rows: impl Iterator<Item = (Grade, usize)>) -> String {
 /// Writes the page of a command. Its results do not depend on that, so a failure is only a warning.
 pub(super) fn write_page(overview: &Overview, folder: &Path) -> Option<PathBuf> {
     overview.write_page(folder).map_err(|error| note(format!("warning: the table has no page: {error}"))).ok()
+}
+
+/// The row of a configuration, or of a scenario that could not be checked.
+pub(super) fn row(exit: Exit, case: &Case) -> Row {
+    let mut row = Row::new(&case.name, verdict(exit));
+    let lines = case.failure.iter().flat_map(|failure| failure.body.lines()).map(str::trim);
+    row.finding = lines.take(2).map(str::to_owned).collect();
+    row
 }

@@ -1,5 +1,6 @@
 //! A comparison of scenarios or of their runs: `report --compare`, and `compare` without a world.
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
@@ -15,8 +16,8 @@ use tribunal_world::run::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs};
 use super::output::{line_of, note, print_line};
-use super::select::{self, Wrong};
-use super::{Exit, complain, json, print, progress, recording, say_error, terminal, worlds};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, json, print, progress, recording, select, terminal, worlds};
 
 /// More different settings are only on the page.
 const SHOWN_SETTINGS: usize = 8;
@@ -84,8 +85,7 @@ pub(super) fn compare(request: &Request<'_>) -> Exit {
     let comparison = match request.paths.iter().all(|path| is_scenario(path)) {
         true => of_scenarios(request, &out, &mut findings),
         false if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) => {
-            let why = "compare either scenario files, with --seeds if you like, or folders of runs";
-            Err(complain(&Wrong::Usage(why.to_owned()), request.output))
+            Err(complain(&Wrong::usage(ComparisonError::FilesAndRuns), request.output))
         }
         false => Result::<Vec<_>, _>::from_iter(request.paths.iter().map(|run| recording::as_run(run, request.output)))
             .and_then(|runs| Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))),
@@ -174,7 +174,7 @@ fn of_scenarios(request: &Request<'_>, out: &Path, findings: &mut Findings) -> R
         scenario.sweep =
             Some(Sweep { knob: String::new(), points: vec![SweepPoint { value: scenario.name.clone(), source }] });
         let sweep = SweepRequest { scenario, seeds: request.seeds, jobs, out: out.to_owned() };
-        let runs = sweep.runs().map_err(|error| Wrong::Usage(error.to_string()))?;
+        let runs = sweep.runs().map_err(Wrong::usage)?;
         Ok((sweep, runs, of_keys))
     };
     let sweeps = Result::<Vec<_>, _>::from_iter(request.paths.iter().map(sweep_of));
@@ -217,3 +217,21 @@ pub(super) fn figures(comparison: &Comparison) -> String {
     }
     text
 }
+
+/// Why paths cannot be compared.
+#[derive(Debug)]
+enum ComparisonError {
+    FilesAndRuns,
+}
+
+impl fmt::Display for ComparisonError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::FilesAndRuns => {
+                write!(f, "compare either scenario files, with --seeds if you like, or folders of runs")
+            }
+        }
+    }
+}
+
+impl std::error::Error for ComparisonError {}

@@ -1,16 +1,19 @@
 //! The Compose project that a test suite expects to be running.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use tribunal_language::Source;
 use tribunal_program_hunt::Template;
 
+use super::wrong::Cause;
+
 /// The folders in which a project keeps the file for its tests, the likeliest first.
 const FOLDERS: [&str; 9] = ["tests", "test", "src/test/resources", "", "docker", "dev", "deploy", "scripts", ".."];
 
 /// The scenario of these files, and what it leaves out of them.
-pub(super) fn read(files: &[PathBuf]) -> Result<(Source, Vec<String>), String> {
-    let (text, notes) = tribunal_import::of_suite(files).map_err(|why| format!("{why}; check --compose"))?;
+pub(super) fn read(files: &[PathBuf]) -> Result<(Source, Vec<String>), ComposeError> {
+    let (text, notes) = tribunal_import::of_suite(files).map_err(|why| ComposeError::Import(why.into()))?;
     let notes = notes.lines().map(|line| line.trim_start_matches("note: ").to_owned());
     Ok((Source::new(Template::FLAGS, text), notes.collect()))
 }
@@ -43,3 +46,21 @@ pub(super) fn nearby() -> Option<(Source, String)> {
         Some((source, notes.into_iter().fold(told, |all, note| format!("{all}; {note}"))))
     })
 }
+
+/// Why the files of `--compose` give no cluster.
+#[derive(Debug)]
+pub(super) enum ComposeError {
+    Import(Cause),
+    NeedsSimulatedTime,
+}
+
+impl fmt::Display for ComposeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Import(cause) => write!(f, "{cause}; check --compose"),
+            Self::NeedsSimulatedTime => write!(f, "--compose needs --deterministic"),
+        }
+    }
+}
+
+impl std::error::Error for ComposeError {}

@@ -1,16 +1,16 @@
 //! Selects the configurations and scenarios of `tribunal check`, and reports mistakes in their files.
 
+use std::fmt;
 use std::path::Path;
 
 use tribunal_checker::ConfigError;
 use tribunal_checker::configuration::Configuration;
-use tribunal_language::files;
 use tribunal_language::nearest::{nearest, suggestion};
-use tribunal_language::{Diagnostic, Diagnostics, Source};
+use tribunal_language::{Diagnostic, Diagnostics, Source, files};
 
 use super::args::CheckArgs;
-use super::select::Wrong;
 use super::tolerance::Subject;
+use super::wrong::Wrong;
 
 /// The configurations, and the scenarios.
 type Selection = (Vec<Configuration>, Vec<Subject>);
@@ -30,9 +30,7 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
             Some((file, text)) if !wanted.is_file() => (file.to_owned(), text.to_owned()),
             _ => match tribunal_text::read(wanted) {
                 Ok(_) if super::select::is_of_deployment(wanted) => {
-                    return Err(Wrong::Usage(format!(
-                        "{name} is no scenario file; give the files of a deployment with --from"
-                    )));
+                    return Err(Wrong::usage(CheckError::Deployment(name.to_string())));
                 }
                 Ok(text) if is_scenario(&text) => {
                     subjects.push(Subject::of(files::load(wanted)?)?);
@@ -50,13 +48,9 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
     }
     let of_configurations = !args.bugs.is_empty() || args.order.is_some() || args.explore.is_some() || args.fail_fast;
     if of_configurations && !subjects.is_empty() {
-        return Err(Wrong::Usage(
-            "--bug, --order, --explore and --fail-fast go with a configuration, not with a scenario".to_owned(),
-        ));
+        return Err(Wrong::usage(CheckError::FlagsOfConfiguration));
     } else if subjects.is_empty() && (args.tolerate.is_some() || args.world.is_given()) {
-        return Err(Wrong::Usage(
-            "--tolerate and --world go with a scenario or --from, not with a configuration".to_owned(),
-        ));
+        return Err(Wrong::usage(CheckError::FlagsOfScenario));
     }
     Ok((configs.into_iter().map(|config| config.with_bugs(&args.bugs)).collect(), subjects))
 }
@@ -90,6 +84,39 @@ fn unknown(wanted: &Path, error: &std::io::Error) -> Wrong {
         return Wrong::from(files::FileError { path: name.into_owned(), why });
     }
     let names = Configuration::shipped_files().map(|(file, _)| file.trim_end_matches(".toml"));
-    let near = nearest(&name, names).map_or_else(|| ":".to_owned(), |near| format!("; did you mean {near}?"));
-    Wrong::Nothing(format!("no configuration `{name}`{near} `tribunal list checks` lists them"))
+    let near = nearest(&name, names).map(str::to_owned);
+    Wrong::nothing(CheckError::Unknown { name: name.into_owned(), near })
 }
+
+/// Why `check` refuses its arguments.
+#[derive(Debug)]
+enum CheckError {
+    Deployment(String),
+    FlagsOfConfiguration,
+    FlagsOfScenario,
+    Unknown { name: String, near: Option<String> },
+}
+
+impl fmt::Display for CheckError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Deployment(name) => {
+                write!(f, "{name} is no scenario file; give the files of a deployment with --from")
+            }
+            Self::FlagsOfConfiguration => {
+                write!(f, "--bug, --order, --explore and --fail-fast go with a configuration, not with a scenario")
+            }
+            Self::FlagsOfScenario => {
+                write!(f, "--tolerate and --world go with a scenario or --from, not with a configuration")
+            }
+            Self::Unknown { name, near: Some(near) } => {
+                write!(f, "no configuration `{name}`; did you mean {near}? `tribunal list checks` lists them")
+            }
+            Self::Unknown { name, near: None } => {
+                write!(f, "no configuration `{name}`: `tribunal list checks` lists them")
+            }
+        }
+    }
+}
+
+impl std::error::Error for CheckError {}

@@ -11,7 +11,8 @@ use tribunal_world::run::{How, RunError, World, run_caught};
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt_args::DiffArgs;
 use super::output::line_of;
-use super::{Exit, complain, json, print, say_error, select};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, json, print, select};
 
 /// Shows the first event at which two runs differ.
 pub(super) fn diff(args: &DiffArgs, world: &dyn World) -> Exit {
@@ -106,7 +107,7 @@ impl DiffRecord {
 enum Unread {
     Bad(String),
     Failed(RunError),
-    Wrong(select::Wrong),
+    Wrong(Wrong),
 }
 
 fn folder_of_plan(nth: usize) -> PathBuf {

@@ -1,5 +1,6 @@
 //! `tribunal drill`: its flags and its output. The crate `tribunal-drill` does the work.
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,11 +14,13 @@ use tribunal_reports::cases::{Case, Suite};
 use tribunal_reports::words::count;
 use tribunal_world::run::{RunError, RunRequest, Subject};
 
-use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, parse_count};
-use super::hunt_args::MachineArgs;
-use super::select::{self, Wrong};
-use super::worlds::{Chosen, WorldArgs};
-use super::{Exit, ci, json, note, one_line, print, progress, say_error};
+use super::args::{DEFAULT_OUT, MachineArgs, MessageFormat, OneSeed, OutputArgs, parse_count};
+use super::output::one_line;
+use super::select::{self, TooManySeeds};
+use super::world_args::WorldArgs;
+use super::worlds::Chosen;
+use super::wrong::{Cause, Wrong, say_error};
+use super::{Exit, ci, json, note, print, progress};
 
 /// The outcomes of all runs are in memory.
 const MAX_SEEDS: u64 = 1_000;
@@ -84,8 +87,7 @@ pub(super) fn drill(args: &DrillArgs, chosen: &Chosen<'_>) -> Exit {
 fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill, String), Wrong> {
     let (source, origin, remarks) = match &args.scenario {
         Some(path) if path.is_dir() || path.extension().is_some_and(|ending| ending != "toml") => {
-            let advice = "is no scenario file; give the files or the folder of a deployment with --from";
-            return Err(Wrong::Usage(format!("{} {advice}", path.display())));
+            return Err(Wrong::usage(DrillError::NoScenario(path.clone())));
         }
         Some(path) => (select::files(std::slice::from_ref(path))?.remove(0), Origin::Written, String::new()),
         None => {
@@ -96,7 +98,7 @@ fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill
         }
     };
     if seeds.count() > MAX_SEEDS {
-        return Err(Wrong::Usage(format!("a drill takes at most {MAX_SEEDS} seeds: narrow --seeds")));
+        return Err(Wrong::usage(TooManySeeds { command: "drill", most: MAX_SEEDS }));
     }
     let mut drill = Drill::new(source, origin, args.whole, chosen.brokers().is_some()).map_err(LoadError::from)?;
     if !args.only.is_empty() {
@@ -109,7 +111,7 @@ fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill
             other => other.map(|_| None),
         }
     })?;
-    drill.durations().map_err(|why| Wrong::Nothing(format!("no selected failure can run: {why}")))?;
+    drill.durations().map_err(|why| Wrong::nothing(DrillError::NothingCanRun(why.into())))?;
     Ok((drill, remarks))
 }
 
@@ -183,3 +185,25 @@ fn case((name, outcome, lines): (&str, Outcome, Vec<String>)) -> Case {
     }
     case
 }
+
+/// Why `drill` refuses its arguments.
+#[derive(Debug)]
+enum DrillError {
+    NoScenario(PathBuf),
+    NothingCanRun(Cause),
+}
+
+impl fmt::Display for DrillError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoScenario(path) => write!(
+                f,
+                "{} is no scenario file; give the files or the folder of a deployment with --from",
+                path.display()
+            ),
+            Self::NothingCanRun(cause) => write!(f, "no selected failure can run: {cause}"),
+        }
+    }
+}
+
+impl std::error::Error for DrillError {}

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{CommandFactory, Parser};
 use tribunal_contract::SortedSet;
 
-use super::args::Cli;
+use super::command::Cli;
 
 /// The options of other programs that running text names, such as Cargo, Docker, Slurm and Kafka's tools.
 const OTHER_OPTIONS: [&str; 10] = [

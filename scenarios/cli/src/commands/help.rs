@@ -2,7 +2,7 @@
 
 use clap::{Arg, Command, CommandFactory};
 
-use super::args::Cli;
+use super::command::Cli;
 
 const GROUPS: [(&str, &str); 6] = [
     ("Start here", "demo drill new init"),

@@ -1,5 +1,6 @@
 //! `tribunal hunt`.
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -15,15 +16,16 @@ use tribunal_reports::page::write_interrupted_hunt_page;
 use tribunal_reports::{ReportOptions, machine, write_hunt_page};
 use tribunal_world::run::{Refined, RunError, World, cancellable, unless_interrupted};
 
-use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
-use super::hunt_args::{HuntArgs, MachineArgs, Part};
-use super::hunt_task::Task;
+use super::args::{DEFAULT_OUT, MachineArgs, MessageFormat, OutputArgs, distinct};
+use super::hunt_args::{HuntArgs, Part};
 use super::interrupt::{self, INTERRUPTED};
 use super::output::print_line;
-use super::select::{self, Selection, Wrong};
+use super::select::{self, Selection};
+use super::shared_folder::Task;
 use super::shrink::{explain, save, with_progress};
 use super::worlds::Chosen;
-use super::{Exit, complain, hunt_text, json, print, say_error};
+use super::wrong::{Cause, Wrong, complain, say_error};
+use super::{Exit, hunt_text, json, print};
 
 /// The default budget of a hunt without seeds and budget.
 pub(super) const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
@@ -74,7 +76,7 @@ fn done(
     let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
     // No file that cannot be written keeps a find from being reported.
-    let mut unwritten = Vec::from_iter(hunted.unwritten.take().map(RunError::new));
+    let mut unwritten: Vec<Cause> = Vec::from_iter(hunted.unwritten.take().map(Cause::from));
     // The record is saved before anything else is done with the finds.
     let mut saved = hunted.record.write(file);
     for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
@@ -84,14 +86,14 @@ fn done(
         say_error(format!("in all, {} seeds have no verdict", hunted.errors.len()), output);
     }
     if !args.no_shrink && !hunted.failures.is_empty() {
-        unwritten.extend(shrink_all(&mut hunted, &options, args, world).err());
+        unwritten.extend(shrink_all(&mut hunted, &options, args, world).err().map(Cause::from));
         saved = hunted.record.write(file);
     }
     unwritten.extend(report(&hunted.record, &args.machines, output).err());
     let write_page = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
     let page =
         saved.and_then(|()| (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose());
-    let page = page.map_err(|error| unwritten.push(error.into()));
+    let page = page.map_err(|error| unwritten.push(Cause::from(error)));
     if let (Ok(page), MessageFormat::Human) = (page, output.message_format) {
         print_line(
             page.map_or(format!("  record: {}", file.display()), |page| format!("  report: {}", page.display())),
@@ -141,7 +143,7 @@ pub(super) fn exit_of(record: &HuntRecord) -> Exit {
 }
 
 /// Reports the result of a hunt to people and programs.
-pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: OutputArgs) -> Result<(), RunError> {
+pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: OutputArgs) -> Result<(), Cause> {
     match output.message_format {
         MessageFormat::Human => {
             print(
@@ -153,7 +155,7 @@ pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: Output
     }
     let mut suite = machine::suite(record);
     suite.cases.retain(|case| case.failure.is_some() || !interrupt::has_come());
-    machines.write(&suite, &machine::step_summary(record)).map_err(RunError::new)
+    machines.write(&suite, &machine::step_summary(record))
 }
 
 /// Shrinks and saves the first failure of each signature.
@@ -205,7 +207,7 @@ fn scenarios(paths: &[PathBuf]) -> Result<Vec<Arc<Scenario>>, Wrong> {
         match Selection::of(source).map_err(LoadError::from)? {
             Selection::Scenario(scenario) => scenarios.push(scenario),
             Selection::Plan(_, path) => {
-                return Err(Wrong::Usage(format!("{path}: a plan has one run; hunt in scenario files")));
+                return Err(Wrong::usage(HuntError::Plan(path)));
             }
         }
     }
@@ -325,7 +327,7 @@ impl Progress<'_> {
 
 impl HuntReporter for Progress<'_> {
     fn share(&mut self, record: &HuntRecord) -> Vec<String> {
-        let save = |file: &Path| record.write(file).map_err(|error| error.to_string());
+        let save = |file: &Path| record.write(file);
         self.task
             .and_then(|task| task.share(record.failures.len(), save))
             .into_iter()
@@ -363,3 +365,19 @@ impl HuntReporter for Progress<'_> {
         }
     }
 }
+
+/// Why `hunt` refuses a file.
+#[derive(Debug)]
+enum HuntError {
+    Plan(String),
+}
+
+impl fmt::Display for HuntError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Plan(path) => write!(f, "{path}: a plan has one run; hunt in scenario files"),
+        }
+    }
+}
+
+impl std::error::Error for HuntError {}

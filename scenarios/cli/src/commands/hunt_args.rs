@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-
-use super::args::{HowArgs, LATEST_RUN, OneSeed, OutputArgs, parse_count};
-use super::clients::ClientArgs;
-use super::hunt_program::ProgramArgs;
-use super::worlds::{RepeatArgs, WorldArgs};
-use tribunal_language::{Seeds, parse_seed, parse_seeds, parse_span};
+use tribunal_language::{Seeds, parse_seed, parse_seeds};
 use tribunal_model::Property;
+
+use super::args::{HowArgs, LATEST_RUN, MachineArgs, OneSeed, OutputArgs, parse_budget, parse_count};
+use super::clients::ClientArgs;
+use super::program_args::ProgramArgs;
+use super::world_args::{RepeatArgs, WorldArgs};
 
 #[derive(Debug, Args)]
 // Whether `paths` name a program shows only in their files. `implied_flags.rs` checks that.
@@ -70,17 +70,6 @@ pub(crate) struct HuntArgs {
     pub(crate) repeats: RepeatArgs,
     #[command(flatten)]
     pub(crate) program: ProgramArgs,
-}
-
-/// Output for other programs.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct MachineArgs {
-    /// Write JUnit XML to this file
-    #[arg(long, value_name = "FILE", help_heading = "Output")]
-    pub(crate) junit: Option<PathBuf>,
-    /// Print GitHub annotations, and write the step summary to $GITHUB_STEP_SUMMARY
-    #[arg(long, help_heading = "Output")]
-    pub(crate) github: bool,
 }
 
 #[derive(Debug, Args)]
@@ -157,12 +146,5 @@ fn parse_part(text: &str) -> Result<Part, String> {
         () if parts == 0 => Err("there must be at least one part".into()),
         () if part == 0 || part > parts => Err(format!("parts are counted from 1 to {parts}")),
         () => Ok(Part(part, parts)),
-    }
-}
-
-pub(super) fn parse_budget(text: &str) -> Result<Duration, String> {
-    match parse_span(text).map_err(|error| error.to_string())?.as_nanos() {
-        0 => Err("the time must be more than 0".into()),
-        nanos => Ok(Duration::from_nanos(nanos)),
     }
 }

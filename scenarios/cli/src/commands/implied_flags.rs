@@ -1,20 +1,21 @@
 //! Completes the options of a parsed command with what its scenario files imply: the world, the time, and the program to hunt.
 
 use std::ffi::OsString;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args};
 use tribunal_clusters::processes::Brokers;
 use tribunal_world::capabilities::Capabilities;
 
-use super::args::{Command, LATEST_RUN};
+use super::args::LATEST_RUN;
+use super::command::Command;
 use super::hunt_args::HuntArgs;
-use super::hunt_program::ProgramArgs;
-use super::outline::{Outline, agreed, files_of, is_real, values};
+use super::outline::{Disagreement, Outline, agreed, files_of, is_real, values};
 use super::output::note;
-use super::real_time;
-use super::select;
-use super::worlds::{SIMULATORS, WorldArgs};
+use super::program_args::ProgramArgs;
+use super::world_args::{SIMULATORS, WorldArgs};
+use super::{real_time, select};
 
 /// With these flags, a hunt tries the scenario's own faults at many seeds.
 const OF_SEED_HUNTS: [&str; 5] = ["check_determinism", "check_refinement", "client", "never", "repeats"];
@@ -44,22 +45,28 @@ struct Given<'g> {
     files: Vec<Outline>,
 }
 
+/// Completes the typed arguments of `command`. `parsed` tells which of them the user has given.
+///
 /// # Errors
 /// If flags and files contradict each other.
-pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsString]) -> Result<(), String> {
+pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsString]) -> Result<(), FlagError> {
     let Some((name, matches)) = parsed.subcommand() else { return Ok(()) };
     // A trial of a hunt has all of its flags.
-    let files = if values(matches, "observed").is_empty() { files_of(matches) } else { Vec::new() };
-    let given = Given { matches, files };
+    let is_trial = matches!(command, Command::Serve(args) if args.is_trial());
+    let given = Given { matches, files: if is_trial { Vec::new() } else { files_of(matches) } };
     let takes_latest = ["export", "replay", "report", "shrink"].contains(&name);
-    if takes_latest && !["run", "runs", "what"].into_iter().any(|id| given.has(id)) && !Path::new(LATEST_RUN).exists() {
-        return Err(format!(
-            "no run has been made from this folder, so there is no {LATEST_RUN}: name a run's folder or a file"
-        ));
+    let names_a_run = ["run", "runs", "what"].into_iter().any(|id| given.has(id));
+    if takes_latest && !names_a_run && !Path::new(LATEST_RUN).exists() {
+        return Err(FlagError::NoLatestRun);
     }
     if ["compare", "hunt", "run", "sweep", "validate"].contains(&name) {
         suggest_command(words, matches);
     }
+    complete(command, name, &given)
+}
+
+/// Sets the world and the time of the command with this `name` from its files, or notes that it does not follow them.
+fn complete(command: &mut Command, name: &str, given: &Given<'_>) -> Result<(), FlagError> {
     // `docs/reference/key-use.md` says what each command does with `time` and `world`.
     match command {
         Command::Compare(args) => {
@@ -68,11 +75,12 @@ pub(super) fn apply(command: &mut Command, parsed: &ArgMatches, words: &[OsStrin
         }
         Command::Drill(args) => given.complete_world(&mut args.world, false)?,
         Command::Hunt(args) => {
+            args.seeds = args.seeds.or(args.seed.range);
             given.complete_hunt(args)?;
             given.complete_world(&mut args.world, args.program.scenario.is_some())?;
             given.complete_time_of_program(args)?;
-            if given.has("requests_only") && !args.world.deterministic {
-                return Err("--requests-only needs simulated time: in real time a hunt has no other faults".to_owned());
+            if args.program.requests_only && !args.world.deterministic {
+                return Err(FlagError::RequestsOnlyInRealTime);
             }
         }
         Command::Replay(args) => given.complete_world(&mut args.world, false)?,
@@ -104,7 +112,7 @@ impl Given<'_> {
     }
 
     /// `hunt FILE` means `hunt --scenario FILE` if a program can fail in it.
-    fn complete_hunt(&self, args: &mut HuntArgs) -> Result<(), String> {
+    fn complete_hunt(&self, args: &mut HuntArgs) -> Result<(), FlagError> {
         if args.paths.is_empty() {
             return Ok(());
         }
@@ -113,18 +121,19 @@ impl Given<'_> {
             && !file.is_plan()
             && !OF_SEED_HUNTS.into_iter().chain(["brokers", "racks"]).any(|id| self.has(id))
         {
-            (args.program.scenario, args.paths) = (Some(file.name().into()), Vec::new());
+            args.program.scenario = Some(file.name().into());
+            args.paths.clear();
             return Ok(());
         }
         let of_programs = ProgramArgs::augment_args(clap::Command::new(""));
         if let Some(typed) = of_programs.get_arguments().find(|one| self.has(one.get_id().as_str())) {
             let flag = typed.get_long().map_or("a command".to_owned(), |long| format!("--{long}"));
             return Err(match typed.get_id().as_str() {
-                "brokers" | "racks" => format!("{flag} cannot be used with a scenario file: set it in [cluster]"),
-                _ => format!("{flag} is for a hunt in your own program: give one scenario with --scenario FILE"),
+                "brokers" | "racks" => FlagError::SetByFile { flag },
+                _ => FlagError::NeedsProgram { flag },
             });
         } else if args.partition.is_some() && !self.has("seeds") {
-            return Err("--partition needs --seeds, so that every shard divides the same ones".to_owned());
+            return Err(FlagError::PartitionWithoutSeeds);
         }
         for file in self.files.iter().filter(|file| file.has_programs()) {
             let (name, flag) = (file.name(), if file.is_hunted_as_program() { "" } else { "--scenario " });
@@ -136,7 +145,7 @@ impl Given<'_> {
     }
 
     /// A hunt in a program takes simulated time, unless something else has chosen its time or needs real time.
-    fn complete_time_of_program(&self, args: &mut HuntArgs) -> Result<(), String> {
+    fn complete_time_of_program(&self, args: &mut HuntArgs) -> Result<(), FlagError> {
         if !args.program.is_given() || args.world.deterministic || args.program.real_time {
             return Ok(());
         }
@@ -159,7 +168,7 @@ impl Given<'_> {
     }
 
     /// A scenario `is_served` if it is the cluster for a program, as that of `--scenario` is.
-    fn complete_world(&self, args: &mut WorldArgs, is_served: bool) -> Result<(), String> {
+    fn complete_world(&self, args: &mut WorldArgs, is_served: bool) -> Result<(), FlagError> {
         match &args.world {
             Some(name) => self.note_unused("world", name, "--world decides"),
             None => args.world = agreed(&self.files, "world", "sim")?.map(str::to_owned),
@@ -224,5 +233,46 @@ impl Given<'_> {
                 !self.has("repeats") && real.is_some_and(|real| files.iter().any(|file| file.is_refused_by_run(real)))
             }
         }
+    }
+}
+
+/// Why the flags of a command do not go with its files.
+#[derive(Debug)]
+pub(super) enum FlagError {
+    Disagreement(Disagreement),
+    NeedsProgram { flag: String },
+    NoLatestRun,
+    PartitionWithoutSeeds,
+    RequestsOnlyInRealTime,
+    SetByFile { flag: String },
+}
+
+impl fmt::Display for FlagError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Disagreement(error) => write!(f, "{error}"),
+            Self::NeedsProgram { flag } => {
+                write!(f, "{flag} is for a hunt in your own program: give one scenario with --scenario FILE")
+            }
+            Self::NoLatestRun => write!(
+                f,
+                "no run has been made from this folder, so there is no {LATEST_RUN}: name a run's folder or a file"
+            ),
+            Self::PartitionWithoutSeeds => {
+                write!(f, "--partition needs --seeds, so that every shard divides the same ones")
+            }
+            Self::RequestsOnlyInRealTime => {
+                write!(f, "--requests-only needs simulated time: in real time a hunt has no other faults")
+            }
+            Self::SetByFile { flag } => write!(f, "{flag} cannot be used with a scenario file: set it in [cluster]"),
+        }
+    }
+}
+
+impl std::error::Error for FlagError {}
+
+impl From<Disagreement> for FlagError {
+    fn from(error: Disagreement) -> FlagError {
+        FlagError::Disagreement(error)
     }
 }

@@ -7,10 +7,11 @@ use clap::{Args, ValueEnum};
 use tribunal_import::yaml::{self, Yaml};
 use tribunal_language::command::CommandLine;
 use tribunal_language::template;
+use tribunal_reports::whole_file::write_new;
 
 use super::output::print_line;
-use super::serve::fail;
-use super::{Exit, print, write_new};
+use super::wrong::fail;
+use super::{Exit, print};
 
 const GITHUB: &str = include_str!("../../templates/github-actions.yml");
 const GITLAB: &str = include_str!("../../templates/gitlab-ci.yml");

@@ -3,10 +3,12 @@
 use clap::CommandFactory;
 use tribunal_language::nearest::nearest;
 
-use super::args::{Cli, MessageFormat, OutputArgs};
+use super::Exit;
+use super::args::{MessageFormat, OutputArgs};
+use super::command::Cli;
 use super::lookup_args::{CompletionsArgs, ManArgs};
 use super::output::print_raw;
-use super::{Exit, say_error};
+use super::wrong::say_error;
 
 /// Prints the completions for a shell.
 pub(super) fn completions(args: &CompletionsArgs) -> Exit {

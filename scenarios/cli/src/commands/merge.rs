@@ -7,12 +7,13 @@ use tribunal_reports::hunt::HuntRecord;
 use tribunal_reports::words::list;
 use tribunal_reports::{ReportError, ReportOptions, write_hunt_page};
 
+use super::Exit;
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt::{exit_of, report};
 use super::hunt_args::MergeArgs;
-use super::hunt_task::SharedFolder;
 use super::output::print_line;
-use super::{Exit, say_error};
+use super::shared_folder::SharedFolder;
+use super::wrong::{Cause, say_error};
 
 /// Combines the parts of a hunt. A part that is missing or unreadable fails the command, after the findings of the others
 /// are reported.
@@ -35,7 +36,7 @@ pub(super) fn merge(args: &MergeArgs) -> Exit {
 fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
     let output = args.output;
     let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("hunt/merged.json"));
-    if let Some(exit) = super::hunt_program::merge(args, &out, unfinished.clone()) {
+    if let Some(exit) = super::program_hunt_merge::merge(args, &out, unfinished.clone()) {
         return exit;
     }
     let mut whole: Option<(HuntRecord, PathBuf)> = None;
@@ -82,18 +83,26 @@ fn merge_records(args: &MergeArgs, unfinished: Option<String>) -> Exit {
         }
         return Exit::BadFile;
     }
-    let folder = out.parent().map_or(Ok(()), std::fs::create_dir_all);
-    let written = folder.map_err(|error| error.to_string());
-    let written = written.and_then(|()| {
-        whole
-            .write(&out)
-            .and_then(|()| write_hunt_page(&out, ReportOptions::default()))
-            .map_err(|error| error.to_string())
-    });
-    let reported = |page| report(&whole, &args.machines, output).map(|()| page).map_err(|error| error.to_string());
-    let Ok(page) = written.and_then(reported).map_err(|error| say_error(error, output)) else { return Exit::Failed };
+    let page = match save_and_report(&whole, &out, args) {
+        Ok(page) => page,
+        Err(error) => {
+            say_error(error, output);
+            return Exit::Failed;
+        }
+    };
     if output.message_format == MessageFormat::Human {
         print_line(format!("  report: {}", page.display()));
     }
     exit_of(&whole)
+}
+
+/// Writes the combined record to `out` and its page beside it, and prints the result. Returns the path of the page.
+fn save_and_report(whole: &HuntRecord, out: &Path, args: &MergeArgs) -> Result<PathBuf, Cause> {
+    if let Some(folder) = out.parent() {
+        std::fs::create_dir_all(folder)?;
+    }
+    whole.write(out)?;
+    let page = write_hunt_page(out, ReportOptions::default())?;
+    report(whole, &args.machines, args.output)?;
+    Ok(page)
 }

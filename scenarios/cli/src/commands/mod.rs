@@ -16,7 +16,6 @@ mod configurations;
 mod demo;
 mod diff;
 mod drill;
-mod exit;
 mod explain;
 mod help;
 mod hunt;
@@ -42,6 +41,8 @@ mod recording;
 mod reference;
 #[cfg(feature = "registry")]
 mod registry;
+#[cfg(feature = "registry")]
+mod registry_start;
 mod regressions;
 mod replay;
 mod report;
@@ -66,30 +67,47 @@ mod variations;
 mod welcome;
 mod worlds;
 
+mod client_choice;
+mod cluster_config;
+mod command;
 #[cfg(test)]
 mod guide;
+mod json_reporter;
+mod program_args;
+mod program_hunt_merge;
+mod program_hunt_options;
+mod program_hunt_output;
+mod program_hunt_progress;
+mod replay_error;
+mod security_args;
+mod serve_verdict;
+mod server_setup;
+mod serving_error;
+mod shared_folder;
+mod signal_handler;
+mod simulated_flags;
+mod trial_orders;
+mod validate;
+mod world_args;
+mod world_choice;
+mod wrong;
 
-use std::fmt::Display;
-use std::io::IsTerminal;
+use std::ffi::OsString;
 use std::process::ExitCode;
 
-use args::{Cli, Command, MessageFormat, OutputArgs, ValidateArgs};
-use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory, FromArgMatches};
-pub use exit::Exit;
-pub use json::JsonReporter;
-use output::{note, one_line, print, print_line};
-use run::{all, collect_as_given};
-use select::Selection;
-use serde::Serialize;
+use args::{MessageFormat, OutputArgs};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use command::{Cli, Command};
+pub use json_reporter::JsonReporter;
+use output::{note, print};
 pub(crate) use terminal::TerminalReporter;
-use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
-use tribunal_language::plan::is_plan;
-use tribunal_reports::whole_file::write_new;
-use tribunal_service::scenario::LiveScenario;
-use tribunal_world::capabilities::Capabilities;
+use worlds::Chosen;
 pub use worlds::Worlds;
+use wrong::fail;
+
+pub use crate::exit::Exit;
 
 /// Runs the command of the process's arguments.
 pub fn main(worlds: Worlds<'_>) -> ExitCode {
@@ -99,33 +117,57 @@ pub fn main(worlds: Worlds<'_>) -> ExitCode {
     let words = spellings::usual(std::env::args_os().collect());
     let program = words.iter().skip_while(|word| *word != "--").skip(1);
     tribunal_reports::secrets::learn_command(program.filter_map(|word| word.to_str()));
-    let parsed = help::command()
-        .try_get_matches_from(&words)
-        .and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
-    if parsed.as_ref().is_err_and(|error| error.kind() == clap::error::ErrorKind::DisplayHelp)
-        && words.iter().any(|word| word == "-h")
-    {
-        print(&help::short_page(&words[1].to_string_lossy()).unwrap_or_else(|| welcome::PAGE.to_owned()));
-        return ExitCode::SUCCESS;
-    }
-    let (cli, matches) = parsed.unwrap_or_else(|error| output::exit_with(&suggested(error)));
-    let Some(mut command) = cli.command else {
-        print(&format!("{}\nExit code 2: no command was given.\n", welcome::PAGE));
-        return Exit::Usage.into();
-    };
-    if let Command::Hunt(args) = &mut command {
-        args.seeds = args.seeds.or(args.seed.range);
-    }
-    let chosen = match implied_flags::apply(&mut command, &matches, &words).and_then(|()| worlds.choose(&mut command)) {
-        Ok(chosen) => chosen,
-        Err(why) => {
-            note(format!("error: {why}"));
-            return Exit::Usage.into();
+    let exit = match parse(&words) {
+        Ok((Some(command), matches)) => run_command(command, &matches, &words, worlds),
+        Ok((None, _)) => {
+            print(&format!("{}\nExit code 2: no command was given.\n", welcome::PAGE));
+            Exit::Usage
         }
+        Err(error) if error.kind() == ErrorKind::DisplayHelp && words.iter().any(|word| word == "-h") => {
+            print(&help::short_page(&words[1].to_string_lossy()).unwrap_or_else(|| welcome::PAGE.to_owned()));
+            Exit::AllHeld
+        }
+        Err(error) => output::exit_with(&suggested(error)),
     };
-    // A server has its own bounds and waits for its clients, and the memory guard would disturb a benchmark.
+    exit.into()
+}
+
+/// The only parse of the command line. The matches tell the arguments that were typed from their defaults.
+fn parse(words: &[OsString]) -> Result<(Option<Command>, ArgMatches), clap::Error> {
+    let matches = help::command().try_get_matches_from(words)?;
+    Ok((Cli::from_arg_matches(&matches)?.command, matches))
+}
+
+/// Completes a parsed command from its files, chooses its world, runs it, and returns the exit code of the process.
+fn run_command(mut command: Command, matches: &ArgMatches, words: &[OsString], worlds: Worlds<'_>) -> Exit {
+    if let Err(error) = implied_flags::apply(&mut command, matches, words) {
+        return fail(Exit::Usage, error);
+    }
+    let chosen = match world_choice::choose(worlds, &mut command) {
+        Ok(chosen) => chosen,
+        Err(error) => return fail(Exit::Usage, error),
+    };
+    start_monitors(&command);
+    signal_handler::catch(&command, chosen.deterministic().is_some(), output_of(matches));
+    let is_task = matches!(&command, Command::Hunt(args) if args.shared.is_some());
+    let mut exit = dispatch(command, &chosen, worlds);
+    interrupt::conclude();
+    // A scheduler starts an interrupted task again only if it has failed, so a task keeps its own exit code.
+    if !is_task {
+        exit = interrupt::exit(exit);
+    }
+    if exit == Exit::Failed && tribunal_clusters::drivers::library_has_refused() {
+        return Exit::BadFile;
+    }
+    exit
+}
+
+/// Starts the memory guard and the progress line, for the commands that have them.
+fn start_monitors(command: &Command) {
     match command {
+        // The memory guard would disturb a benchmark.
         Command::Bench(_) => progress::start(),
+        // A server has its own bounds, and waits for its clients.
         Command::Serve(_) => {}
         #[cfg(feature = "registry")]
         Command::Registry(_) => {}
@@ -134,27 +176,32 @@ pub fn main(worlds: Worlds<'_>) -> ExitCode {
             progress::start();
         }
     }
+}
+
+/// The `--message-format` of any command. A command without that flag prints text.
+fn output_of(matches: &ArgMatches) -> OutputArgs {
     let format = matches.subcommand().and_then(|(_, own)| own.try_get_one("message_format").ok()?.copied());
-    let output = OutputArgs { message_format: format.unwrap_or(MessageFormat::Human) };
-    interrupt::catch(&command, chosen.deterministic().is_some(), output);
-    // A scheduler starts a task again only if it has failed.
-    let is_task = matches!(&command, Command::Hunt(args) if args.shared.is_some());
+    OutputArgs { message_format: format.unwrap_or(MessageFormat::Human) }
+}
+
+/// Calls the function that implements a command.
+fn dispatch(command: Command, chosen: &Chosen<'_>, worlds: Worlds<'_>) -> Exit {
     let world = chosen.world();
-    let exit = match command {
+    match command {
         Command::Bench(args) => bench::bench(&args, worlds),
         Command::Bisect(args) => bisect::bisect(&args),
-        Command::Calibrate(args) => calibrate::calibrate(&args, &chosen),
-        Command::Check(args) => check::check(&args, &chosen),
-        Command::Compare(args) => compare::compare(&args, worlds.sim, &chosen),
+        Command::Calibrate(args) => calibrate::calibrate(&args, chosen),
+        Command::Check(args) => check::check(&args, chosen),
+        Command::Compare(args) => compare::compare(&args, worlds.sim, chosen),
         Command::Completions(args) => manual::completions(&args),
         Command::Demo(args) => demo::demo(&args, world),
         Command::Diff(args) => diff::diff(&args, world),
-        Command::Drill(args) => drill::drill(&args, &chosen),
+        Command::Drill(args) => drill::drill(&args, chosen),
         Command::Explain(args) => explain::explain(&args),
-        Command::Hunt(args) if args.shared.is_some() => hunt_task::hunt(*args, &chosen),
-        Command::Hunt(args) if let Some(tasks) = args.slurm => slurm::hunt(&args, tasks, &chosen),
-        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args, &chosen, None),
-        Command::Hunt(args) => hunt::hunt(&args, &chosen, None),
+        Command::Hunt(args) if args.shared.is_some() => hunt_task::hunt(*args, chosen),
+        Command::Hunt(args) if let Some(tasks) = args.slurm => slurm::hunt(&args, tasks, chosen),
+        Command::Hunt(mut args) if args.program.is_given() => hunt_program::hunt(&mut args, chosen, None),
+        Command::Hunt(args) => hunt::hunt(&args, chosen, None),
         Command::Init(args) => init::init(&args),
         Command::List(args) => list::list(args),
         Command::Man(args) => manual::man(&args),
@@ -164,18 +211,13 @@ pub fn main(worlds: Worlds<'_>) -> ExitCode {
         #[cfg(feature = "registry")]
         Command::Registry(args) => registry::registry(&args),
         Command::Report(args) => report::report(&args),
-        Command::Replay(args) => replay::replay(&args, &chosen),
-        Command::Run(args) => run::run(&args, &chosen),
+        Command::Replay(args) => replay::replay(&args, chosen),
+        Command::Run(args) => run::run(&args, chosen),
         Command::Serve(args) if let Some(world) = chosen.deterministic() => serve_simulated::serve(&args, world),
         Command::Serve(args) => serve::serve(&args, chosen.brokers()),
-        Command::Shrink(args) => shrink::shrink(&args, &chosen),
+        Command::Shrink(args) => shrink::shrink(&args, chosen),
         Command::Sweep(args) => sweep::sweep(&args, world),
-        Command::Validate(args) => validate(&args),
-    };
-    interrupt::conclude();
-    match if is_task { exit } else { interrupt::exit(exit) } {
-        Exit::Failed if tribunal_clusters::drivers::library_has_refused() => Exit::BadFile.into(),
-        exit => exit.into(),
+        Command::Validate(args) => validate::validate(&args),
     }
 }
 
@@ -189,91 +231,4 @@ fn suggested(mut error: clap::Error) -> clap::Error {
         }
     }
     error
-}
-
-fn validate(args: &ValidateArgs) -> Exit {
-    let files = match select::files(&args.files) {
-        Ok(files) => files,
-        Err(wrong) => return complain(&wrong, args.output),
-    };
-    let mut exit = Exit::AllHeld;
-    for source in files {
-        let name = source.name().to_owned();
-        let outline = outline::Outline::of(source.clone());
-        let is_real = args.live
-            || !args.deterministic && outline.states("time") == Some("real") && outline.has_tables_of_programs();
-        let served = |can| LiveScenario::read_for(source.clone(), can).map(|scenario| scenario.to_string());
-        let simulated =
-            || Selection::of(source.clone().for_simulated_processes()).map(|selection| selection.to_string());
-        let checked = match () {
-            () if is_real => served(outline.real_brokers()),
-            () if is_plan(&source) => simulated(),
-            () if outline.has_programs() => served(Capabilities::ANY_DETERMINISTIC).and_then(|_| simulated()),
-            () if outline.has_tables_of_programs() || outline.has_no_clients() => {
-                served(Capabilities::ANY_DETERMINISTIC)
-            }
-            () => simulated(),
-        };
-        if checked.is_ok() && !args.live && outline.has_no_clients() {
-            note(format!(
-                "note: {name} has no [[workload]] and no program, so `run` refuses it; it suits `serve`, `drill`, `check` and `hunt -- COMMAND`"
-            ));
-        }
-        match (checked, args.output.message_format) {
-            (Ok(content), MessageFormat::Human) => print_line(format!("PASS {name}: {content}")),
-            (Ok(_), MessageFormat::Json) => json::print(&json::Valid { r#type: "valid", file: &name }),
-            (Err(wrong), _) => {
-                complain(&select::Wrong::File(wrong.into()), args.output);
-                exit = Exit::BadFile;
-            }
-        }
-    }
-    exit
-}
-
-/// Reports why a selection is wrong.
-fn complain(wrong: &select::Wrong, output: OutputArgs) -> Exit {
-    match wrong {
-        select::Wrong::File(LoadError::Bad(diagnostics)) => {
-            match output.message_format {
-                MessageFormat::Human => eprint!("{}", diagnostics.render(std::io::stderr().is_terminal())),
-                MessageFormat::Json => {
-                    for diagnostic in &diagnostics.0 {
-                        json::print(&json::Tagged { r#type: "diagnostic", value: diagnostic.record() });
-                    }
-                }
-            }
-            Exit::BadFile
-        }
-        select::Wrong::File(LoadError::File(FileError { path, why })) => {
-            say_error(format!("{path}: {why}"), output);
-            Exit::BadFile
-        }
-        select::Wrong::Nothing(message) => {
-            say_error(message, output);
-            Exit::NothingSelected
-        }
-        select::Wrong::Record(error) => {
-            say_error(error, output);
-            Exit::BadFile
-        }
-        select::Wrong::Usage(message) => {
-            say_error(message, output);
-            Exit::Usage
-        }
-    }
-}
-
-fn say_error(message: impl Display, output: OutputArgs) {
-    match output.message_format {
-        MessageFormat::Human => note(format!("error: {message}")),
-        MessageFormat::Json => json::print(&json::Failure { r#type: "error", message: message.to_string() }),
-    }
-}
-
-/// A value as one line of JSON.
-fn line(value: &impl Serialize) -> String {
-    serde_json::to_string(value)
-        .map(|text| one_line(tribunal_reports::secrets::mask_document(&text)))
-        .unwrap_or_else(|error| format!("{{\"type\":\"error\",\"message\":{:?}}}", error.to_string()))
 }

@@ -6,10 +6,13 @@ use std::path::Path;
 use tribunal_language::command::CommandLine;
 use tribunal_language::template;
 use tribunal_reports::secrets::Secrets;
+use tribunal_reports::whole_file::write_new;
 
 use super::args::{MessageFormat, OutputArgs};
 use super::lookup_args::NewArgs;
-use super::{Exit, print, print_line, say_error, write_new};
+use super::output::print_line;
+use super::wrong::say_error;
+use super::{Exit, print};
 
 pub(super) fn new(args: &NewArgs) -> Exit {
     /// File extensions of other formats. Other dots may be part of a name.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fmt;
 use std::path::PathBuf;
 
 use clap::ArgMatches;
@@ -105,27 +106,37 @@ pub(super) fn values(given: &ArgMatches, id: &str) -> Vec<OsString> {
     is_typed.then(|| given.get_raw(id)).flatten().into_iter().flatten().map(Into::into).collect()
 }
 
+/// The scenario and plan files that a parsed command names.
 pub(super) fn files_of(given: &ArgMatches) -> Vec<Outline> {
-    let paths = ["configurations", "file", "paths", "runs", "scenario", "what"]
-        .into_iter()
-        .flat_map(|id| values(given, id))
-        .map(PathBuf::from);
+    let ids = ["configurations", "file", "paths", "runs", "scenario", "what"];
+    outlines_of(ids.into_iter().flat_map(|id| values(given, id)).map(PathBuf::from))
+}
+
+/// The files at these paths, and those in these folders.
+pub(super) fn outlines_of(paths: impl IntoIterator<Item = PathBuf>) -> Vec<Outline> {
     // A pipe can be read only once, and a run's folder from elsewhere must not choose a command.
     let is_own = |path: &PathBuf| {
         path.is_file() && !path.ends_with("plan.toml") || path.is_dir() && !path.join("plan.toml").exists()
     };
-    paths.filter(is_own).flat_map(|path| select::files(&[path]).unwrap_or_default()).map(Outline::of).collect()
+    let sources = paths.into_iter().filter(is_own).flat_map(|path| select::files(&[path]).unwrap_or_default());
+    sources.map(Outline::of).collect()
 }
 
 /// The value of a key on which the files agree. `default` is what a scenario without the key means.
-pub(super) fn agreed<'f>(files: &'f [Outline], key: &str, default: &'f str) -> Result<Option<&'f str>, String> {
+pub(super) fn agreed<'f>(
+    files: &'f [Outline],
+    key: &'static str,
+    default: &'f str,
+) -> Result<Option<&'f str>, Disagreement> {
     let Some(stated) = files.iter().find_map(|file| file.states(key)) else { return Ok(None) };
     let scenarios = files.iter().filter(|file| !is_plan(&file.source));
     let by_value = BTreeMap::from_iter(scenarios.map(|file| (file.states(key).unwrap_or(default), file.source.name())));
     match Vec::from_iter(by_value)[..] {
-        [(one, first), (other, second), ..] => {
-            Err(format!("{first} has {key} = {one:?}, and {second} has {other:?}: run them in separate commands"))
-        }
+        [(one, first), (other, second), ..] => Err(Disagreement {
+            key,
+            files: [first.to_owned(), second.to_owned()],
+            values: [one.to_owned(), other.to_owned()],
+        }),
         _ => Ok(Some(stated)),
     }
 }
@@ -133,4 +144,19 @@ pub(super) fn agreed<'f>(files: &'f [Outline], key: &str, default: &'f str) -> R
 /// Whether programs run in real time, given the `time` of their files and no `--deterministic`.
 pub(super) fn is_real(time: Option<&str>) -> bool {
     time.map_or(!CAN_SIMULATE_PROGRAMS, |time| time == "real")
+}
+
+/// Two files of one command give different values to a key that holds for the whole command.
+#[derive(Debug)]
+pub(super) struct Disagreement {
+    key: &'static str,
+    files: [String; 2],
+    values: [String; 2],
+}
+
+impl fmt::Display for Disagreement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Disagreement { key, files: [first, second], values: [one, other] } = self;
+        write!(f, "{first} has {key} = {one:?}, and {second} has {other:?}: run them in separate commands")
+    }
 }

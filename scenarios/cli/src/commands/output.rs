@@ -42,3 +42,9 @@ pub(super) fn exit_with(error: &clap::Error) -> ! {
     note(error.render());
     std::process::exit(error.exit_code())
 }
+
+/// The text with a capital first letter.
+pub(super) fn first_upper(text: &str) -> String {
+    let mut chars = text.chars();
+    chars.next().map_or_else(String::new, |first| first.to_uppercase().chain(chars).collect())
+}

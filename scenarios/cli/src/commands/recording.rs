@@ -20,9 +20,10 @@ use tribunal_world::{LogSource, LoggedBroker};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::{line_of, note, print_line};
-use super::select::Wrong;
+use super::replay_error::ReplayError;
 use super::serve_args::{RecordKeep, RecordValues, ServeArgs};
-use super::{Exit, complain, json, print, say_error};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, json, print};
 
 /// The copy of the scenario that the brokers were served with. It says which violations are expected.
 const SCENARIO: &str = "scenario.toml";
@@ -188,8 +189,7 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
     let (how, output) = (&args.how, args.how.output);
     let changes = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
     if changes || how.check_determinism || how.check_refinement {
-        let why = "a recording is replayed as it is: only --until and the options of the output go with it";
-        return complain(&Wrong::Usage(why.into()), output);
+        return complain(&Wrong::usage(ReplayError::ChangedRecording), output);
     }
     if args.events {
         return list(what, args).map_or_else(|unseen| unseen.say(output), |()| Exit::AllHeld);
@@ -312,8 +312,10 @@ fn open(what: &Path, logs: &[LoggedBroker]) -> Result<(Replay, Vec<i32>), Unseen
     let replay = Replay::open(what, None, &[])?;
     let brokers = replay.brokers();
     if let Some(id) = logs.iter().find(|id| !brokers.contains(id)) {
-        let why = format!("there is no broker {id} in the recording: it has {brokers:?}");
-        return Err(Unseen::Wrong(Wrong::Usage(why)));
+        return Err(Unseen::Wrong(Wrong::usage(ReplayError::NoBrokerInRecording {
+            id: *id,
+            brokers: brokers.to_vec(),
+        })));
     }
     Ok((replay, logs))
 }

@@ -1,7 +1,7 @@
 //! `tribunal man --markdown`: the pages of `docs/reference`, from the definitions behind `--help` and `tribunal list`.
 
-use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 use clap::{Arg, Command, CommandFactory};
 use tribunal_checker::brokers;
@@ -14,15 +14,16 @@ use tribunal_model::{Property, PropertyKind};
 use tribunal_world::capabilities::{Capabilities, Feature};
 
 use super::Exit;
-use super::args::Cli;
+use super::command::Cli;
 use super::list::items;
 use super::lookup_args::Listed;
+use super::wrong::PathError;
 
 /// The first line of every page. A file without it is somebody's own, and is never overwritten.
 const NOTICE: &str = "<!-- Generated. To update: cargo run -- man --markdown docs/reference -->";
 
 /// Writes every page into `folder`.
-pub(super) fn write(folder: &Path) -> Result<(), String> {
+pub(super) fn write(folder: &Path) -> Result<(), ReferenceError> {
     let pages = [
         ("bugs.md", bugs_page()),
         ("checker-keys.md", checker_page()),
@@ -37,12 +38,13 @@ pub(super) fn write(folder: &Path) -> Result<(), String> {
     .map(|(name, page)| (folder.join(name), page));
     for (path, _) in &pages {
         if fs::read(path).is_ok_and(|old| !old.starts_with(NOTICE.as_bytes())) {
-            return Err(format!("{} is not a generated page; move it, or choose another folder", path.display()));
+            return Err(ReferenceError::OwnFile(path.clone()));
         }
     }
-    fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    fs::create_dir_all(folder).map_err(|error| ReferenceError::Write(PathError::new(folder, error)))?;
     pages.iter().try_for_each(|(path, page)| {
-        fs::write(path, format!("{NOTICE}\n\n{page}")).map_err(|error| format!("{}: {error}", path.display()))
+        fs::write(path, format!("{NOTICE}\n\n{page}"))
+            .map_err(|error| ReferenceError::Write(PathError::new(path, error)))
     })
 }
 
@@ -349,3 +351,23 @@ fn code(text: &str) -> String {
 fn link(heading: &str) -> String {
     format!("[`{heading}`](#{heading})")
 }
+
+/// Why the reference is not written.
+#[derive(Debug)]
+pub(super) enum ReferenceError {
+    OwnFile(PathBuf),
+    Write(PathError),
+}
+
+impl fmt::Display for ReferenceError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OwnFile(path) => {
+                write!(f, "{} is not a generated page; move it, or choose another folder", path.display())
+            }
+            Self::Write(error) => write!(f, "{error}"),
+        }
+    }
+}
+
+impl std::error::Error for ReferenceError {}

@@ -1,6 +1,7 @@
 //! Where regressions are kept, running them with corrected settings, and what it takes for one to pass.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,7 +19,8 @@ use tribunal_world::run::{
 use super::args::{MessageFormat, OutputArgs};
 use super::init;
 use super::output::{note, print_line};
-use super::select::{self, Selection, Wrong};
+use super::select::{self, Selection};
+use super::wrong::{Cause, Wrong};
 
 /// The folder of projects that `init` has not set up, and of hunts in programs, whose files `run` does not take.
 pub(super) const DEFAULT: &str = "scenarios/regressions";
@@ -83,13 +85,11 @@ pub(super) fn with_settings(
         }
     }
     if scenarios.is_empty() {
-        return Err(Wrong::Usage(format!("{}: --settings-from needs a scenario file, not a plan", from.display())));
+        return Err(Wrong::usage(SettingsFromError::NoScenario(from.to_owned())));
     }
     // With a folder, a project may have no regression yet.
     if !from.is_dir() && runs.iter().all(|run| matches!(run.subject, Subject::Seed(..))) {
-        return Err(Wrong::Usage(
-            "--settings-from changes plans, and none is named: name a file that `shrink` has saved".into(),
-        ));
+        return Err(Wrong::usage(SettingsFromError::NoPlan));
     }
     let say = |text: String| if output.message_format == MessageFormat::Human { print_line(text) } else { note(text) };
     for run in &mut runs {
@@ -98,19 +98,19 @@ pub(super) fn with_settings(
             say(format!("note: {path} keeps its settings: {} has no scenario named {}", from.display(), plan.scenario));
             continue;
         };
-        let unfit = |why| {
-            Wrong::Usage(format!(
-                "{path} does not fit {}: {why}; shrink a new failure, or delete the file",
-                scenario.path
-            ))
-        };
-        let changed = plan.with_settings_of(scenario).map_err(unfit)?;
+        let changed = plan.with_settings_of(scenario).map_err(|why| {
+            Wrong::usage(SettingsFromError::Unfit {
+                plan: path.clone(),
+                scenario: scenario.path.clone(),
+                cause: why.into(),
+            })
+        })?;
         let changes = changed.changes_from(plan);
         let regression = regressions.remove(path);
         if !changes.is_empty() {
             say(format!("note: {path} runs with {} from {}", list(changes), scenario.path));
             // The replay command must repeat this run, not the plan as it was.
-            *path = save_as(&changed, &out.join("corrected"), path).map_err(|error| Wrong::Usage(error.to_string()))?;
+            *path = save_as(&changed, &out.join("corrected"), path).map_err(Wrong::usage)?;
             *plan = Arc::new(changed);
         }
         if let Some(regression) = regression {
@@ -207,3 +207,29 @@ impl Regression {
         Ok(None)
     }
 }
+
+/// Why `--settings-from` cannot be followed.
+#[derive(Debug)]
+enum SettingsFromError {
+    NoPlan,
+    NoScenario(PathBuf),
+    Unfit { plan: String, scenario: String, cause: Cause },
+}
+
+impl fmt::Display for SettingsFromError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoPlan => {
+                write!(f, "--settings-from changes plans, and none is named: name a file that `shrink` has saved")
+            }
+            Self::NoScenario(path) => {
+                write!(f, "{}: --settings-from needs a scenario file, not a plan", path.display())
+            }
+            Self::Unfit { plan, scenario, cause } => {
+                write!(f, "{plan} does not fit {scenario}: {cause}; shrink a new failure, or delete the file")
+            }
+        }
+    }
+}
+
+impl std::error::Error for SettingsFromError {}

@@ -1,53 +1,50 @@
 //! `tribunal replay`.
 
-use std::path::Path;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
 
 use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
+use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_world::LogSource;
 use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
-use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
+use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until, distinct};
 use super::output::print_line;
+use super::replay_error::ReplayError;
+use super::run::{all, collect_as_given};
 use super::worlds::Chosen;
-use super::{Exit, all, check, collect_as_given, complain, other_build, recording, say_error, select};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, check, other_build, recording, select};
 
 pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, world) = (args.how.output, chosen.world());
     if chosen.brokers().is_some()
         && (recording::behind(&args.what).is_some() || matches!(select::script(&args.what), Ok(Some(_))))
     {
-        let why =
-            "only a plan runs on other brokers, not a recording or a counterexample of `check`: leave out --world";
-        return complain(&select::Wrong::Usage(why.into()), output);
+        return complain(&Wrong::usage(ReplayError::OtherBrokers), output);
     }
     let of_processes = chosen.deterministic().filter(|world| world.brokers().is_some());
     if (args.stacks || args.files.is_some()) && chosen.deterministic().is_none() {
-        let why = "--stacks and --files need a run of --deterministic, with programs or with --world kafka:VERSION or processes";
-        return complain(&select::Wrong::Usage(why.into()), output);
+        return complain(&Wrong::usage(ReplayError::InspectionNeedsProcesses), output);
     }
     if let Some(folder) = args
         .files
         .as_ref()
         .filter(|folder| folder.is_file() || folder.read_dir().is_ok_and(|mut all| all.next().is_some()))
     {
-        return complain(
-            &select::Wrong::Usage(format!("--files {} is not empty: name a new folder", folder.display())),
-            output,
-        );
+        return complain(&Wrong::usage(ReplayError::FilesNotEmpty(folder.clone())), output);
     }
     if let Some((folder, hash)) = recording::behind(&args.what) {
         return recording::replay(&folder, hash.as_deref(), args);
     }
     if args.events {
-        let why = format!("{} is not a recording: --events needs the folder of `serve --record`", args.what.display());
-        return complain(&select::Wrong::Usage(why), output);
+        return complain(&Wrong::usage(ReplayError::EventsNeedRecording(args.what.clone())), output);
     }
     match select::script(&args.what) {
         Ok(Some(_)) if args.until.is_some() => {
-            let why = "a counterexample of `check` is followed to its end: leave out --until";
-            return complain(&select::Wrong::Usage(why.into()), output);
+            return complain(&Wrong::usage(ReplayError::UntilInCounterexample), output);
         }
         Ok(Some(script)) => {
             other_build::note(script.build(), output);
@@ -63,7 +60,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),
     };
-    let mut options = args.options(bugs);
+    let mut options = options_of(args, bugs);
     let compared = match other_build::compare(args, &mut request, &options.bugs, world) {
         Ok(compared) => compared,
         Err(error) => {
@@ -104,7 +101,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
 
 enum Unseen {
     Failed(RunError),
-    Wrong(select::Wrong),
+    Wrong(Wrong),
 }
 
 impl From<ReportError> for Unseen {
@@ -114,10 +111,10 @@ impl From<ReportError> for Unseen {
 }
 
 /// Requires that every `--log` names a broker of the plan.
-fn check_logs(args: &ReplayArgs, request: RunRequest) -> Result<RunRequest, select::Wrong> {
+fn check_logs(args: &ReplayArgs, request: RunRequest) -> Result<RunRequest, Wrong> {
     let brokers = request.subject.plan().cluster.nodes();
     match args.logs.iter().map(|log| log.id).find(|id| !(1..=brokers).contains(id)) {
-        Some(id) => Err(select::Wrong::Usage(format!("there is no broker {id}: the plan has 1 to {brokers}"))),
+        Some(id) => Err(Wrong::usage(ReplayError::NoBrokerInPlan { id, brokers })),
         None => Ok(request),
     }
 }
@@ -142,15 +139,14 @@ fn in_part(
             let end = trace.events.last().map_or(zero, |event| event.at.0);
             if zero.saturating_add(span.0) > end {
                 let end = Span(end.saturating_sub(zero)).as_nanos() as f64 / 1e9;
-                let why = format!("{span:?} is after the end: the run ends at {end:.3}s");
-                return Err(Unseen::Wrong(select::Wrong::Usage(why)));
+                return Err(Unseen::Wrong(Wrong::usage(ReplayError::AfterEnd { span, end_s: end })));
             }
             zero.saturating_add(span.0)
         }
         Some(Until::Event(number)) => {
             let event = trace.events.iter().find(|event| event.kind.is_event() && event.seq == number);
             let last = trace.events.iter().rev().find(|event| event.kind.is_event()).map_or(0, |event| event.seq);
-            let none = || select::Wrong::Usage(format!("there is no event {number}: the last one is {last}"));
+            let none = || Wrong::usage(ReplayError::NoEvent { number, last });
             event.ok_or_else(none).map_err(Unseen::Wrong)?.at.0
         }
     };
@@ -179,4 +175,20 @@ fn inspect(args: &ReplayArgs, request: &RunRequest, options: &RunOptions, world:
         super::note("note: Tribunal's brokers have threads and files only with --world processes".to_owned());
     }
     None
+}
+
+/// The options of a replay. `recorded` are the bugs of the original run, which are planted again unless others are
+/// given.
+fn options_of(args: &ReplayArgs, recorded: Vec<Bug>) -> RunOptions {
+    RunOptions {
+        jobs: NonZeroUsize::MIN,
+        bugs: if args.how.bugs.is_empty() { recorded } else { distinct(&args.how.bugs) },
+        // The default differs from that of `run`, because the folder of the original run must not change.
+        out: args.how.out.clone().unwrap_or_else(|| PathBuf::from(DEFAULT_OUT).join("replay")),
+        check_determinism: args.how.check_determinism,
+        check_refinement: args.how.check_refinement,
+        fail_fast: true,
+        report: !args.how.no_report,
+        until: None,
+    }
 }

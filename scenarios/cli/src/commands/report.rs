@@ -8,7 +8,8 @@ use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file,
 
 use super::args::{ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
 use super::output::print_line;
-use super::{Exit, comparison, json, recording, say_error};
+use super::wrong::say_error;
+use super::{Exit, comparison, json, recording};
 
 /// A written file, as JSON.
 #[derive(Serialize)]

@@ -1,15 +1,17 @@
 //! `tribunal run`, and the runs of `replay` and `serve --deterministic`.
 
 use std::io::IsTerminal;
+use std::num::NonZeroUsize;
 
 use tribunal_language::command::CommandLine;
 use tribunal_world::run::{Reporter, RunError, RunOptions, RunRequest, Subject, World, execute};
 
-use super::args::{MessageFormat, OutputArgs, RunArgs};
+use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, Profile, RunArgs, distinct};
 use super::output::{note, print};
 use super::run_results::{Collector, RunResults};
 use super::worlds::Chosen;
-use super::{Exit, JsonReporter, TerminalReporter, interrupt, progress, regressions, say_error, select, variations};
+use super::wrong::say_error;
+use super::{Exit, JsonReporter, TerminalReporter, interrupt, progress, regressions, select, variations};
 
 pub(super) fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, world, options) = (args.how.output, chosen.world(), args.options());
@@ -89,4 +91,21 @@ pub(super) fn collect_as_given(
         executed.err().into_iter().for_each(|error| say_error(error, output));
         Exit::Failed
     })
+}
+
+impl RunArgs {
+    fn options(&self) -> RunOptions {
+        let ci = self.profile == Profile::Ci;
+        let cores = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+        RunOptions {
+            jobs: self.jobs.unwrap_or(cores),
+            bugs: distinct(&self.how.bugs),
+            out: self.how.out.clone().unwrap_or_else(|| DEFAULT_OUT.into()),
+            check_determinism: self.how.check_determinism || ci && !super::worlds::runs_in_real_time(),
+            check_refinement: self.how.check_refinement,
+            fail_fast: !(self.no_fail_fast || ci),
+            report: !self.how.no_report,
+            until: None,
+        }
+    }
 }

@@ -11,8 +11,7 @@ use tribunal_reports::words::{count, duration, list};
 use tribunal_reports::{SeedFigures, thousands};
 use tribunal_world::run::{Reporter, RunOutcome, RunRequest, ScenarioOutcome, Severity, Subject, Summary, Verdict};
 
-use super::args::{MessageFormat, OutputArgs};
-use super::hunt_args::MachineArgs;
+use super::args::{MachineArgs, MessageFormat, OutputArgs};
 use super::output::print_line;
 use super::seed_notes::SeedNotes;
 use super::terminal::{lacking, notes, run_text, warnings};

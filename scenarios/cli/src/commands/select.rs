@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use tribunal_common::Bug;
 use tribunal_contract::StableSort;
-use tribunal_language::files::LoadError;
+use tribunal_language::files::{self, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::plan::is_plan;
-use tribunal_language::{Diagnostics, Plan, Scenario, Seeds, Source, files, parse_seed};
+use tribunal_language::{Diagnostics, Plan, Scenario, Seeds, Source, parse_seed};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_service::scenario::LiveScenario;
 use tribunal_sim::trace::Trace;
@@ -19,31 +19,7 @@ use tribunal_world::run::{RunRequest, Subject};
 
 use super::args::{LATEST_RUN, SeedArgs};
 use super::worlds;
-
-/// Why a selection is wrong.
-#[derive(Debug)]
-pub(super) enum Wrong {
-    /// A scenario or plan file has mistakes or cannot be read.
-    File(LoadError),
-    /// Nothing was selected.
-    Nothing(String),
-    /// A run's folder cannot be read.
-    Record(ReportError),
-    /// The flags do not go with the selection.
-    Usage(String),
-}
-
-impl From<LoadError> for Wrong {
-    fn from(error: LoadError) -> Wrong {
-        Wrong::File(error)
-    }
-}
-
-impl From<files::FileError> for Wrong {
-    fn from(error: files::FileError) -> Wrong {
-        Wrong::File(error.into())
-    }
-}
+use super::wrong::Wrong;
 
 /// The contents of a file.
 pub(super) enum Selection {
@@ -133,10 +109,8 @@ pub(super) fn runs_of(files: Vec<Source>, seeds: &SeedArgs) -> Result<Vec<RunReq
     for source in files {
         match Selection::of(source) {
             Ok(Selection::Scenario(scenario)) if !scenario.apps().is_empty() && !has_simulated_program(&scenario) => {
-                let (name, app) = (&scenario.name, scenario.apps()[0]);
-                let why =
-                    format!("{name} has a fault for the application `{app}`, which only its test has: run that test");
-                return Err(Wrong::Usage(why));
+                let app = scenario.apps()[0].to_owned();
+                return Err(Wrong::usage(SelectError::AppOfTest { scenario: scenario.name.clone(), app }));
             }
             Ok(selection) => selections.push(selection),
             Err(mut diagnostics) => wrong.append(&mut diagnostics.0),
@@ -147,11 +121,10 @@ pub(super) fn runs_of(files: Vec<Source>, seeds: &SeedArgs) -> Result<Vec<RunReq
     }
     let total = selections.iter().map(|selection| selection.count(seeds)).fold(0, u64::saturating_add);
     if total == 0 {
-        return Err(Wrong::Nothing("there is nothing to run".into()));
+        return Err(Wrong::nothing(SelectError::NoRuns));
     }
     if total > MAX_RUNS {
-        let help = "narrow --seeds, or search with `tribunal hunt`, which takes any range";
-        return Err(Wrong::Usage(format!("{total} runs are more than the limit of {MAX_RUNS}: {help}")));
+        return Err(Wrong::usage(SelectError::TooManyRuns(total)));
     }
     // Scenarios take turns, so that a find in one of them does not wait for all seeds of the earlier ones.
     let (mut requests, mut from) = (Vec::with_capacity(total as usize), 0);
@@ -173,7 +146,7 @@ pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<Source>, Wrong> {
         if path.is_dir() {
             let found = folder(path)?;
             if found.is_empty() {
-                return Err(Wrong::Nothing(format!("{}: there are no .toml files", path.display())));
+                return Err(Wrong::nothing(SelectError::EmptyFolder(path.clone())));
             }
             all.extend(found);
             continue;
@@ -248,7 +221,7 @@ pub(super) fn script(what: &Path) -> Result<Option<Script>, Wrong> {
 pub(super) fn replay(what: &Path, seed: Option<u64>) -> Result<(RunRequest, Vec<Bug>), Wrong> {
     if what.is_dir() {
         if seed.is_some() {
-            return Err(Wrong::Usage("a run has its seed: --seed goes with a scenario file".into()));
+            return Err(Wrong::usage(SelectError::SeedForRun));
         }
         return recorded(what);
     }
@@ -260,11 +233,11 @@ pub(super) fn replay(what: &Path, seed: Option<u64>) -> Result<(RunRequest, Vec<
             return Ok((RunRequest { subject: Subject::Plan(plan, path), recorded, required: false }, bugs));
         }
         (Selection::Plan(..), Some(_)) => {
-            return Err(Wrong::Usage("a plan has its seed: --seed goes with a scenario file".into()));
+            return Err(Wrong::usage(SelectError::SeedForPlan));
         }
         (Selection::Scenario(scenario), Some(seed)) => Subject::Seed(scenario, seed),
         (Selection::Scenario(_), None) => {
-            return Err(Wrong::Usage("which run? a scenario file needs --seed, such as --seed 0".into()));
+            return Err(Wrong::usage(SelectError::NoSeed));
         }
     };
     Ok((RunRequest { subject, recorded: None, required: false }, Vec::new()))
@@ -278,7 +251,7 @@ pub(super) fn without(request: RunRequest, faults: &[NonZeroUsize]) -> Result<Ru
     let mut plan = (*request.subject.plan()).clone();
     let all = plan.faults.len();
     if let Some(none) = faults.iter().find(|nth| nth.get() > all) {
-        return Err(Wrong::Usage(format!("there is no fault {none}: the plan has {all}")));
+        return Err(Wrong::usage(SelectError::NoSuchFault { nth: *none, faults: all }));
     }
     let mut nth = 0;
     plan.faults.retain(|_| {
@@ -322,3 +295,55 @@ fn recorded(folder: &Path) -> Result<(RunRequest, Vec<Bug>), Wrong> {
     // A run that a limit or an interruption has ended has the hash of only a part of its trace.
     Ok((RunRequest { subject, recorded: verdict.limit.is_none().then_some(hash), required: false }, bugs))
 }
+
+/// Why paths and seeds select no runs.
+#[derive(Debug)]
+enum SelectError {
+    AppOfTest { scenario: String, app: String },
+    EmptyFolder(PathBuf),
+    NoRuns,
+    NoSeed,
+    NoSuchFault { nth: NonZeroUsize, faults: usize },
+    SeedForPlan,
+    SeedForRun,
+    TooManyRuns(u64),
+}
+
+impl fmt::Display for SelectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AppOfTest { scenario, app } => {
+                write!(f, "{scenario} has a fault for the application `{app}`, which only its test has: run that test")
+            }
+            Self::EmptyFolder(path) => write!(f, "{}: there are no .toml files", path.display()),
+            Self::NoRuns => write!(f, "there is nothing to run"),
+            Self::NoSeed => write!(f, "which run? a scenario file needs --seed, such as --seed 0"),
+            Self::NoSuchFault { nth, faults } => write!(f, "there is no fault {nth}: the plan has {faults}"),
+            Self::SeedForPlan => write!(f, "a plan has its seed: --seed goes with a scenario file"),
+            Self::SeedForRun => write!(f, "a run has its seed: --seed goes with a scenario file"),
+            Self::TooManyRuns(total) => write!(
+                f,
+                "{total} runs are more than the limit of {MAX_RUNS}: narrow --seeds, or search with `tribunal hunt`, which \
+                 takes any range"
+            ),
+        }
+    }
+}
+
+impl std::error::Error for SelectError {}
+
+/// `--seeds` has more seeds than a command takes.
+#[derive(Debug)]
+pub(super) struct TooManySeeds {
+    /// What the command makes, such as `drill`.
+    pub(super) command: &'static str,
+    pub(super) most: u64,
+}
+
+impl fmt::Display for TooManySeeds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a {} takes at most {} seeds: narrow --seeds", self.command, self.most)
+    }
+}
+
+impl std::error::Error for TooManySeeds {}

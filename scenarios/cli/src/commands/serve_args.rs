@@ -10,7 +10,7 @@ use tribunal_common::Bug;
 use tribunal_language::{parse_bug, parse_size};
 use tribunal_server::admin::NewTopic;
 
-use super::hunt_args::MachineArgs;
+use super::args::MachineArgs;
 
 #[derive(Clone, Debug, Args)]
 #[command(group = clap::ArgGroup::new("checked").args(["scenario", "deterministic"]).multiple(true))]
@@ -110,29 +110,17 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
-    pub(crate) security: super::security::SecurityArgs,
+    pub(crate) security: super::security_args::SecurityArgs,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
     #[command(flatten)]
-    pub(crate) world: super::worlds::WorldArgs,
+    pub(crate) world: super::world_args::WorldArgs,
     /// For `--world processes`: what the run tells one of its brokers
     #[arg(long, hide = true, requires = "node_id", value_parser = |text: &str| serde_json::from_str::<ChildConfig>(text))]
     pub(crate) child: Option<ChildConfig>,
-    /// For `hunt`: the file for what this trial has observed
+    /// For `hunt`: run a trial for each order in this file of JSON lines, or with `-` on standard input
     #[arg(long, hide = true, requires = "scenario")]
-    pub(crate) observed: Option<PathBuf>,
-    /// For `hunt`: the folder in which trials share the images of their programs' starts
-    #[arg(long, hide = true, requires = "observed")]
-    pub(crate) images: Option<PathBuf>,
-    /// For `hunt`: restart a slow app like a process that began earlier, so that its image fits at any time
-    #[arg(long, hide = true, requires = "observed")]
-    pub(crate) early_starts: bool,
-    /// For `hunt`: run a further trial for each line of standard input, from a checkpoint of the program's start
-    #[arg(long, hide = true, requires = "observed")]
-    pub(crate) more_trials: bool,
-    /// For `hunt`: other trials run at the same time, so a checkpoint must not put back the files that the program changes
-    #[arg(long, hide = true, requires = "more_trials")]
-    pub(crate) beside_others: bool,
+    pub(crate) orders: Option<PathBuf>,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,
@@ -190,7 +178,7 @@ pub(crate) struct RegistryArgs {
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
-    pub(crate) tls: super::security::TlsArgs,
+    pub(crate) tls: super::security_args::TlsArgs,
     /// Require basic authentication. The file has a NAME=PASSWORD line for each user
     #[arg(long, value_name = "FILE", help_heading = "Security")]
     pub(crate) users: Option<PathBuf>,
@@ -233,6 +221,19 @@ pub(super) fn advertised_address(text: &str) -> Result<Advertised, String> {
 }
 
 impl ServeArgs {
+    /// Whether this process runs trials for a hunt.
+    pub(crate) fn is_trial(&self) -> bool {
+        self.orders.is_some()
+    }
+
+    /// The value of `--registry`. A build without a registry has none.
+    pub(crate) fn registry_address(&self) -> Option<SocketAddr> {
+        cfg_select! {
+            feature = "registry" => self.registry,
+            _ => None,
+        }
+    }
+
     /// Whether it asks for nothing but one empty broker.
     pub(crate) fn has_plain_brokers(&self) -> bool {
         let has_files = self.data.is_some() || self.record.is_some() || self.config_file.is_some();
@@ -240,11 +241,7 @@ impl ServeArgs {
             || !self.bugs.is_empty()
             || !self.settings.is_empty()
             || !self.bootstrap_env.is_empty();
-        #[cfg(feature = "registry")]
-        if self.registry.is_some() {
-            return false;
-        }
-        self.brokers == 1 && !has_files && !has_lists && self.peers.is_none()
+        self.brokers == 1 && !has_files && !has_lists && self.peers.is_none() && self.registry_address().is_none()
     }
 }
 

@@ -19,7 +19,8 @@ use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::ShrinkArgs;
 use super::output::{note, print_line};
 use super::worlds::Chosen;
-use super::{Exit, complain, hunt_text, interrupt, json, print, regressions, say_error, select};
+use super::wrong::{complain, say_error};
+use super::{Exit, hunt_text, interrupt, json, print, regressions, select};
 
 /// Shrinks a plan until nothing more can go, or until the user interrupts. Returns the result and its replacements.
 pub(super) fn with_progress(

@@ -12,10 +12,10 @@ use tribunal_reports::words::{count, list};
 
 use super::hunt::{DEFAULT_BUDGET, fresh_seeds, places};
 use super::hunt_args::{HuntArgs, MergeArgs, Part};
-use super::hunt_task::SharedFolder;
-use super::interrupt;
+use super::shared_folder::SharedFolder;
 use super::worlds::Chosen;
-use super::{Exit, note, say_error};
+use super::wrong::say_error;
+use super::{Exit, interrupt, note};
 
 const POLL: Duration = Duration::from_secs(2);
 /// How often the tasks that have ended without a result are submitted again.

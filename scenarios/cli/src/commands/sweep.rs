@@ -1,5 +1,6 @@
 //! `tribunal sweep`.
 
+use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
@@ -13,7 +14,8 @@ use tribunal_world::run::World;
 use super::args::{DEFAULT_OUT, MessageFormat, SweepArgs};
 use super::output::line_of;
 use super::report::say_written;
-use super::{Exit, comparison, complain, json, print, say_error, select, sweep_values};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, comparison, json, print, select, sweep_values};
 
 /// The runs at a value of the knob, as JSON.
 #[derive(Serialize)]
@@ -58,7 +60,7 @@ pub(super) fn sweep(args: &SweepArgs, world: &dyn World) -> Exit {
             scenario,
         };
         if let Err(error) = request.runs() {
-            return complain(&select::Wrong::Usage(error.to_string()), args.output);
+            return complain(&Wrong::usage(error), args.output);
         }
         match one(&request, args, world) {
             Ok(Exit::AllHeld) => {}
@@ -74,7 +76,7 @@ pub(super) fn sweep(args: &SweepArgs, world: &dyn World) -> Exit {
 }
 
 /// The scenarios of the paths, or all built-in sweeps. Each must have a `[sweep]`, unless the flags give one.
-fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
+fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, Wrong> {
     let SweepArgs { paths, clients, .. } = args;
     let sources: Vec<Source> = if paths.is_empty() { files::sweeps().collect() } else { select::files(paths)? };
     let mut all = Vec::new();
@@ -83,9 +85,7 @@ fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
         let mut scenario = Scenario::parse(source.clone()).map_err(files::LoadError::from)?;
         if !args.values.is_empty() {
             let Some(knob) = args.knob.as_ref().or(scenario.sweep.as_ref().map(|own| &own.knob)) else {
-                let why =
-                    format!("{}: there is no [sweep] in it, so name the key of --values with --knob", scenario.path);
-                return Err(select::Wrong::Usage(why));
+                return Err(Wrong::usage(SweepError::NoKnob(scenario.path.clone())));
             };
             scenario.sweep = Some(sweep_values::sweep(&source, knob, &args.values)?);
         }
@@ -94,7 +94,6 @@ fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
                 Workload::use_client(&mut point.workloads, client);
                 Source::new(&*point.path, point.to_toml())
             };
-            let usage = |why: &str| Err(select::Wrong::Usage(format!("{}: {why}", source.name())));
             match (&mut scenario.sweep, &clients[..]) {
                 (None, _) => {
                     let point = |client: &Client| SweepPoint {
@@ -104,24 +103,22 @@ fn scenarios(args: &SweepArgs) -> Result<Vec<Scenario>, select::Wrong> {
                     let points = clients.iter().map(point).collect();
                     scenario.sweep = Some(Sweep { knob: "client".to_owned(), points });
                 }
-                (Some(_), _) if args.values.is_empty() => return usage("remove its [sweep], or leave out --client"),
+                (Some(_), _) if args.values.is_empty() => {
+                    return Err(Wrong::usage(SweepError::ClientAndSweep(source.name().to_owned())));
+                }
                 (Some(sweep), [client]) => {
                     for point in &mut sweep.points {
                         let own = Scenario::parse(point.source.clone()).map_err(files::LoadError::from)?;
                         point.source = source_with(own, client);
                     }
                 }
-                (Some(_), _) => return usage("a sweep varies one thing: with --values, give only one --client"),
+                (Some(_), _) => return Err(Wrong::usage(SweepError::ClientsAndValues(source.name().to_owned()))),
             }
             // As in `run`: a scenario's own seeds are meant for the simulator's speed.
             scenario.seeds = Seeds { end: scenario.seeds.start + 1, ..scenario.seeds };
         }
         if scenario.sweep.is_none() {
-            let why = format!(
-                "{}: there is no [sweep] in it; name a key and its values, as in --knob cluster.session_timeout --values 3s,6s",
-                scenario.path
-            );
-            return Err(select::Wrong::Usage(why));
+            return Err(Wrong::usage(SweepError::NoSweep(scenario.path.clone())));
         }
         all.push(scenario);
     }
@@ -190,3 +187,32 @@ fn shown(outcome: &SweepOutcome) -> String {
     }
     text
 }
+
+/// Why it is not clear what a sweep varies. Each variant has the name of the file.
+#[derive(Debug)]
+enum SweepError {
+    ClientAndSweep(String),
+    ClientsAndValues(String),
+    NoKnob(String),
+    NoSweep(String),
+}
+
+impl fmt::Display for SweepError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ClientAndSweep(file) => write!(f, "{file}: remove its [sweep], or leave out --client"),
+            Self::ClientsAndValues(file) => {
+                write!(f, "{file}: a sweep varies one thing: with --values, give only one --client")
+            }
+            Self::NoKnob(file) => {
+                write!(f, "{file}: there is no [sweep] in it, so name the key of --values with --knob")
+            }
+            Self::NoSweep(file) => write!(
+                f,
+                "{file}: there is no [sweep] in it; name a key and its values, as in --knob cluster.session_timeout --values 3s,6s"
+            ),
+        }
+    }
+}
+
+impl std::error::Error for SweepError {}

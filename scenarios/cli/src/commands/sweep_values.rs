@@ -1,9 +1,11 @@
 //! `sweep --knob` and `--values`: a scenario at values that its file does not list.
 
+use std::fmt;
+
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
 use tribunal_language::{Scenario, Source, Sweep, SweepPoint};
 
-use super::select::Wrong;
+use super::wrong::Wrong;
 
 /// Keys that a run's figures do not depend on, or that decide how all values run, each with what to do instead.
 const NO_KNOBS: [(&str, &str); 7] = [
@@ -24,14 +26,14 @@ pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Swe
     for key in &keys {
         let is_within = |name: &str| key == name || key.starts_with(&format!("{name}."));
         if let Some((_, instead)) = NO_KNOBS.iter().find(|(name, _)| is_within(name)) {
-            return Err(Wrong::Usage(format!("--knob cannot vary `{key}`: {instead}")));
+            return Err(Wrong::usage(KnobError::Fixed { key: key.clone(), instead }));
         } else if key.split('.').any(str::is_empty) {
-            return Err(Wrong::Usage(format!("--knob `{knob}` is no key: write one such as cluster.session_timeout")));
+            return Err(Wrong::usage(KnobError::NoKey(knob.to_owned())));
         }
     }
     let texts = Vec::from_iter(lists.iter().flat_map(|list| elements(list)));
     if texts.len() > MAX_VALUES {
-        return Err(Wrong::Usage(format!("--values has {} values: give at most {MAX_VALUES}", texts.len())));
+        return Err(Wrong::usage(KnobError::TooManyValues(texts.len())));
     }
     let rows = Result::<Vec<_>, _>::from_iter(texts.iter().map(|text| row(text, keys.len())))?;
     let mut document: DocumentMut = source.text().parse().expect("a valid scenario is TOML");
@@ -40,16 +42,17 @@ pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Swe
     let places = Vec::from_iter(keys.iter().enumerate().map(|(nth, key)| file.places(key, &rows, nth)));
     if let Some((key, _)) = keys.iter().zip(&places).find(|(_, places)| places.is_empty()) {
         let table = key.rsplit_once('.').map_or("", |(table, _)| table);
-        return Err(Wrong::Usage(format!(
-            "--knob {key}: {} has no `{table}`; add it, or name another key",
-            source.name()
-        )));
+        return Err(Wrong::usage(KnobError::NoTable {
+            key: key.clone(),
+            file: source.name().to_owned(),
+            table: table.to_owned(),
+        }));
     }
     let mut sweep = Sweep { knob: keys.join(", "), points: Vec::new() };
     for row in &rows {
         let value = Vec::from_iter(row.iter().map(|text| text.trim_matches(['"', '\'']))).join(", ");
         if sweep.points.iter().any(|point| point.value == value) {
-            return Err(Wrong::Usage(format!("--values has `{value}` twice: give each value once")));
+            return Err(Wrong::usage(KnobError::Twice(value)));
         }
         let source =
             file.with(places.iter().zip(row).flat_map(|(all, text)| all.iter().map(move |place| (place, *text))));
@@ -57,7 +60,12 @@ pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Swe
             let first = &mistakes.0[0];
             let parts = [&first.message, &first.label].into_iter().chain(&first.help).filter(|part| !part.is_empty());
             let why = Vec::from_iter(parts.map(String::as_str)).join("; ");
-            return Err(Wrong::Usage(format!("{} is wrong with {} = {value}: {why}", source.name(), sweep.knob)));
+            return Err(Wrong::usage(KnobError::Invalid {
+                file: source.name().to_owned(),
+                knob: sweep.knob,
+                value,
+                why,
+            }));
         }
         sweep.points.push(SweepPoint { value, source });
     }
@@ -67,15 +75,13 @@ pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Swe
 /// The text for each key in one value of the knob.
 fn row(text: &str, keys: usize) -> Result<Vec<&str>, Wrong> {
     let row = if keys == 1 { vec![text] } else { bracketed(text).unwrap_or_default() };
-    match () {
-        () if row.len() != keys => Err(Wrong::Usage(format!(
-            "--values: `{text}` is no list of {keys} values, one for each key; write lists such as '[3,2],[5,3]'"
-        ))),
-        () if row.contains(&"") => {
-            Err(Wrong::Usage("--values has an empty value: write a list such as 3s,6s".to_owned()))
-        }
-        () => Ok(row),
+    if row.len() != keys {
+        return Err(Wrong::usage(KnobError::NoList { text: text.to_owned(), keys }));
     }
+    if row.contains(&"") {
+        return Err(Wrong::usage(KnobError::EmptyValue));
+    }
+    Ok(row)
 }
 
 /// Splits at the commas that are outside brackets and quotes.
@@ -187,3 +193,38 @@ fn with_lines_of(original: &str, edited: String) -> String {
     });
     kept.map(|(_, line)| line).collect()
 }
+
+/// Why `--knob` and `--values` make no sweep.
+#[derive(Debug)]
+enum KnobError {
+    EmptyValue,
+    Fixed { key: String, instead: &'static str },
+    Invalid { file: String, knob: String, value: String, why: String },
+    NoKey(String),
+    NoList { text: String, keys: usize },
+    NoTable { key: String, file: String, table: String },
+    TooManyValues(usize),
+    Twice(String),
+}
+
+impl fmt::Display for KnobError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::EmptyValue => write!(f, "--values has an empty value: write a list such as 3s,6s"),
+            Self::Fixed { key, instead } => write!(f, "--knob cannot vary `{key}`: {instead}"),
+            Self::Invalid { file, knob, value, why } => write!(f, "{file} is wrong with {knob} = {value}: {why}"),
+            Self::NoKey(knob) => write!(f, "--knob `{knob}` is no key: write one such as cluster.session_timeout"),
+            Self::NoList { text, keys } => write!(
+                f,
+                "--values: `{text}` is no list of {keys} values, one for each key; write lists such as '[3,2],[5,3]'"
+            ),
+            Self::NoTable { key, file, table } => {
+                write!(f, "--knob {key}: {file} has no `{table}`; add it, or name another key")
+            }
+            Self::TooManyValues(count) => write!(f, "--values has {count} values: give at most {MAX_VALUES}"),
+            Self::Twice(value) => write!(f, "--values has `{value}` twice: give each value once"),
+        }
+    }
+}
+
+impl std::error::Error for KnobError {}

@@ -11,7 +11,9 @@ use tribunal_world::run::{
 
 use super::args::{MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::output::print_line;
-use super::{Exit, JsonReporter, TerminalReporter, json, say_error};
+use super::run::all;
+use super::wrong::say_error;
+use super::{Exit, JsonReporter, TerminalReporter, json, json_reporter};
 
 /// In nanoseconds. It leaves out the last few, which count as the next millisecond because times in files are rounded.
 const REST_OF_MILLISECOND: u64 = 999_980;
@@ -19,7 +21,7 @@ const REST_OF_MILLISECOND: u64 = 999_980;
 /// Replays a run as far as `options.until`, or to its end without that.
 pub(super) fn replay(args: &ReplayArgs, request: RunRequest, options: &RunOptions, world: &dyn World) -> Exit {
     let output = args.how.output;
-    let Some(until) = options.until else { return super::all(&[request], options, world, output) };
+    let Some(until) = options.until else { return all(&[request], options, world, output) };
     // Findings and the page cut times to the millisecond, so a time includes the steps that are shown with it.
     let until = match args.until {
         Some(Until::After(span)) if span.0.is_multiple_of(Span::from_millis(1).0) => {
@@ -128,7 +130,7 @@ impl Reporter for PartReporter {
 
     fn finished(&mut self, summary: &Summary) {
         if self.is_json() {
-            json::print_summary_of_part(summary, exit_of(summary));
+            json_reporter::print_summary_of_part(summary, exit_of(summary));
         }
     }
 }

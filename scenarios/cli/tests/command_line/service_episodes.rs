@@ -116,10 +116,10 @@ fn a_hunt_disturbs_every_app_with_any_number_of_jobs() {
 fn a_trial_can_end_after_its_present_episode() {
     let folder = scratch("episode-last");
     write_service(&folder, &kill_at_removal(true), "");
-    let mut trial = command(&folder, &[&SERVE[..], &["--observed=seen.json"]].concat());
-    let mut trial = trial.env("ROLE", "0").stdout(Stdio::null()).spawn().unwrap();
-    fs::write(folder.join(format!("tmp/tribunal-last-episode-{}", trial.id())), "").unwrap();
-    trial.wait().unwrap();
+    fs::write(folder.join("last"), "").unwrap();
+    fs::write(folder.join("order.json"), r#"{"result": "seen.json", "terms": {"last_episode_file": "last"}}"#).unwrap();
+    let mut trial = command(&folder, &[&SERVE[..], &["--orders=order.json"]].concat());
+    trial.env("ROLE", "0").stdout(Stdio::null()).status().unwrap();
     let seen: serde_json::Value = serde_json::from_slice(&fs::read(folder.join("seen.json")).unwrap()).unwrap();
     assert_eq!(["episodes", "violations"].map(|key| seen[key].as_array().unwrap().len()), [1, 0], "{seen}");
 }
@@ -160,9 +160,12 @@ fn a_trial_has_the_same_trace_from_the_checkpoint_of_another() {
         kill_at_removal(true) + ", { episode = 2, extra_instance = { of = 'app:relay' }, for = '2s' }",
     );
     fs::create_dir_all(folder.join("target")).unwrap();
+    let order = r#"{"result": "target/observed.json", "shares_start": true}"#;
     let start = || {
-        let mut serve = command(&folder, &[&SERVE[..], &["--observed=target/observed.json", "--more-trials"]].concat());
-        serve.env("ROLE", "0").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap()
+        let mut serve = command(&folder, &[&SERVE[..], &["--orders=-"]].concat());
+        let mut serve = serve.env("ROLE", "0").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+        writeln!(serve.stdin.as_mut().unwrap(), "{order}").unwrap();
+        serve
     };
     let take_result = |serve: &mut std::process::Child| {
         while !result.exists() {
@@ -177,7 +180,7 @@ fn a_trial_has_the_same_trace_from_the_checkpoint_of_another() {
     let mut first = start();
     take_result(&mut first);
     write_service(&folder, &faults, "");
-    writeln!(first.stdin.take().unwrap(), r#"{{"has_early_starts": false}}"#).unwrap();
+    writeln!(first.stdin.take().unwrap(), "{order}").unwrap();
     assert!(first.wait().unwrap().success());
     let resumed = take_result(&mut first);
     let mut second = start();

@@ -369,7 +369,9 @@ impl DeterministicWorld {
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
-            self.simulate(LiveScenario::of_plan(plan, self.capabilities())?, settings, how, echo, inspection)
+            let mut scenario = LiveScenario::of_plan(plan, self.capabilities())?;
+            scenario.terms = self.options.terms.clone();
+            self.simulate(scenario, settings, how, echo, inspection)
         });
         let torn_down = block_on(fixture.tear_down());
         let ran = ran?;

@@ -18,6 +18,7 @@
 //! | which faults there are | `generators/mod.rs`, `requests/mod.rs` |
 //! | which come next | `rounds.rs`, `choice.rs`, `queue/mod.rs` |
 //! | running a trial, and the time limits | `runner.rs`, `trial/mod.rs` |
+//! | what a trial's process is told | `trial/order.rs` |
 //! | the result of each fault | `results.rs`, `excuses.rs`, `healthy_records.rs`, `meaning.rs` |
 //! | from a failed trial to a finding | `failures/mod.rs`, `mistake.rs` |
 //! | `--accept` and `--continue` | `accepted.rs`, `accepted_by_fault.rs`, `earlier.rs` |
@@ -55,6 +56,7 @@ mod trial;
 
 pub use self::accepted::Accepted;
 pub use self::library::add_single_faults;
-pub use self::options::{Options, Problem, Progress};
+pub use self::options::{Options, OtherHunt, Problem, Progress};
 pub use self::suites::hunt_program;
 pub use self::template::{ClusterFlags, Simulated, Template};
+pub use self::trial::TrialOrder;

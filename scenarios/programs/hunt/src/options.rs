@@ -1,6 +1,7 @@
 //! What a hunt is asked to do, and what the user's scenario allows its trials.
 
 use std::ffi::OsString;
+use std::fmt;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -201,16 +202,45 @@ impl Options {
     ///
     /// # Errors
     /// What differs.
-    pub fn can_continue(&self, earlier: &ProgramHunt) -> Result<(), String> {
-        let (subject, (part, parts)) = (self.subject(), self.part);
-        match () {
-            () if earlier.subject != subject => {
-                Err(format!("the record is of `{}`, not of `{subject}`", earlier.subject))
-            }
-            () if earlier.missing().is_some() && !earlier.parts.contains(&self.part) => {
-                Err(format!("the record does not cover the part hash:{part}/{parts}"))
-            }
-            () => Ok(()),
+    pub fn can_continue(&self, earlier: &ProgramHunt) -> Result<(), OtherHunt> {
+        let subject = self.subject();
+        if earlier.subject != subject {
+            return Err(OtherHunt::Program { recorded: earlier.subject.clone(), wanted: subject });
+        }
+        if earlier.missing().is_some() && !earlier.parts.contains(&self.part) {
+            let (part, parts) = self.part;
+            return Err(OtherHunt::Part { part, parts });
+        }
+        Ok(())
+    }
+}
+
+/// Why a record is not that of the hunt which is to continue it.
+#[derive(Debug)]
+pub enum OtherHunt {
+    /// The record is of another command or scenario.
+    Program {
+        /// The program of the record.
+        recorded: String,
+        /// The program of this hunt.
+        wanted: String,
+    },
+    /// The record has only other shards.
+    Part {
+        /// The shard of this hunt, from 1.
+        part: u64,
+        /// The number of shards.
+        parts: u64,
+    },
+}
+
+impl fmt::Display for OtherHunt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Program { recorded, wanted } => write!(f, "the record is of `{recorded}`, not of `{wanted}`"),
+            Self::Part { part, parts } => write!(f, "the record does not cover the part hash:{part}/{parts}"),
         }
     }
 }
+
+impl std::error::Error for OtherHunt {}

@@ -42,6 +42,7 @@ pub mod remedies;
 pub mod run;
 pub mod scenario;
 pub mod simulated_time;
+pub mod terms;
 pub mod transcript;
 pub mod unconnected;
 pub mod verdict;

@@ -21,6 +21,7 @@ use tribunal_world::external::{Serving, aimed_at_app, creatable_topics, place, p
 use tribunal_world::{apply_settings, broker_config, consumer_sessions};
 
 use crate::app_faults::is_declared;
+use crate::terms::TrialTerms;
 
 /// The keys of `[cluster]` that describe a simulated machine, each with what brokers in one process have instead.
 const SIMULATED: [(&str, &str); 6] = [
@@ -84,6 +85,8 @@ pub struct LiveScenario {
     pub reads_requests: bool,
     /// `None` without a file.
     pub places: Option<Places>,
+    /// What a hunt asks of this run, if it is a trial.
+    pub terms: TrialTerms,
 }
 
 impl fmt::Display for LiveScenario {
@@ -143,8 +146,14 @@ impl LiveScenario {
     /// The scenario of a simulated run. A plan has everything that follows from the keys of its file.
     pub fn of_plan(plan: &Plan, can: Capabilities) -> Result<LiveScenario, UnservablePlan> {
         let serving = Serving { in_sync_within: plan.expect.eventually.in_sync_within, ..serving_of(plan) };
-        let mut scenario =
-            LiveScenario { plan: plan.clone(), left_out: Vec::new(), serving, reads_requests: true, places: None };
+        let mut scenario = LiveScenario {
+            plan: plan.clone(),
+            left_out: Vec::new(),
+            serving,
+            reads_requests: true,
+            places: None,
+            terms: TrialTerms::default(),
+        };
         for topic in scenario.created_in_simulation() {
             let brokers = plan.cluster.first_brokers();
             if i64::from(topic.replication_factor) > i64::from(brokers) {
@@ -223,7 +232,14 @@ impl LiveScenario {
             wrong.push(places.mistake(&format!("expect.must[{place}]"), message, "add a [[workload]]"));
         }
         if wrong.is_empty() {
-            Ok(LiveScenario { plan, left_out, serving, reads_requests: true, places: Some(places) })
+            Ok(LiveScenario {
+                plan,
+                left_out,
+                serving,
+                reads_requests: true,
+                places: Some(places),
+                terms: TrialTerms::default(),
+            })
         } else {
             Err(Diagnostics(wrong))
         }

@@ -4,13 +4,14 @@ use tribunal_common::settings::{Kind, Support, broker, is_of_deployment};
 use tribunal_language::nearest::nearest;
 use tribunal_server::settings::{self, WrongSetting};
 
-use super::{Target, flag_of, unknown};
+use super::Target;
+use super::error::{Mistake, flag_of};
 
 const AUTHORIZER: &str = "authorizer.class.name";
 
 impl Target {
     /// Checks an entry. Returns a warning if it is left out.
-    pub(super) fn examine(self, name: &str, value: &str) -> Result<Option<String>, String> {
+    pub(super) fn examine(self, name: &str, value: &str) -> Result<Option<String>, Mistake> {
         let left_out = |why: &str| Ok(Some(format!("{name} is left out: {why}")));
         let why = match settings::check(name, value) {
             Err(WrongSetting::Unknown(_)) if flag_of(name).is_none() => return self.examine_unknown(name, value),
@@ -22,7 +23,7 @@ impl Target {
         let is_boolean = value.to_lowercase().parse::<bool>().is_ok();
         match broker(name).map(|known| (known, known.support)) {
             _ if name == AUTHORIZER && self.is_remote => {
-                Err(format!("{name}: {why}, or leave out --allow-remote and --peers"))
+                Err(Mistake::RemoteAuthorizer { name: name.to_owned(), permitted: why })
             }
             _ if name == AUTHORIZER => left_out("Tribunal does not support ACLs, so every client may do everything"),
             _ if value.contains("${") => left_out("variables are not resolved; give the value with --config"),
@@ -34,20 +35,18 @@ impl Target {
             Some((known, _)) if known.check(value).is_ok() && (is_number || name.ends_with(".assignors")) => {
                 left_out(&why)
             }
-            _ => Err(format!("{name}: {why}")),
+            _ => Err(Mistake::Value { name: name.to_owned(), permitted: why }),
         }
     }
 
     /// Kafka ignores unknown names, and production files have those of plugins and other releases. Only likely mistakes are refused.
-    fn examine_unknown(self, name: &str, value: &str) -> Result<Option<String>, String> {
+    fn examine_unknown(self, name: &str, value: &str) -> Result<Option<String>, Mistake> {
         let is_word = name.len() < 200 && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
         if is_word && is_typo(name) {
-            return Err(unknown(name));
+            return Err(Mistake::Unknown { name: name.to_owned() });
         }
         if !is_word || !name.contains('.') && name != "port" {
-            let why =
-                "this is no setting of Kafka 4.1; remove it, or end the line above with \\ if it continues a value";
-            return Err(why.to_owned());
+            return Err(Mistake::NoSetting);
         }
         let what = if looks_like_a_name(name) { name } else { "this line" };
         Ok((!self.passes(name, value)).then(|| format!("{what} is left out: it is no setting of Kafka 4.1")))

@@ -8,6 +8,7 @@ use tribunal_common::settings::items;
 use tribunal_contract::{SortedMap, SortedSet};
 
 use super::ConfigFile;
+use super::error::{Mistake, SettingsError};
 use crate::commands::serve_args::{ServeArgs, advertised_address, listen_address};
 
 const ADVERTISED: &str = "advertised.listeners";
@@ -19,16 +20,16 @@ fn is_loopback(host: &str) -> bool {
 
 impl ConfigFile {
     /// The names and addresses in a list of listeners, without the controller's.
-    fn listeners(&self, setting: &str) -> Result<Vec<(&str, &str)>, String> {
+    fn listeners(&self, setting: &str) -> Result<Vec<(&str, &str)>, SettingsError> {
         let all: Option<Vec<_>> = items(self.value(setting)).map(|listener| listener.split_once("://")).collect();
-        let mut all = all.ok_or_else(|| self.mistake(setting, "a listener is NAME://HOST:PORT"))?;
+        let mut all = all.ok_or_else(|| self.mistake(setting, Mistake::ListenerForm))?;
         let controllers: SortedSet<_> = items(self.value("controller.listener.names")).map(str::to_uppercase).collect();
         all.retain(|(name, _)| !controllers.contains(&name.to_uppercase()));
         Ok(all)
     }
 
     /// The name of the first client listener whose security is nearest to that of the flags. It must not ask for more.
-    pub(super) fn client_listener(&self) -> Result<String, String> {
+    pub(super) fn client_listener(&self) -> Result<String, SettingsError> {
         let map = self.value("listener.security.protocol.map").to_uppercase().replace(' ', "");
         let protocols: SortedMap<_, _> = items(&map).filter_map(|pair| pair.split_once(':')).collect();
         let setting = if self.value("listeners").is_empty() { ADVERTISED } else { "listeners" };
@@ -51,21 +52,14 @@ impl ConfigFile {
         match compared.min_by_key(|(_, missing, differences)| (missing.len(), *differences)) {
             None => Ok("PLAINTEXT".to_owned()),
             Some((name, missing, _)) if missing.is_empty() => Ok(name),
-            Some((_, missing, _)) => {
-                let missing = missing.join(" and ");
-                let why = format!(
-                    "a listener asks for {missing}, which only these flags set up; give them, or remove the listener"
-                );
-                Err(self.mistake(setting, &why))
-            }
+            Some((_, missing, _)) => Err(self.mistake(setting, Mistake::ListenerSecurity { missing })),
         }
     }
 
     /// Takes the addresses of a listener. Without `--allow-remote` it listens on loopback, and another advertised host is left
     /// out: it would send clients to the cluster that the file was written for.
-    pub(super) fn take_addresses(&mut self, name: &str, args: &mut ServeArgs) -> Result<(), String> {
-        let wrong =
-            |setting| self.mistake(setting, "the listener has no usable HOST:PORT; correct it, or give --listen");
+    pub(super) fn take_addresses(&mut self, name: &str, args: &mut ServeArgs) -> Result<(), SettingsError> {
+        let wrong = |setting| self.mistake(setting, Mistake::ListenerAddress);
         let listeners = self.listeners("listeners")?;
         if let Some((_, address)) = listeners.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)) {
             let (host, port) = address.rsplit_once(':').ok_or_else(|| wrong("listeners"))?;

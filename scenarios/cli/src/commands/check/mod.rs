@@ -9,16 +9,18 @@ use std::sync::Arc;
 
 use tribunal_checker::configuration::Subject;
 use tribunal_checker::{World, explore};
-use tribunal_reports::cases::{Case, Suite};
+use tribunal_reports::cases::Suite;
 use tribunal_reports::overview::{Cell, Grade, Overview, Row};
 use tribunal_reports::words::count;
 
-pub(super) use self::replay::replay;
 use super::args::{CheckArgs, MessageFormat};
 use super::configurations::selected;
 use super::output::print_line;
 use super::worlds::Chosen;
-use super::{Exit, ci, interrupt, say_error};
+use super::wrong::say_error;
+use super::{Exit, ci, interrupt};
+
+pub(super) use self::replay::replay;
 
 /// The default folder of counterexamples.
 const OUT: &str = "target/tribunal/check";
@@ -78,14 +80,6 @@ pub(super) fn check(args: &CheckArgs, chosen: &Chosen<'_>) -> Exit {
     }
     let table = overview.step_summary(page.as_deref());
     args.machines.finish_with(Suite { name: "check", cases }, Some(table), exit, output)
-}
-
-/// The row of a configuration, or of a scenario that could not be checked.
-pub(super) fn row(exit: Exit, case: &Case) -> Row {
-    let mut row = Row::new(&case.name, ci::verdict(exit));
-    let lines = case.failure.iter().flat_map(|failure| failure.body.lines()).map(str::trim);
-    row.finding = lines.take(2).map(str::to_owned).collect();
-    row
 }
 
 /// The table of rows that each stand for a number of topics or configurations.

@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use tribunal_reports::words::list;
 use tribunal_reports::{ReportError, ReportOptions, Role, RunFolder, write_report};
 use tribunal_world::{Followed, LogSource, Script, follow_into};
 
 use super::OUT;
 use crate::commands::args::{MessageFormat, ReplayArgs};
 use crate::commands::output::{line_of, one_line};
-use crate::commands::{Exit, broker_log, json, print, say_error};
+use crate::commands::replay_error::ReplayError;
+use crate::commands::wrong::{Cause, Wrong, complain, say_error};
+use crate::commands::{Exit, broker_log, json, print};
 
 /// The result of a replay, as JSON.
 #[derive(Serialize)]
@@ -42,8 +43,7 @@ pub(in crate::commands) fn replay(script: &Script, args: &ReplayArgs) -> Exit {
             return Exit::BadFile;
         }
     };
-    if let Err((exit, why)) = print_log(&out, args) {
-        say_error(why, output);
+    if let Err(exit) = print_log(&out, args) {
         return exit;
     }
     let (exit, result, detail) = match &followed {
@@ -76,25 +76,27 @@ pub(in crate::commands) fn replay(script: &Script, args: &ReplayArgs) -> Exit {
     exit
 }
 
-/// Serves `--log` from the folder of the replay.
-fn print_log(out: &Path, args: &ReplayArgs) -> Result<(), (Exit, String)> {
-    let failed = |error: ReportError| (Exit::Failed, error.to_string());
+/// Serves `--log` from the folder of the replay. An error has been printed, and is the exit code.
+fn print_log(out: &Path, args: &ReplayArgs) -> Result<(), Exit> {
+    let output = args.how.output;
+    let failed = |error: ReportError| {
+        say_error(error, output);
+        Exit::Failed
+    };
     let folder = RunFolder::open(out).map_err(failed)?;
     let nodes = folder.read_run().map_err(failed)?.nodes;
     let brokers = Vec::from_iter(nodes.iter().filter(|node| node.role == Role::Broker).map(|node| node.id));
     if let Some(log) = args.logs.iter().find(|log| !brokers.contains(&log.id)) {
-        return Err((
-            Exit::Usage,
-            format!("there is no broker {} in the counterexample: it has {}", log.id, list(brokers)),
-        ));
+        let error = ReplayError::NoBrokerInCounterexample { id: log.id, brokers };
+        return Err(complain(&Wrong::usage(error), output));
     }
-    broker_log::print(&folder, LogSource::Counterexample, &args.logs, f64::INFINITY, args.how.output).map_err(failed)
+    broker_log::print(&folder, LogSource::Counterexample, &args.logs, f64::INFINITY, output).map_err(failed)
 }
 
 /// Follows a script into a run's folder, and writes its report on request.
-fn recorded(script: &Script, out: &Path, path: &Path, report: bool) -> Result<(Followed, Option<PathBuf>), String> {
-    let folder = RunFolder::claim(out).map_err(|error| error.to_string())?;
-    let followed = follow_into(script, &folder, &path.display().to_string()).map_err(|error| error.to_string())?;
+fn recorded(script: &Script, out: &Path, path: &Path, report: bool) -> Result<(Followed, Option<PathBuf>), Cause> {
+    let folder = RunFolder::claim(out)?;
+    let followed = follow_into(script, &folder, &path.display().to_string())?;
     let drawn = report.then(|| write_report(&folder, ReportOptions::default())).transpose();
-    Ok((followed, drawn.map_err(|error| error.to_string())?))
+    Ok((followed, drawn?))
 }

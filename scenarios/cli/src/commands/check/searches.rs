@@ -17,7 +17,8 @@ use tribunal_world::Script;
 use super::report::{Counterexample, Searched, known_states, report};
 use crate::commands::args::{CheckArgs, CheckOrder, MessageFormat};
 use crate::commands::output::{note, print_line};
-use crate::commands::{Exit, ci, interrupt, progress, say_error};
+use crate::commands::wrong::{PathError, say_error};
+use crate::commands::{Exit, ci, interrupt, progress};
 
 /// The states of a short search: generated ones of parts, and sequences of events of whole brokers. A count gives the same result
 /// on every machine. Both take about a tenth of a second.
@@ -35,11 +36,11 @@ pub(super) fn check_all(configs: &[Configuration], args: &CheckArgs, out: &Path)
             }
             Err(error) => {
                 say_error(&error, args.output);
-                (Exit::Failed, error)
+                (Exit::Failed, error.to_string())
             }
         };
         let case = ci::case(found.config.name(), exit, &text);
-        let mut row = super::row(exit, &case);
+        let mut row = crate::commands::ci::row(exit, &case);
         row.command = replay;
         results.push((exit, case, row));
         args.fail_fast && exit == Exit::Violation
@@ -207,8 +208,8 @@ fn search_brokers(config: &Configuration, whole: &brokers::Config, how: Search) 
     }
 }
 
-fn write_plan(script: &Script, out: &Path) -> Result<PathBuf, String> {
+fn write_plan(script: &Script, out: &Path) -> Result<PathBuf, PathError> {
     let path = tribunal_reports::own_file::scenario_place(&out.join(&script.check).join("plan.toml"));
     let written = tribunal_reports::own_file::write_scenario(&path, &script.to_toml());
-    written.map(|()| path.clone()).map_err(|error| format!("{}: {error}", path.display()))
+    written.map(|()| path.clone()).map_err(|error| PathError::new(&path, error))
 }

@@ -18,9 +18,11 @@ use tribunal_world::run::{Kept, RunError, RunOptions, RunRequest, Untested, Worl
 use self::rows::{Agreement, Row, Run};
 use super::args::{DEFAULT_OUT, MessageFormat, OneSeed, OutputArgs, SeedArgs, parse_count};
 use super::output::print_line;
-use super::select::Wrong;
-use super::worlds::{Chosen, WorldArgs, runs_in_real_time};
-use super::{Exit, comparison, complain, json, print, say_error, select, terminal};
+use super::select::{self, TooManySeeds};
+use super::world_args::WorldArgs;
+use super::worlds::{Chosen, runs_in_real_time};
+use super::wrong::{Wrong, complain, say_error};
+use super::{Exit, comparison, json, print, terminal};
 
 const SIM: &str = "sim";
 const TOLERANCE: u32 = 20;
@@ -166,7 +168,7 @@ pub(super) fn compare(args: &CompareArgs, sim: &dyn World, chosen: &Chosen<'_>) 
 fn requests(args: &CompareArgs) -> Result<(Vec<RunRequest>, Vec<Source>), Wrong> {
     let seeds = args.seeds.or(args.seed.range).unwrap_or(Seeds { start: 0, end: 3 });
     if seeds.count() > MAX_SEEDS {
-        return Err(Wrong::Usage(format!("a comparison takes at most {MAX_SEEDS} seeds: narrow --seeds")));
+        return Err(Wrong::usage(TooManySeeds { command: "comparison", most: MAX_SEEDS }));
     }
     let sources: Vec<Source> =
         if args.paths.is_empty() { files::catalog().collect() } else { select::files(&args.paths)? };

@@ -13,7 +13,8 @@ use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration};
 use tribunal_world::run::{RunError, Verdict, World};
 
-use crate::commands::{Exit, interrupt, print, say_error};
+use crate::commands::wrong::say_error;
+use crate::commands::{Exit, interrupt, print};
 
 const SCENARIO: &str = include_str!("orders.toml");
 /// The smallest built-in configuration of the model checker.

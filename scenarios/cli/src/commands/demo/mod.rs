@@ -10,10 +10,9 @@ use clap::Args;
 use tribunal_language::parse_seed;
 use tribunal_world::run::World;
 
-use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
-use super::{Exit, say_error};
-
-const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
+use super::Exit;
+use super::args::{DEFAULT_OUT, HUMAN, parse_count};
+use super::wrong::say_error;
 
 #[derive(Debug, Args)]
 pub(crate) struct DemoArgs {
@@ -31,7 +30,7 @@ pub(crate) struct DemoArgs {
 pub(super) fn demo(args: &DemoArgs, world: &dyn World) -> Exit {
     let out = Path::new(DEFAULT_OUT).join("demo");
     let shown = if args.planted_bug || args.jobs.is_some() {
-        planted::show(args, world, out)
+        planted::show(args.seed, args.jobs, world, out)
     } else {
         lost_records::show(args.seed, world, &out)
     };

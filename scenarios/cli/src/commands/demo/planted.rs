@@ -1,5 +1,6 @@
 //! `tribunal demo --planted-bug`: a hunt finds a historical Kafka bug.
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
@@ -12,22 +13,28 @@ use tribunal_language::command::CommandLine;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_world::run::{How, RunError, World, run_caught};
 
-use super::{DemoArgs, HUMAN};
-use crate::commands::{Exit, hunt_text, interrupt, print, say_error};
+use crate::commands::args::HUMAN;
+use crate::commands::wrong::say_error;
+use crate::commands::{Exit, hunt_text, interrupt, print};
 
 /// The planted bug of the demonstration: a follower truncates to its own high watermark, as in Kafka before 0.11.
 const BUG: Bug = Bug::Kip101;
 
 /// Plants a bug, hunts it, shrinks the find, replays it, and explains what happened.
-pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<Exit, RunError> {
+pub(super) fn show(
+    first_seed: u64,
+    jobs: Option<NonZeroUsize>,
+    world: &dyn World,
+    out: PathBuf,
+) -> Result<Exit, RunError> {
     let started = Instant::now();
     print(&format!("1. Every broker gets a historical Kafka bug, {}: {}\n", BUG.id(), BUG.about()));
     print("2. A hunt that is not told about it generates clusters, workloads and faults until a property fails\n");
     let options = HuntOptions {
-        seeds: Seeds { start: args.seed, end: args.seed.saturating_add(10_000) },
+        seeds: Seeds { start: first_seed, end: first_seed.saturating_add(10_000) },
         part: (1, 1),
         budget: None,
-        jobs: args.jobs.unwrap_or(std::num::NonZeroUsize::MIN),
+        jobs: jobs.unwrap_or(NonZeroUsize::MIN),
         bugs: vec![BUG],
         never: Vec::new(),
         out: out.clone(),

@@ -43,5 +43,5 @@ pub(super) fn text(code: u8) -> Option<String> {
              was replayed only in part: use the build that the message names, or hunt again with this one."
         }
     };
-    Some(format!("{}.\n{next}\n", super::first_upper(about)))
+    Some(format!("{}.\n{next}\n", crate::commands::output::first_upper(about)))
 }

@@ -20,7 +20,9 @@ use tribunal_model::{Excuse, Property};
 
 use super::args::MessageFormat;
 use super::lookup_args::ExplainArgs;
-use super::{Exit, json, print, say_error};
+use super::wrong::say_error;
+use super::{Exit, json, print};
+use crate::commands::output::first_upper;
 
 // Built once, because each lookup goes through all of them.
 static SCENARIOS: LazyLock<Vec<Source>> = LazyLock::new(|| catalog().chain(sweeps()).collect());
@@ -196,11 +198,6 @@ fn is_same(one: &str, other: &str) -> bool {
 fn stem(path: &str) -> &str {
     let file = path.rsplit('/').next().unwrap_or(path);
     file.strip_suffix(".toml").unwrap_or(file)
-}
-
-fn first_upper(text: &str) -> String {
-    let mut chars = text.chars();
-    chars.next().map_or_else(String::new, |first| first.to_uppercase().chain(chars).collect())
 }
 
 #[cfg(test)]

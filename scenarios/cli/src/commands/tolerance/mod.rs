@@ -38,9 +38,9 @@ use self::answers::Checked;
 use self::partitions::Partitions;
 use self::summary::Summary;
 use super::args::{CheckArgs, MessageFormat};
-use super::select::Wrong;
 use super::worlds::Chosen;
-use super::{Exit, ci, json, print, progress, say_error};
+use super::wrong::{Wrong, say_error};
+use super::{Exit, ci, json, print, progress};
 
 /// The whole cluster always gets every sequence of this many faults, and longer ones as far as `FURTHER_WORK` allows.
 const REQUIRED_FAULTS: u8 = 2;
@@ -90,7 +90,7 @@ pub(super) fn check(
             Err(error) => {
                 say_error(&error, args.output);
                 let case = ci::case(&subject.name, Exit::Failed, &error);
-                summary.unchecked.push(super::check::row(Exit::Failed, &case));
+                summary.unchecked.push(super::ci::row(Exit::Failed, &case));
                 cases.push((Exit::Failed, case));
             }
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tribunal_hosts::differences::Record;
 use tribunal_language::{Client, parse_seed};
 use tribunal_reports::RunFolder;
+use tribunal_service::terms::TrialTerms;
 use tribunal_world::run::{HuntScope, World};
 
 /// Adds the single faults of a library to the scope of its hunt.
@@ -35,6 +36,8 @@ pub struct Options {
     pub finds_callers: bool,
     /// Whether other runs of the program may change the same files at the same time.
     pub runs_beside_others: bool,
+    /// What a hunt asks of the runs, if they are its trials.
+    pub terms: TrialTerms,
     /// Whether the runs are those of [`How::is_probe`](tribunal_world::run::How::is_probe).
     pub is_probe: bool,
     /// What a run with a folder shows to the user.

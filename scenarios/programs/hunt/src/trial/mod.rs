@@ -1,11 +1,13 @@
 //! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
 
 mod met;
+mod order;
 mod scenario;
 mod starts;
 mod worker;
 
 use std::fs;
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use tribunal_contract::StableSort;
@@ -16,17 +18,21 @@ use tribunal_service::diagnosis::Absence;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::Observed;
 
-pub(crate) use self::met::{ARRIVES_WITHIN, described_as_met, subject_as_met};
-pub(crate) use self::scenario::scenario;
-pub(crate) use self::starts::Starts;
-use self::worker::{LOG, OBSERVED, OUTPUT, Order};
+use self::worker::{ABANDON, LAST_EPISODE, LOG, OBSERVED, OUTPUT, Worker};
 use crate::fault::{Episode, Fault};
 use crate::meaning::Meaning;
 use crate::options::{Options, Problem};
 use crate::requests::Effect;
 
+pub(crate) use self::met::{ARRIVES_WITHIN, described_as_met, subject_as_met};
+pub use self::order::TrialOrder;
+pub(crate) use self::scenario::scenario;
+pub(crate) use self::starts::Starts;
+
 /// The time that a cancelled trial has to clean up.
 const STOPS_WITHIN: Duration = Duration::from_secs(3);
+/// The exit code of a `serve` that refuses its flags.
+const EXIT_OF_WRONG_USAGE: i32 = 2;
 
 /// A trial, or `None` if it was cancelled.
 pub(crate) type Tried = Result<Option<Trial>, Problem>;
@@ -95,62 +101,51 @@ impl Trial {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Tried {
         let started = Instant::now();
+        let mut order = starts.order();
+        order.terms.is_brief = matches!(course, Course::Brief);
         // A trial that may become a finding restarts its apps as the saved file will.
-        let has_early_starts = matches!(course, Course::EpisodesUntil(_)) && starts.are_early();
-        let (is_brief, accepted) = (matches!(course, Course::Brief), &tribunal_host::lock(&starts.accepted).clone());
-        let mut worker = starts.begin(options, Order { scenario, is_brief, has_early_starts, accepted })?;
-        let ([result, output, log], files, stays) =
-            ([OBSERVED, OUTPUT, LOG].map(|name| worker.path(name)), worker.limit_files(), worker.stays());
-        let must_stop = || {
-            let Course::EpisodesUntil(limits) = course else { return is_cancelled() };
-            is_cancelled() || limits.iter().zip(&files).any(|(is_due, file)| is_due() && fs::write(file, "").is_err())
-        };
-        let status = worker.serve.wait_unless(&|| stays && result.exists(), &must_stop, STOPS_WITHIN);
+        order.has_early_starts &= matches!(course, Course::EpisodesUntil(_));
+        let mut worker = starts.begin(options, scenario, &order)?;
+        let status = wait_for_result(&mut worker, course, is_cancelled);
         if worker.serve.is_stopping() {
             return Ok(None);
         }
-        let mut observed: Observed =
-            fs::read(result).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
-        observed.violations.iter_mut().for_each(|(_, why)| *why = options.template.hide(why));
-        match observed.ending {
-            Ending::NotStarted(why) => Err(Problem::Usage(why)),
-            Ending::Aborted => {
-                let why = format!("the trial's cluster has failed:{}", quoted(&tail(&log)?));
-                let is_usage = status.and_then(|status| status.code()) == Some(2);
-                Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
-            }
-            _ => {
-                let has_places = observed.survey.places.values().any(|places| !places.is_empty());
-                let has_traffic = observed.has_traffic() || options.has_only_apps() && has_places;
-                let whole = match course {
-                    Course::Logged => String::from_utf8_lossy(&fs::read(&output)?).into_owned(),
-                    _ => String::new(),
-                };
-                let mut output = match &observed.diagnosis.output {
-                    Some(of_verifier) => of_verifier.clone(),
-                    None if observed.ending == Ending::Passed && has_traffic => complaints_of(&output)?,
-                    None => excerpt_of(&output)?,
-                };
-                // The warnings of `serve` about a program's TLS and SASL settings say what to change.
-                output.extend(
-                    tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
-                );
-                match status {
-                    None => starts.keep(worker),
-                    Some(_) => drop(worker),
-                }
-                Ok(Some(Trial {
-                    scenario: scenario.to_owned(),
-                    episodes: Vec::new(),
-                    observed,
-                    output,
-                    has_traffic,
-                    meaning: None,
-                    log: whole,
-                    wall: started.elapsed(),
-                }))
-            }
+        let observed = read_result(&worker, status, options)?;
+        let mut trial = Trial::of(&worker, scenario, observed, options)?;
+        if matches!(course, Course::Logged) {
+            trial.log = String::from_utf8_lossy(&fs::read(worker.path(OUTPUT))?).into_owned();
         }
+        match status {
+            None => starts.keep(worker),
+            Some(_) => drop(worker),
+        }
+        trial.wall = started.elapsed();
+        Ok(Some(trial))
+    }
+
+    /// The trial that a worker has just finished, with the part of its output that matters. It has no episodes, log or time yet.
+    fn of(worker: &Worker, scenario: &str, observed: Observed, options: &Options) -> Result<Trial, Problem> {
+        let has_places = observed.survey.places.values().any(|places| !places.is_empty());
+        let has_traffic = observed.has_traffic() || (options.has_only_apps() && has_places);
+        let mut output = match &observed.diagnosis.output {
+            Some(of_verifier) => of_verifier.clone(),
+            None if observed.ending == Ending::Passed && has_traffic => complaints_of(&worker.path(OUTPUT))?,
+            None => excerpt_of(&worker.path(OUTPUT))?,
+        };
+        // The warnings of `serve` about a program's TLS and SASL settings say what to change.
+        for warning in tail(&worker.path(LOG))?.lines().filter(|line| line.contains(" refused a ")) {
+            output += &format!("\n{warning}");
+        }
+        Ok(Trial {
+            scenario: scenario.to_owned(),
+            episodes: Vec::new(),
+            observed,
+            output,
+            has_traffic,
+            meaning: None,
+            log: String::new(),
+            wall: Duration::ZERO,
+        })
     }
 
     /// An entry of the record, with the times of this trial.
@@ -224,5 +219,45 @@ impl Trial {
         hits.retain(|_| self.has_traffic || self.failure().is_some());
         hits.stable_sort_by(|a, b| a.at.total_cmp(&b.at));
         hits
+    }
+}
+
+/// Waits until a worker has finished its trial or is cancelled, and tells it when a limit of its course is reached.
+/// Returns the status of its process, or `None` if that stays for another trial.
+fn wait_for_result(worker: &mut Worker, course: Course<'_>, is_cancelled: &dyn Fn() -> bool) -> Option<ExitStatus> {
+    let limits = match course {
+        Course::EpisodesUntil([is_last, is_late]) => {
+            vec![(is_last, worker.path(LAST_EPISODE)), (is_late, worker.path(ABANDON))]
+        }
+        Course::Whole | Course::Logged | Course::Brief => Vec::new(),
+    };
+    let must_stop = || {
+        if is_cancelled() {
+            return true;
+        }
+        let mut reached = limits.iter().filter(|(is_reached, _)| is_reached());
+        // A worker that cannot be told of a limit is stopped.
+        reached.try_for_each(|(_, file)| fs::write(file, "")).is_err()
+    };
+    let (stays, result) = (worker.stays(), worker.path(OBSERVED));
+    worker.serve.wait_unless(&|| stays && result.exists(), &must_stop, STOPS_WITHIN)
+}
+
+/// Reads what a worker has observed, with the secrets in it hidden. It is an error if its program or its cluster has not run.
+fn read_result(worker: &Worker, status: Option<ExitStatus>, options: &Options) -> Result<Observed, Problem> {
+    // A worker that has failed leaves no result, and the default one counts as aborted.
+    let json = fs::read(worker.path(OBSERVED)).unwrap_or_default();
+    let mut observed: Observed = serde_json::from_slice(&json).unwrap_or_default();
+    for (_, why) in &mut observed.violations {
+        *why = options.template.hide(why);
+    }
+    match observed.ending {
+        Ending::NotStarted(why) => Err(Problem::Usage(why)),
+        Ending::Aborted => {
+            let why = format!("the trial's cluster has failed:{}", quoted(&tail(&worker.path(LOG))?));
+            let is_usage = status.and_then(|status| status.code()) == Some(EXIT_OF_WRONG_USAGE);
+            Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
+        }
+        _ => Ok(observed),
     }
 }

@@ -1,14 +1,15 @@
 //! How the trials of a simulated hunt start their programs.
 
-use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tribunal_clusters::deterministic::ImageFolder;
 use tribunal_host::lock;
 use tribunal_service::diagnosis::DeliveryHarm;
+use tribunal_service::terms::TrialTerms;
 
-use super::worker::{Order, Worker};
+use super::order::TrialOrder;
+use super::worker::Worker;
 use crate::options::{Options, Problem};
 
 /// The default has normal starts only.
@@ -60,19 +61,26 @@ impl Starts {
         lock(&self.idle).clear();
     }
 
-    fn add_flags(&self, serve: &mut Command) {
-        if let Some(folder) = &self.images {
-            serve.arg("--images").arg(folder.path());
-        }
-        if self.has_checkpoints() {
-            serve.arg("--more-trials").args(self.are_parallel.then_some("--beside-others")).stdin(Stdio::piped());
+    /// The order for a trial that starts its program in the ways that are still in use.
+    pub(super) fn order(&self) -> TrialOrder {
+        let shares_start = self.has_checkpoints();
+        TrialOrder {
+            terms: TrialTerms { accepted: lock(&self.accepted).clone(), ..TrialTerms::default() },
+            images: self.images.as_ref().map(|folder| folder.path().to_owned()),
+            has_early_starts: self.are_early(),
+            shares_start,
+            runs_beside_others: shares_start && self.are_parallel,
+            ..TrialOrder::default()
         }
     }
 
-    pub(super) fn begin(&self, options: &Options, order: Order<'_>) -> Result<Worker, Problem> {
+    /// Begins a trial in a worker that waits for one, or else in a new worker.
+    pub(super) fn begin(&self, options: &Options, scenario: &str, order: &TrialOrder) -> Result<Worker, Problem> {
         let idle = lock(&self.idle).pop();
-        let start = || Worker::start(options, |serve| self.add_flags(serve), order);
-        idle.and_then(|worker| worker.begin(order).ok()).map_or_else(start, Ok)
+        match idle.and_then(|worker| worker.begin(scenario, order).ok()) {
+            Some(worker) => Ok(worker),
+            None => Worker::start(options, scenario, order),
+        }
     }
 
     pub(super) fn keep(&self, worker: Worker) {

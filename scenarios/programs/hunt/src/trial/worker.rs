@@ -1,102 +1,108 @@
-//! The child `tribunal serve` that runs a trial. A simulated one stays for further trials, because it holds the checkpoints.
+//! The child `tribunal serve` that runs a trial. One that holds checkpoints stays for further trials.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, Stdio};
 
 use tempfile::TempDir;
 use tribunal_hosts::process::{Process, Watchdog, scratch};
-use tribunal_service::diagnosis::DeliveryHarm;
-use tribunal_service::run::episodes::{abandon_file, accepted_file, brief_file, stop_file};
-use tribunal_service::run::observed::NextTrial;
 
+use super::order::TrialOrder;
 use crate::options::{Options, Problem};
 
-pub(crate) const OBSERVED: &str = "observed.json";
-pub(crate) const OUTPUT: &str = "output";
-pub(crate) const LOG: &str = "log";
+/// The file with the result of the trial.
+pub(super) const OBSERVED: &str = "observed.json";
+/// The file with the output of the program.
+pub(super) const OUTPUT: &str = "output";
+/// The file with the standard error of `serve`.
+pub(super) const LOG: &str = "log";
+/// The file that makes the present episode the last.
+pub(super) const LAST_EPISODE: &str = "last-episode";
+/// The file that gives the present episode up.
+pub(super) const ABANDON: &str = "abandon";
+const ORDER: &str = "order.json";
 const SCENARIO: &str = "scenario.toml";
 
-pub(crate) struct Worker {
-    pub(crate) serve: Process,
-    /// `None` if it ends after its trial.
+/// The process of a trial, and its temporary folder.
+pub(super) struct Worker {
+    pub(super) serve: Process,
+    /// The pipe for its orders. `None` if it ends after its trial.
     input: Option<ChildStdin>,
     _end: Option<Watchdog>,
     folder: (TempDir, Watchdog),
 }
 
-/// What a worker needs for a trial.
-#[derive(Clone, Copy)]
-pub(crate) struct Order<'o> {
-    pub(crate) scenario: &'o str,
-    pub(crate) is_brief: bool,
-    pub(crate) has_early_starts: bool,
-    pub(crate) accepted: &'o [DeliveryHarm],
-}
-
-impl Order<'_> {
-    fn write_to(self, folder: &TempDir) -> io::Result<()> {
-        let brief = brief_file(folder.path(), std::process::id());
-        match self.is_brief {
-            true => fs::write(brief, "")?,
-            false => _ = fs::remove_file(brief),
-        }
-        fs::write(accepted_file(folder.path(), std::process::id()), serde_json::to_vec(self.accepted)?)?;
-        fs::write(folder.path().join(SCENARIO), self.scenario)
-    }
-}
-
 impl Worker {
-    pub(crate) fn start(
-        options: &Options,
-        add_flags: impl FnOnce(&mut Command),
-        order: Order<'_>,
-    ) -> Result<Worker, Problem> {
+    /// Starts a process on its first trial. It stays for further ones if the order has it share its start.
+    pub(super) fn start(options: &Options, scenario: &str, order: &TrialOrder) -> Result<Worker, Problem> {
         let folder = scratch().map_err(|error| Problem::Tool(error.to_string()))?;
-        order.write_to(&folder.0)?;
-        let path = |name| folder.0.path().join(name);
-        let mut serve = Command::new(&options.tribunal);
-        serve
-            .arg("serve")
-            .args(&options.serve_flags)
-            .arg("--scenario")
-            .arg(path(SCENARIO))
-            .arg("--observed")
-            .arg(path(OBSERVED));
-        serve.args(order.has_early_starts.then_some("--early-starts")).stdin(Stdio::null());
-        add_flags(&mut serve);
-        // A killed program cannot remove its temporary files.
-        serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.0.path());
-        // The files are emptied for the next trial while the worker has them open.
-        let appended = |name| File::options().create(true).append(true).open(path(name));
-        let mut serve = Process::spawn(serve.stdout(appended(OUTPUT)?).stderr(appended(LOG)?))?;
+        let path = folder.0.path();
+        fs::write(path.join(SCENARIO), scenario)?;
+        let line = order_line(order, path)?;
+        // A program in real time inherits standard input, so only a worker that stays gets a pipe.
+        let (orders, input) = if order.shares_start {
+            (PathBuf::from(TrialOrder::STANDARD_INPUT), Stdio::piped())
+        } else {
+            fs::write(path.join(ORDER), &line)?;
+            (path.join(ORDER), Stdio::null())
+        };
+        let mut serve = Process::spawn(serve_command(options, path, &orders)?.stdin(input))?;
         // A trial in real time notices the death of its hunt itself.
         let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
-        Ok(Worker { input: serve.take_input(), serve, _end, folder })
+        let mut input = serve.take_input();
+        if let Some(input) = &mut input {
+            // The write fails only if the process has ended, and its log says better why.
+            _ = input.write_all(line.as_bytes());
+        }
+        Ok(Worker { serve, input, _end, folder })
     }
 
     /// Has a worker that has finished a trial begin another.
-    pub(crate) fn begin(mut self, order: Order<'_>) -> io::Result<Worker> {
-        self.limit_files().into_iter().for_each(|file| _ = fs::remove_file(file));
+    pub(super) fn begin(mut self, scenario: &str, order: &TrialOrder) -> io::Result<Worker> {
+        // Most trials leave neither of these.
+        _ = fs::remove_file(self.path(LAST_EPISODE));
+        _ = fs::remove_file(self.path(ABANDON));
         fs::remove_file(self.path(OBSERVED))?;
-        [OUTPUT, LOG].into_iter().try_for_each(|name| fs::write(self.path(name), ""))?;
-        order.write_to(&self.folder.0)?;
-        let line = serde_json::to_string(&NextTrial { has_early_starts: order.has_early_starts })?;
-        writeln!(self.input.as_mut().ok_or(io::ErrorKind::BrokenPipe)?, "{line}")?;
+        fs::write(self.path(OUTPUT), "")?;
+        fs::write(self.path(LOG), "")?;
+        fs::write(self.path(SCENARIO), scenario)?;
+        let line = order_line(order, self.folder.0.path())?;
+        self.input.as_mut().ok_or(io::ErrorKind::BrokenPipe)?.write_all(line.as_bytes())?;
         Ok(self)
     }
 
-    pub(crate) fn stays(&self) -> bool {
+    pub(super) fn stays(&self) -> bool {
         self.input.is_some()
     }
 
-    pub(crate) fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.folder.0.path().join(name)
     }
+}
 
-    /// The files that make the present episode the last, and that give it up.
-    pub(crate) fn limit_files(&self) -> [PathBuf; 2] {
-        [stop_file, abandon_file].map(|file| file(self.folder.0.path(), self.serve.id()))
+/// An order as its line of JSON, with the files of the worker that has this folder.
+fn order_line(order: &TrialOrder, folder: &Path) -> io::Result<String> {
+    let mut order = order.clone();
+    order.result = folder.join(OBSERVED);
+    order.terms.last_episode_file = Some(folder.join(LAST_EPISODE));
+    order.terms.abandon_file = Some(folder.join(ABANDON));
+    Ok(serde_json::to_string(&order)? + "\n")
+}
+
+/// The command of a worker that has its scenario, its output and its temporary files in `folder`.
+fn serve_command(options: &Options, folder: &Path, orders: &Path) -> io::Result<Command> {
+    let mut serve = Command::new(&options.tribunal);
+    serve.arg("serve").args(&options.serve_flags);
+    serve.arg("--scenario").arg(folder.join(SCENARIO)).arg("--orders").arg(orders);
+    // The scenario of a simulated trial has the command.
+    if !options.is_simulated() {
+        serve.arg("--").args(&options.command);
     }
+    // A killed program cannot remove its temporary files.
+    serve.env("TMPDIR", folder);
+    // The files are emptied for the next trial while the worker has them open.
+    let appended = |name| File::options().create(true).append(true).open(folder.join(name));
+    serve.stdout(appended(OUTPUT)?).stderr(appended(LOG)?);
+    Ok(serve)
 }

@@ -37,6 +37,7 @@ use crate::run::context::Context;
 use crate::run::handle::Handle;
 use crate::run::inputs::CommandInputs;
 use crate::run::{episodes, expiry, further_input, shared_start};
+use crate::terms::TrialTerms;
 use crate::waiting::{POLL, is_overdue, waiting, within};
 
 pub use self::error::CheckError;
@@ -57,10 +58,8 @@ pub struct Service {
     has_input: bool,
     has_episodes: bool,
     has_chosen_within: bool,
-    /// Whether a hunt is shrinking a failure, and will confirm the result with a run that waits in full.
-    is_brief: bool,
-    /// The harms that its hunt has accepted.
-    accepted: Vec<crate::diagnosis::DeliveryHarm>,
+    /// What a hunt asks of the checks.
+    terms: TrialTerms,
     /// The time without progress after which the checks conclude. `None` without checks.
     within: Option<Duration>,
     /// The apps that have a verifier.
@@ -97,14 +96,7 @@ impl Context {
             has_input,
             has_episodes: episodes::has_episodes(run.plan()),
             has_chosen_within: self.scenario.has_chosen_within(),
-            accepted: std::fs::read(episodes::accepted_file(
-                &std::env::temp_dir(),
-                std::os::unix::process::parent_id(),
-            ))
-            .ok()
-            .and_then(|json| serde_json::from_slice(&json).ok())
-            .unwrap_or_default(),
-            is_brief: episodes::brief_file(&std::env::temp_dir(), std::os::unix::process::parent_id()).exists(),
+            terms: self.scenario.terms.clone(),
             within: within(live),
             verified,
             inputs,
@@ -178,7 +170,7 @@ impl Service {
     }
 
     fn is_accepted(&self, delivery: usize, property: Property) -> bool {
-        self.accepted.iter().any(|(index, name)| (*index, &**name) == (delivery, property.name()))
+        self.terms.accepted.iter().any(|(index, name)| (*index, &**name) == (delivery, property.name()))
     }
 
     /// Whether there is a delivery to check, or a verifier.
@@ -205,8 +197,7 @@ impl Service {
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let schemas = self.cluster.with(|context, _| schemas::Schemas::of(&context.scenario.plan)).await?;
         let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
-        let (mut offsets, abandon_file) =
-            (Vec::new(), episodes::abandon_file(&std::env::temp_dir(), std::process::id()));
+        let mut offsets = Vec::new();
         let is_strict = self.has_episodes && clock::is_simulated() && self.has_chosen_within;
         let mut standstills = is_strict.then(|| StandstillCheck::new(within, clock::now()));
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
@@ -272,7 +263,7 @@ impl Service {
                     .with(move |context, _| if is_behind { context.time_to_recover() } else { context.recovery() })
                     .await;
                 is_recovering = is_behind && !recovery.is_zero();
-                if self.is_brief && is_done && !groups.is_empty() {
+                if self.terms.is_brief && is_done && !groups.is_empty() {
                     recovery = recovery.min(BRIEF_RECOVERY);
                 }
                 progressed = if is_healed && is_fed { progressed } else { looked };
@@ -333,7 +324,7 @@ impl Service {
                 let groups = groups.into_iter().cloned().collect();
                 return Ok(Some(Settled { reader, given, groups, is_read, is_cut_short: true, ..Settled::default() }));
             }
-            if self.has_episodes && !is_certain && abandon_file.exists() {
+            if self.has_episodes && !is_certain && self.terms.is_abandoned() {
                 self.cluster.with(|context, _| context.abandon_episode()).await;
                 return Ok(None);
             }

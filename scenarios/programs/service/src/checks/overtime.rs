@@ -82,7 +82,7 @@ impl Service {
         // An episode has waited already, and no group is left that would read the records again.
         let is_committed =
             !settled.groups.is_empty() && settled.groups.iter().all(|group| has_committed_all(group, &settled.reader));
-        let limit = if (is_committed || self.is_brief) && !recovery.is_zero() { FIRST_PAUSE } else { OVERTIME };
+        let limit = if (is_committed || self.terms.is_brief) && !recovery.is_zero() { FIRST_PAUSE } else { OVERTIME };
         Programs::slow_down(Slowed::Everything);
         while missing > 0 && clock::since(progressed) < limit && clock::since(began) < LONGEST {
             let silence = clock::since(progressed);

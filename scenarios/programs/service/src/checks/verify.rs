@@ -176,7 +176,7 @@ impl Service {
             |(index, one): (usize, &Compared)| Vec::from_iter(one.violated().map(|own| (index, own.name().to_owned())));
         let harms = Vec::from_iter(compared.iter().enumerate().flat_map(of_one));
         for (index, one) in
-            compared.iter_mut().enumerate().filter(|_| harms.iter().any(|one| !self.accepted.contains(one)))
+            compared.iter_mut().enumerate().filter(|_| harms.iter().any(|one| !self.terms.accepted.contains(one)))
         {
             let lacked_output = one.lacks_output();
             one.checks.retain(|check| !self.is_accepted(index, check.property));
@@ -217,7 +217,7 @@ impl Service {
             rejects
         };
         let (mut is_rejected, recovery) = (rejects().await, self.cluster.with(|context, _| context.recovery()).await);
-        if is_rejected && !self.is_brief {
+        if is_rejected && !self.terms.is_brief {
             self.wait_longer(recovery, Slowed::ClientThreads).await;
             is_rejected = recovery.is_zero() || rejects().await;
             if !is_rejected {
@@ -269,7 +269,12 @@ impl Service {
         let ask = async |settled: &Settled| self.ask(app, inputs, settled).await;
         let mut finished = ask(settled).await?;
         let recovery = self.cluster.with(|context, _| context.recovery()).await;
-        if !finished.status.success() && may_be_early && !recovery.is_zero() && !self.is_brief && !settled.has_waited {
+        if !finished.status.success()
+            && may_be_early
+            && !recovery.is_zero()
+            && !self.terms.is_brief
+            && !settled.has_waited
+        {
             self.wait_longer(recovery, Slowed::ClientThreads).await;
             if let Some(again) = ask(settled).await.ok().filter(|again| again.status.success()) {
                 self.cluster.send(move |context, run| context.note_slow_recovery(run, recovery));

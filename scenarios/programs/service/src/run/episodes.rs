@@ -2,7 +2,6 @@
 //!
 //! Deliveries and verifiers are checked between two episodes, so that a later fault cannot hide a loss. A violation ends the run.
 
-use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -59,26 +58,6 @@ pub fn has_episodes(plan: &Plan) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Episode(_)))
 }
 
-/// The file in a trial's temporary folder by which its hunt tells it to begin no further episode.
-pub fn stop_file(temporary: &Path, pid: u32) -> PathBuf {
-    temporary.join(format!("tribunal-last-episode-{pid}"))
-}
-
-/// The same for ending at once. The episodes that have ended then still count.
-pub fn abandon_file(temporary: &Path, pid: u32) -> PathBuf {
-    temporary.join(format!("tribunal-abandon-{pid}"))
-}
-
-/// The file by which the hunt with this process id tells its trial to wait only briefly for missing records.
-pub fn brief_file(temporary: &Path, pid: u32) -> PathBuf {
-    temporary.join(format!("tribunal-brief-{pid}"))
-}
-
-/// The file in which that hunt lists the harms that `--accept` has covered, as JSON. They must not hide another harm of the trial.
-pub fn accepted_file(temporary: &Path, pid: u32) -> PathBuf {
-    temporary.join(format!("tribunal-accepted-{pid}"))
-}
-
 fn faults_of(plan: &Plan, number: u32) -> impl Iterator<Item = (usize, &Fault)> {
     plan.faults.iter().enumerate().filter(move |(_, fault)| fault.trigger == Trigger::Episode(number))
 }
@@ -126,7 +105,7 @@ impl Context {
                 run.heal(Some(index));
             }
         }
-        self.next_episode().is_some() && !stop_file(&std::env::temp_dir(), std::process::id()).exists()
+        self.next_episode().is_some() && !self.scenario.terms.is_last_episode()
     }
 
     /// The present episode has passed its checks.

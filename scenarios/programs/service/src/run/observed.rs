@@ -69,13 +69,6 @@ pub struct Observed {
     pub episodes: Vec<Begun>,
 }
 
-/// The line with which a hunt has a `tribunal serve` that has finished a trial run another one, from the same file.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct NextTrial {
-    /// Whether apps that start slowly restart like a process that began earlier and was suspended.
-    pub has_early_starts: bool,
-}
-
 /// A [`Logged`] request, with times in seconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Request {
