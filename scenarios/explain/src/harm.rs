@@ -59,7 +59,7 @@ harms! {
     Redelivery: "redelivery", "a record is redelivered", "records are redelivered";
     /// A record ends up behind one that was sent later.
     Reordered: "reordered", "records are reordered", "records are reordered";
-    /// A record is written more than once.
+    /// A record is written, or reaches a program's output, more than once.
     Duplicated: "duplicated", "a record is duplicated", "records are duplicated";
     /// A client fails for good, and the application must create a new one.
     ReplacedClients: "replaced-clients", "a client must be replaced", "clients must be replaced";
@@ -73,19 +73,23 @@ harms! {
     TransactionsStop: "transactions-stop", "transactions stop", "transactions stop";
     /// A partition acknowledges no write until the fault ends.
     WritesStop: "writes-stop", "writes stop", "writes stop";
+    /// A record has not reached a program's output, but may still do so.
+    Missing: "missing", "a record has not arrived", "records have not arrived";
+    /// A record is the last of its key, but a program's output ends with an earlier one.
+    Outdated: "outdated", "a key keeps an old value", "keys keep old values";
     /// A group gets an older offset than one whose commit was acknowledged, or none.
     CommitLost: "commit-lost", "a committed offset is lost", "committed offsets are lost";
     /// The leader has another record, or none, at an offset that consumers could read before.
     OffsetChanged: "offset-changed", "a record that was read loses its offset", "records that were read lose their offsets";
     /// A reader goes past a record without processing it.
     Skipped: "skipped", "a group skips a record", "consumers skip records";
-    /// The evidence does not say what harm there is, as when a limit has ended the run.
+    /// The evidence does not say what harm there is, as when a limit has ended the run or a user's verifier has rejected it.
     Unknown: "unknown", "there is no result", "there is no result";
     /// A figure is worse than the scenario's objective allows.
     Objective: "objective", "an objective is missed", "an objective is missed";
     /// A property is violated that no other harm stands for.
     Violation: "violation", "a property is violated", "a property is violated";
-    /// A record that was acknowledged is gone.
+    /// A record that was acknowledged is gone, or will never reach a program's output.
     Lost: "lost", "an acknowledged record is lost", "records are lost";
 }
 

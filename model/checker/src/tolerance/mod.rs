@@ -65,7 +65,7 @@ impl Default for Settings {
     }
 }
 
-/// What a user wants never to happen.
+/// The harms that the state of one partition can show. `tribunal-explain` has their words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Harm {
     /// The leader lacks a record that the producer has reported as written.
@@ -83,26 +83,4 @@ pub enum Harm {
 impl Harm {
     /// In the order of the output.
     pub const ALL: [Harm; 5] = [Harm::Lost, Harm::Duplicated, Harm::Reordered, Harm::OffsetChanged, Harm::WritesStop];
-
-    /// Its name in files and JSON.
-    pub fn name(self) -> &'static str {
-        match self {
-            Harm::Lost => "lost",
-            Harm::Duplicated => "duplicated",
-            Harm::Reordered => "reordered",
-            Harm::OffsetChanged => "offset-changed",
-            Harm::WritesStop => "writes-stop",
-        }
-    }
-
-    /// It as a clause.
-    pub fn text(self) -> &'static str {
-        match self {
-            Harm::Lost => "an acknowledged record is lost",
-            Harm::Duplicated => "a record is duplicated",
-            Harm::Reordered => "records are reordered",
-            Harm::OffsetChanged => "a record that was read loses its offset",
-            Harm::WritesStop => "writes stop",
-        }
-    }
 }

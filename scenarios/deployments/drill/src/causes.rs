@@ -8,9 +8,10 @@ use tribunal_language::Topic;
 use tribunal_reports::words::{count, list};
 
 use crate::base::Base;
-use crate::changes::{Edit, Goal};
+use crate::edit::Edit;
 use crate::placement::{Flaw, Internal, WeakPartition, Weakness, weak_partitions, zones};
-use crate::settings::{BROKER_SESSION, MIN_INSYNC, Stated};
+use crate::setting_names::{BROKER_SESSION, MIN_INSYNC};
+use crate::settings::Stated;
 
 /// Of two risks with the same harm, the earlier cause ranks first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -66,56 +67,82 @@ impl Cause {
     }
 }
 
-/// What the user's cluster has where an edit would change it. `topics` are those that the edit concerns.
+/// The cause that an edit removes, and the words for what the user's cluster has instead. `topics` are those that the edit concerns.
 pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (Cause, String) {
-    let (cluster, voter) = (&base.scenario.cluster, base.voter());
+    if is_due_to_one_broker(base, edit) {
+        return (Cause::OneBroker, "the cluster has one broker".to_owned());
+    }
     let topics = Vec::from_iter(base.scenario.topics.iter().filter(|topic| topics.contains(&topic.name)));
-    let is_minimum = matches!(edit, Edit::Setting(stated) if stated.name == MIN_INSYNC);
-    let zone = cluster.racks_that_hold_the_quorum().into_iter().next().filter(|_| cluster.voters() > 2);
-    match (edit, zone) {
-        _ if cluster.brokers == 1
-            && (edit.adds_brokers(cluster)
-                || is_minimum
-                || matches!(edit, Edit::Controllers) && !base.has_zookeeper()) =>
-        {
-            (Cause::OneBroker, "the cluster has one broker".to_owned())
-        }
-        (Edit::Setting(stated), _) => of_setting(base, stated, &topics),
-        (Edit::Replicas(_), _) => {
-            let replicas = topics[0].replication;
-            let setting = match base.has_example_topic() {
-                _ if edit.is_of_lowered_factor(base) => format!("the cluster has {}", count(replicas.into(), "broker")),
-                true => format!("default.replication.factor={replicas}"),
-                false => format!("replication factor {replicas}"),
-            };
-            match (topics[0].replication, topics[0].min_insync) {
-                (1, _) => (Cause::OneReplica, format!("a partition has one replica ({setting})")),
-                (_, 1) => (Cause::Setting, format!("a partition has only two replicas ({setting})")),
-                _ => no_spare(topics[0]),
-            }
-        }
-        (Edit::Reassign(weakness), _) => weak_lists(base, *weakness),
-        (Edit::OffsetsTopic, _) => internal(base, Internal::Offsets),
-        (Edit::TransactionLog, _) => internal(base, Internal::Transactions),
-        (Edit::SpreadBrokers, _) if zone.is_none() || cluster.controllers == 0 => {
-            (Cause::ReplicasInOneZone, "one zone holds too many replicas or controllers (broker.rack)".to_owned())
-        }
-        (Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers, Some((zone, held))) => {
-            (Cause::QuorumInOneZone, format!("{held} of {} controllers are in zone {zone}", cluster.voters()))
-        }
-        (Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers, None) => match cluster.voters() {
-            1 => (Cause::FewControllers, format!("no leader is elected while the only {voter} is away")),
-            voters => (
-                Cause::FewControllers,
-                format!("a quorum of {} elects no leader while one is away", count(voters.into(), voter)),
-            ),
-        },
-        (Edit::Volumes, _) => {
+    match edit {
+        Edit::Remedy(remedy) => of_remedy(base, *remedy),
+        Edit::Setting(stated) => of_setting(base, stated, &topics),
+        Edit::Replicas(_) => of_few_replicas(base, edit, topics[0]),
+        Edit::Reassign(weakness) => weak_lists(base, *weakness),
+        Edit::ForZones(_) => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
+    }
+}
+
+/// Whether the cluster has a single broker, and an edit removes a weakness that follows from that.
+fn is_due_to_one_broker(base: &Base, edit: &Edit) -> bool {
+    let cluster = &base.scenario.cluster;
+    let raises_minimum = matches!(edit, Edit::Setting(stated) if stated.name == MIN_INSYNC);
+    let adds_kraft_voters = edit.is(Remedy::MoreControllers) && !base.has_zookeeper();
+    cluster.brokers == 1 && (edit.adds_brokers(cluster) || raises_minimum || adds_kraft_voters)
+}
+
+/// The cause that a remedy removes in the user's cluster, with its words.
+fn of_remedy(base: &Base, remedy: Remedy) -> (Cause, String) {
+    match remedy {
+        Remedy::OffsetsReplicas => internal(base, Internal::Offsets),
+        Remedy::TransactionReplicas => internal(base, Internal::Transactions),
+        Remedy::MoreControllers | Remedy::SpreadBrokers | Remedy::SpreadControllers => of_placement(base, remedy),
+        Remedy::PersistentStorage => {
             (Cause::EphemeralStorage, "the brokers' storage is ephemeral, so a replaced pod starts empty".to_owned())
         }
-        (Edit::CommitAfter(_), _) => (Cause::EarlyCommit, Remedy::CommitAfterProcessing.cause().to_owned()),
-        (Edit::Tuning(remedy), _) => (Cause::Timeouts, remedy.cause().to_owned()),
-        (Edit::ForZones(_) | Edit::Flush, _) => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
+        Remedy::CommitAfterProcessing => (Cause::EarlyCommit, remedy.cause().to_owned()),
+        // A drill flushes only where it cannot spread the brokers.
+        Remedy::Flush => (Cause::Setting, Remedy::SpreadBrokers.cause().to_owned()),
+        tuning => (Cause::Timeouts, tuning.cause().to_owned()),
+    }
+}
+
+/// The cause that a remedy for the number of voters or for the zones of nodes removes, with its words.
+fn of_placement(base: &Base, remedy: Remedy) -> (Cause, String) {
+    let cluster = &base.scenario.cluster;
+    let voters = cluster.voters();
+    // With fewer than three voters, their number is the cause, whatever their zones.
+    let zone_with_quorum = if voters > 2 { cluster.racks_that_hold_the_quorum().into_iter().next() } else { None };
+    let brokers_hold_quorum = zone_with_quorum.is_some() && cluster.controllers > 0;
+    if remedy == Remedy::SpreadBrokers && !brokers_hold_quorum {
+        return (Cause::ReplicasInOneZone, "one zone holds too many replicas or controllers (broker.rack)".to_owned());
+    }
+    if let Some((zone, held)) = zone_with_quorum {
+        return (Cause::QuorumInOneZone, format!("{held} of {voters} controllers are in zone {zone}"));
+    }
+    let words = if voters == 1 {
+        format!("no leader is elected while the only {} is away", base.voter())
+    } else {
+        format!("a quorum of {} elects no leader while one is away", count(voters.into(), base.voter()))
+    };
+    (Cause::FewControllers, words)
+}
+
+/// The cause for a topic with fewer than three replicas, with the setting that gives it so few. `edit` is the one that adds replicas.
+fn of_few_replicas(base: &Base, edit: &Edit, topic: &Topic) -> (Cause, String) {
+    let replicas = topic.replication;
+    let setting = if edit.is_of_lowered_factor(base) {
+        format!("the cluster has {}", count(replicas.into(), "broker"))
+    } else if base.has_example_topic() {
+        format!("default.replication.factor={replicas}")
+    } else {
+        format!("replication factor {replicas}")
+    };
+    if replicas == 1 {
+        (Cause::OneReplica, format!("a partition has one replica ({setting})"))
+    } else if topic.min_insync == 1 {
+        (Cause::Setting, format!("a partition has only two replicas ({setting})"))
+    } else {
+        no_spare(topic)
     }
 }
 
@@ -214,34 +241,4 @@ pub(crate) fn reassignment(base: &Base, weakness: Weakness) -> String {
         Flaw::Short => format!("a reassignment that gives {names} as many replicas as the other partitions"),
         Flaw::InOneZone(_) => format!("a reassignment that spreads the replicas of {names} over the zones"),
     }
-}
-
-/// What an edit costs, whether or not a run shows that.
-pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
-    let remedy = match edit {
-        Edit::Setting(stated) => match (stated.name.as_str(), stated.is_above_sound()) {
-            ("acks", _) => Remedy::AcksAllForLeader,
-            ("unclean.leader.election.enable", _) => Remedy::CleanElections,
-            (MIN_INSYNC, false) => Remedy::RaiseMinInsync,
-            (MIN_INSYNC, true) => Remedy::LowerMinInsync,
-            (BROKER_SESSION, true) => Remedy::BrokerSession,
-            ("replica.lag.time.max.ms", true) => Remedy::ReplicaLag,
-            ("request.timeout.ms", true) if stated.is_of_clients() => Remedy::RequestTimeout,
-            _ => return None,
-        },
-        Edit::Replicas(_) | Edit::ForZones(Goal::OutlastZone) => Remedy::MoreReplicas,
-        Edit::Reassign(_) => return Some("a reassignment copies each partition to its new brokers"),
-        Edit::ForZones(Goal::AcknowledgeInTwoZones) => return Some("with two zones, writes stop while either is away"),
-        Edit::OffsetsTopic => Remedy::OffsetsReplicas,
-        Edit::TransactionLog => Remedy::TransactionReplicas,
-        Edit::Controllers if base.has_zookeeper() => return None,
-        Edit::Controllers => Remedy::MoreControllers,
-        Edit::SpreadBrokers => Remedy::SpreadBrokers,
-        Edit::SpreadControllers => Remedy::SpreadControllers,
-        Edit::Flush => Remedy::Flush,
-        Edit::Volumes => Remedy::PersistentStorage,
-        Edit::CommitAfter(_) => Remedy::CommitAfterProcessing,
-        Edit::Tuning(remedy) => *remedy,
-    };
-    remedy.cost()
 }

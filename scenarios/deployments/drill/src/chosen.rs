@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_language::{Aspect, Scenario, Topic};
 use tribunal_reports::words::count;
 
-use crate::base::Origin;
+use crate::origin::Origin;
 use crate::placement::Internal;
 
 pub(crate) const DEFAULT_REPLICAS: &str = "default.replication.factor";

@@ -7,16 +7,19 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use tribunal_contract::StableSort;
+use tribunal_explain::Harm;
 use tribunal_hunt::shrink::reduce_fully;
 use tribunal_world::run::{RunError, unless_interrupted};
 
-use crate::changes::{Edit, Set};
+use crate::changes::Set;
+use crate::distinct::distinct;
+use crate::edit::Edit;
 use crate::failures::{self, Failure, Kind, Target};
-use crate::harm::Harm;
-use crate::risks::distinct;
+use crate::harm::MEASURED;
 use crate::row::{Effect, Row};
+use crate::run::Run;
 use crate::runner::Runner;
-use crate::runs::{Run, Runs};
+use crate::runs::Runs;
 
 /// The seeds of an experiment, if some seeds lack the harm.
 const SEEDS: usize = 3;
@@ -54,13 +57,13 @@ pub(crate) type Known = Vec<(Set, Harm)>;
 
 /// Gives the rows their effects.
 pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) -> Result<(), RunError> {
-    let mut open = Vec::from_iter((0..rows.len()).flat_map(|at| Harm::MEASURED.map(|harm| (at, harm))));
+    let mut open = Vec::from_iter((0..rows.len()).flat_map(|at| MEASURED.map(|harm| (at, harm))));
     open.retain(|(at, harm)| !rows[*at].with(*harm).0.is_empty());
     // A cause is found with the fewest runs where every seed shows its harm.
     open.stable_sort_by_key(|(at, harm)| {
         let row = &rows[*at];
         let is_aimed = matches!(row.failure.target, Target::CoordinatorAndMembers(_));
-        (harm.is_relative(row.failure.kind), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm), !is_aimed)
+        (row.failure.kind.is_relative(*harm), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm), !is_aimed)
     });
     for (number, &(at, harm)) in (1..).zip(&open) {
         runner.begin(format!("finding the cause of harm {number} of {}", open.len()));
@@ -69,14 +72,14 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) 
         let row = &mut rows[at];
         let Some((causes, sound)) = found else {
             // Only further runs could tell the other harms from chance.
-            let runs = if harm.is_stop() || !harm.is_relative(kind) { row.with(harm) } else { Default::default() };
-            let what = runs.worst_in(harm).and_then(|run| harm.shown(kind, run, &row.sound));
+            let runs = if harm.is_stop() || !kind.is_relative(harm) { row.with(harm) } else { Default::default() };
+            let what = runs.worst_in(harm).and_then(|run| run.shows(harm, kind, &row.sound));
             row.unexplained.extend(what.map(|what| (harm, what)));
             continue;
         };
         row.sound = sound;
         let Some(run) = row.with(harm).worst_in(harm).cloned() else { continue };
-        let (what, is_alone) = (harm.shown(kind, &run, &row.sound).unwrap_or_default(), causes.len() == 1);
+        let (what, is_alone) = (run.shows(harm, kind, &row.sound).unwrap_or_default(), causes.len() == 1);
         if causes.is_empty() {
             row.unconfirmed.push(what.clone());
         }
@@ -161,7 +164,7 @@ impl<'e> Experiment<'e> {
         let (own, drill) = (self.failure, self.runner.drill);
         let mut edits = drill.changes.of_set(changes).flat_map(|change| &change.edits);
         let moves =
-            own.kind == Kind::ZoneLoss && !self.harm.is_relative(own.kind) && edits.any(Edit::moves_between_zones);
+            own.kind == Kind::ZoneLoss && !own.kind.is_relative(self.harm) && edits.any(Edit::moves_between_zones);
         let all = moves
             .then(|| self.runner.variant(changes))
             .flatten()
@@ -176,7 +179,7 @@ impl<'e> Experiment<'e> {
     }
 
     fn shown(&self, changes: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {
-        self.find(changes, seeds, |run| self.harm.shown(self.failure.kind, &*run?, &self.sound))
+        self.find(changes, seeds, |run| run?.shows(self.harm, self.failure.kind, &self.sound))
     }
 
     /// The harm of a cluster that is sound except for these settings.
@@ -194,12 +197,12 @@ impl<'e> Experiment<'e> {
         let kind = self.failure.kind;
         let mut harms = vec![self.harm, Harm::Unknown];
         harms.extend(
-            [Harm::Loss, Harm::Skipped]
+            [Harm::Lost, Harm::Skipped]
                 .into_iter()
                 .filter(|harm| *harm > self.harm && !self.own.has(*harm, kind, &self.sound)),
         );
-        let fails = |run: Arc<Run>| harms.iter().any(|harm| harm.shown(kind, &run, &self.sound).is_some());
-        let more = self.runner.seeds(if self.runner.is_slow || self.harm.is_relative(kind) { 0 } else { SEEDS });
+        let fails = |run: Arc<Run>| harms.iter().any(|harm| run.shows(*harm, kind, &self.sound).is_some());
+        let more = self.runner.seeds(if self.runner.is_slow || kind.is_relative(self.harm) { 0 } else { SEEDS });
         let seeds = distinct([self.hits(&self.own), self.own.seeds(), more].concat());
         Ok(self.find(changes, &seeds, |run| run.is_none_or(fails).then_some(()))?.is_none())
     }
@@ -207,7 +210,7 @@ impl<'e> Experiment<'e> {
     /// Empty if the harm may be chance. `implied` are the causes of a graver harm from which it follows.
     fn causes(&mut self, implied: &[Set], known: &mut Known) -> Result<Causes, RunError> {
         let (all, seeds) = (self.runner.drill.changes.resets(), self.telling_seeds(&self.own));
-        let is_relative = self.harm.is_relative(self.failure.kind);
+        let is_relative = self.failure.kind.is_relative(self.harm);
         if self.hits(&self.own).is_empty() {
             return Ok(Vec::new());
         } else if !is_relative && self.shown(&all, &seeds)?.is_some() {
@@ -273,7 +276,7 @@ impl<'e> Experiment<'e> {
     fn confirm(&mut self, changes: &Set, seeds: &[u64]) -> Result<Option<Vec<u64>>, RunError> {
         let (runner, failure, sound) = (self.runner, self.failure, self.runner.drill.changes.resets());
         let runs = |count| runner.runs(changes, failure, &distinct([seeds, &runner.seeds(count)].concat()));
-        if !self.harm.is_relative(failure.kind) {
+        if !failure.kind.is_relative(self.harm) {
             let own = runs(if runner.is_slow { 0 } else { SEEDS })?;
             let is_rare = !runner.is_slow && self.hits(&own).len() < own.0.len();
             let is_shared = is_rare && self.shown(&sound, &runner.seeds(THOROUGH_SEEDS))?.is_some();

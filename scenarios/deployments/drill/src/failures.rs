@@ -2,6 +2,7 @@
 
 use clap::ValueEnum;
 use tribunal_contract::StableSort;
+use tribunal_explain::Harm;
 use tribunal_language::{Commit, Scenario};
 
 use crate::aims::{self, Aim, Partition};
@@ -10,7 +11,7 @@ use crate::causes::Cause;
 use crate::load::{groups, hiding_stops, producers, weak_acks};
 use crate::placement::Internal;
 use crate::probes::Probe;
-use crate::zones::{Sequence, Sought};
+use crate::sequence::{Sequence, Sought};
 
 /// A kind of failure. `docs/reference/drills.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -99,6 +100,13 @@ impl Kind {
     /// Whether a sound cluster may stop too.
     pub(crate) fn may_stop(self) -> bool {
         self.hits_several() || matches!(self, Kind::BrokerIsolated | Kind::ControllerMaintenance | Kind::DiskStall)
+    }
+
+    /// Whether a sound cluster may have some of a harm in this failure, so that only a comparison shows a risk.
+    pub(crate) fn is_relative(self, harm: Harm) -> bool {
+        let comes_with_any_failover =
+            matches!(harm, Harm::LongWait | Harm::Redelivery | Harm::ReplacedClients | Harm::FailedSends);
+        comes_with_any_failover || (harm.is_stop() && self.may_stop())
     }
 
     /// Whether brokers are away without closing their connections.

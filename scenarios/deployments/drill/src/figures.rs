@@ -1,10 +1,10 @@
 //! Every key figure of a run, and when it is clearly worse than that of another run.
 
+use tribunal_explain::Harm;
 use tribunal_reports::thousands;
 use tribunal_reports::words::duration;
 
-use crate::harm::Harm;
-use crate::runs::{Run, longest_wait};
+use crate::run::{Run, longest_wait};
 
 /// A figure is clearly worse above this multiple, plus a margin.
 const FACTOR: f64 = 2.0;
@@ -44,11 +44,11 @@ const fn figure(name: &'static str, key: &'static str, unit: Unit, harm: Harm, o
 }
 
 pub(crate) const FIGURES: &[Figure] = &[
-    figure("lost", "lost", Unit::Count, Harm::Loss, |run| Some(run.figures().lost? as f64)),
-    figure("vanished topics", "vanished_topics", Unit::Count, Harm::Loss, |run| {
+    figure("lost", "lost", Unit::Count, Harm::Lost, |run| Some(run.figures().lost? as f64)),
+    figure("vanished topics", "vanished_topics", Unit::Count, Harm::Lost, |run| {
         Some(run.figures().vanished_topics.len() as f64)
     }),
-    figure("duplicated", "duplicated", Unit::Count, Harm::Duplicates, |run| Some(run.figures().duplicated? as f64)),
+    figure("duplicated", "duplicated", Unit::Count, Harm::Duplicated, |run| Some(run.figures().duplicated? as f64)),
     figure("skipped", "skipped", Unit::Count, Harm::Skipped, |run| Some(run.figures().skipped? as f64)),
     figure("lost commits", "lost_commits", Unit::Count, Harm::CommitLost, |run| Some(run.committed_repeats? as f64)),
     figure("redelivered", "redelivered", Unit::Backlog, Harm::Redelivery, |run| Some(run.figures().redelivered as f64)),

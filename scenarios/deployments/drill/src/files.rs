@@ -9,9 +9,10 @@ use tribunal_reports::{ReportError, RunFolder, whole_file};
 use tribunal_world::run::{GRACE, RunError, unless_interrupted, with_grace};
 
 use crate::changes::Set;
+use crate::distinct::distinct;
 use crate::measure::{record, save};
 use crate::output::{ALL, Outcome, Report};
-use crate::risks::{Risk, distinct};
+use crate::risks::Risk;
 use crate::row::Row;
 use crate::table;
 

@@ -8,8 +8,9 @@ use tribunal_language::{Acks, Commit, From, Group, Producer, RecordKeys, SCHEMAS
 use tribunal_reports::thousands;
 use tribunal_reports::words::list;
 
-use crate::base::{Base, Origin};
+use crate::base::Base;
 use crate::draft::{seconds, set, table};
+use crate::origin::Origin;
 
 /// Records per second of all producers, unless the partitions are more. An outage is exact to the time between two records.
 const RATE: f64 = 30.0;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_language::{Plan, Scenario};
-use tribunal_reports::{KeyFigures, RunFolder, TopicFigures, own_file};
+use tribunal_reports::{KeyFigures, ReportError, RunFolder, TopicFigures, own_file};
 use tribunal_world::run::{
     How, Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, World, execute, run_caught,
 };
@@ -47,5 +47,5 @@ pub fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path
 
 /// Writes a generated scenario, as [`own_file::write_scenario`] does.
 pub fn save(path: &Path, text: &str) -> Result<(), RunError> {
-    own_file::write_scenario(path, text).map_err(|error| RunError::new(format!("{}: {error}", path.display())))
+    Ok(own_file::write_scenario(path, text).map_err(|source| ReportError::Io { path: path.to_owned(), source })?)
 }

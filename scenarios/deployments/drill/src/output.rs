@@ -1,11 +1,14 @@
 //! The result of a drill as text, as JSON and as test cases.
 
 use serde_json::{Value, json};
+use tribunal_explain::Harm;
 use tribunal_reports::words::{count, describe_world, duration, list, shown_note};
 
-use crate::harm::Harm;
-use crate::remedies::Confirmed;
-use crate::risks::{self, Risk, assumptions, distinct};
+use crate::confirmed::Confirmed;
+use crate::distinct::distinct;
+use crate::harm::{MEASURED, stored_name};
+use crate::options::Stops;
+use crate::risks::{self, Risk, assumptions};
 use crate::row::{Row, Rows};
 use crate::runner::Runner;
 use crate::runs::Runs;
@@ -16,14 +19,6 @@ const IN_TERMINAL: [usize; 2] = [20, 3];
 pub(crate) const ALL: [usize; 2] = [usize::MAX; 2];
 
 const NO_CAUSE: &str = "interrupted before the cause was found";
-
-/// The stops that fail a drill.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-#[expect(missing_docs, reason = "clap would print a line for each variant in the help")]
-pub enum Stops {
-    Risk,
-    Any,
-}
 
 /// How a drill or a row ends, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,14 +88,14 @@ impl Risk {
     }
 
     fn title(&self) -> String {
-        format!("{}: {}", list(self.harms().0.into_iter().map(Harm::text)), self.reason())
+        format!("{}: {}", list(self.harms().0.into_iter().map(Harm::in_general)), self.reason())
     }
 }
 
 impl Report<'_> {
     pub(crate) fn outcome_of_harm(&self, harm: Harm, is_by_design: bool) -> Outcome {
         match (harm, self.runner.options.fail_on_stop) {
-            (Harm::Loss | Harm::Violation | Harm::Objective, _) => Outcome::Violated,
+            (Harm::Lost | Harm::Violation | Harm::Objective, _) => Outcome::Violated,
             (_, Some(stops)) if harm.is_stop() && (stops == Stops::Any || !is_by_design) => Outcome::Violated,
             (Harm::Unknown, _) => Outcome::Inconclusive,
             _ if is_by_design => Outcome::Held,
@@ -152,12 +147,12 @@ impl Report<'_> {
             0 => "the searched faults that a sound cluster tolerates".to_owned(),
             failures => count(failures as u64, "failure"),
         };
-        let mut answer = match rows(Harm::Loss) {
+        let mut answer = match rows(Harm::Lost) {
             0 => format!("no record is lost in {all}"),
             lost => format!("records are lost in {lost} of {all}"),
         };
-        let others = Harm::MEASURED.into_iter().filter(|harm| *harm != Harm::Loss && rows(*harm) > 0);
-        answer.extend(others.map(|harm| format!("; {} in {}", harm.text(), rows(harm))));
+        let others = MEASURED.into_iter().filter(|harm| *harm != Harm::Lost && rows(*harm) > 0);
+        answer.extend(others.map(|harm| format!("; {} in {}", harm.in_general(), rows(harm))));
         answer.extend(self.is_interrupted.then_some("; the drill was interrupted"));
         let (cluster, topics) = (&drill.base.scenario.cluster, &drill.base.scenario.topics);
         let combined = match cluster.controllers {
@@ -205,7 +200,7 @@ impl Report<'_> {
             (!worst.harm.is_stop()).then(|| ("seen", format!("{} ({})", worst.what, self.rows.all[*at].failure.title))),
         );
         let (_, others) = risk.harms();
-        lines.extend((!others.is_empty()).then(|| ("also", list(others.into_iter().map(Harm::text)))));
+        lines.extend((!others.is_empty()).then(|| ("also", list(others.into_iter().map(Harm::in_general)))));
         match &risk.remedy {
             Some(remedy) => {
                 lines.push(("remedy", remedy.steps.join("; ")));
@@ -366,7 +361,7 @@ impl Report<'_> {
         let drill = self.runner.drill;
         let edits = drill.changes.of_set(&risk.differences).flat_map(|change| &change.edits);
         json!({
-            "harm": risk.harm, "cause": risk.cause, "text": risk.title(), "topics": risk.topics, "assumes": risk.assumes,
+            "harm": stored_name(risk.harm), "cause": risk.cause, "text": risk.title(), "topics": risk.topics, "assumes": risk.assumes,
             "settings": distinct(edits.flat_map(|edit| edit.names(&drill.base))),
             "rows": Vec::from_iter(risk.rows().iter().map(|at| &self.rows.all[*at].failure.name)),
             "remedy": risk.remedy.as_ref().map(|remedy| self.remedy_json(remedy)),
@@ -380,7 +375,7 @@ impl Report<'_> {
         let rows = self.rows.all.iter().enumerate().map(|(at, row)| {
             let (name, title) = (&row.failure.name, &row.failure.title);
             if let Some(why) = &row.not_run {
-                return json!({ "type": "drill-row", "name": name, "failure": title, "not_run": why });
+                return json!({ "type": "drill-row", "name": name, "failure": title, "not_run": why.to_string() });
             }
             let remedy = self.remedy_of(at).map(|(remedy, runs)| {
                 let scenario = file(&format!("{name}-remedy"));

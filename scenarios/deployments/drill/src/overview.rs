@@ -4,16 +4,17 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
+use tribunal_explain::Harm;
 use tribunal_reports::overview::{Cell, Grade, Overview, Row};
 use tribunal_reports::words::count;
 use tribunal_reports::{Outage, TopicFigures};
 
-use crate::harm::Harm;
+use crate::harm::MEASURED;
 use crate::output::{Outcome, Report};
-use crate::runs::{Run, longest_wait};
+use crate::run::{Run, longest_wait};
 
 /// The harms that have a column even if no topic has them.
-const USUAL: [Harm; 4] = [Harm::Loss, Harm::WritesStop, Harm::ConsumersStop, Harm::Duplicates];
+const USUAL: [Harm; 4] = [Harm::Lost, Harm::WritesStop, Harm::ConsumersStop, Harm::Duplicated];
 /// The most topics that a row names.
 const MOST_NAMES: usize = 5;
 
@@ -35,7 +36,7 @@ impl Report<'_> {
     pub fn overview(&self) -> Overview {
         let seen = self.seen();
         let has_column = |harm: &Harm| USUAL.contains(harm) || seen.iter().any(|one| one.harm == *harm);
-        let harms = Vec::from_iter(Harm::MEASURED.into_iter().filter(has_column));
+        let harms = Vec::from_iter(MEASURED.into_iter().filter(has_column));
         let mut kinds = BTreeMap::<Vec<usize>, Vec<&str>>::new();
         for topic in &self.runner.drill.base.all_topics {
             let own = (0..seen.len()).filter(|place| self.concerns(&seen[*place], &topic.name));
@@ -53,7 +54,7 @@ impl Report<'_> {
         let mut overview = Overview::new("drill", "topics", rows.into_iter().map(|(_, row)| row).collect());
         overview.verdict.text = self.verdict().to_owned();
         overview.headline = format!("{}: {}", self.runner.drill.name(), self.summary()[0]);
-        overview.columns = harms.iter().map(|harm| harm.text().to_owned()).collect();
+        overview.columns = harms.iter().map(|harm| harm.in_general().to_owned()).collect();
         overview.legend = "A cell counts the failures that do this harm.".to_owned();
         overview.notes = self.conclusion().iter().skip(1).map(|line| line.trim_start().to_owned()).collect();
         overview
@@ -96,7 +97,7 @@ impl Report<'_> {
                     all.push(Seen {
                         harm,
                         is_by_design: if is_own { cause.is_by_design } else { row.sound.stops(harm) > 0 },
-                        what: if is_own { cause.what } else { harm.text() },
+                        what: if is_own { cause.what } else { harm.in_general() },
                         run,
                         topics: std::slice::from_ref(topic),
                         at,
@@ -117,7 +118,7 @@ impl Report<'_> {
         let is_long =
             |wait: &Option<Outage>| wait.iter().any(|own| own.length_s * 2.0 > longest_wait(&measured.figures));
         let shows = |own: &TopicFigures| match seen.harm {
-            Harm::Loss => own.lost > 0,
+            Harm::Lost => own.lost > 0,
             Harm::WritesStop => is_long(&own.write_outage),
             Harm::ConsumersStop => is_long(&own.consumer_stall),
             _ => false,

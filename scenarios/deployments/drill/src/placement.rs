@@ -8,7 +8,7 @@ use tribunal_contract::StableSort;
 use tribunal_language::{Assignment, Cluster, Topic};
 
 use crate::draft::Draft;
-use crate::settings::{MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};
+use crate::setting_names::{MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS};
 
 /// A topic of Kafka's coordinators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use tribunal_language::{Topic, Workload};
 use tribunal_reports::words::{count, list};
 
-use crate::base::{Base, Origin};
+use crate::base::Base;
 use crate::load::is_reserved;
+use crate::origin::Origin;
 use crate::placement::{Placement, assign, longest};
 
 /// A cluster with more partitions is reduced.

@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use tribunal_explain::Harm;
 use tribunal_explain::remedy::Remedy;
 use tribunal_world::run::RunError;
 
-use crate::causes;
-use crate::changes::{Change, Edit, Set};
+use crate::change::Change;
+use crate::changes::Set;
+use crate::confirmed::Confirmed;
+use crate::distinct::distinct;
 use crate::experiment::{Experiment, minimize};
 use crate::failures::{Failure, Kind};
-use crate::harm::Harm;
-use crate::risks::{Risk, distinct};
+use crate::harm::MEASURED;
+use crate::risks::Risk;
 use crate::row::{Row, Rows};
 use crate::runner::Runner;
 use crate::runs::Runs;
@@ -19,25 +22,6 @@ use crate::runs::Runs;
 const TOLERABLE_WAIT: f64 = 5.0;
 /// Shorter timeouts are worth printing if they leave at most this share of a wait.
 const REMAINING_WAIT: f64 = 0.75;
-
-/// Changes that have helped.
-pub(crate) struct Confirmed {
-    /// The name of its scenario file.
-    pub(crate) name: String,
-    pub(crate) changes: Set,
-    pub(crate) steps: Vec<String>,
-    /// The indexes of the rows in which they help, each with its reruns.
-    pub(crate) helps: Vec<(usize, Runs)>,
-    /// The failures in which a harm of the risk remains, although it had no other cause.
-    pub(crate) remains: Vec<String>,
-    /// Those in which it remains until another risk is removed too.
-    pub(crate) needs_others: Vec<String>,
-    /// The number of failures that were rerun.
-    pub(crate) tried: usize,
-    /// What the reruns show to be worse.
-    pub(crate) worse: Vec<String>,
-    pub(crate) costs: Vec<&'static str>,
-}
 
 pub(crate) struct Trials<'t> {
     runner: &'t Runner<'t>,
@@ -78,7 +62,7 @@ impl<'t> Trials<'t> {
             let Some((_, gravest)) = risk.effects.iter().find(|(own, _)| *own == at) else { continue };
             if !after.has(gravest.harm, row.failure.kind, &row.sound) {
                 remedy.helps.push((at, after));
-            } else if !gravest.harm.is_relative(row.failure.kind) {
+            } else if !row.failure.kind.is_relative(gravest.harm) {
                 let is_own =
                     gravest.is_alone && !self.has_other_cause(gravest.harm, &(&remedy.changes | &risk.differences));
                 if is_own { &mut remedy.remains } else { &mut remedy.needs_others }.push(row.failure.title.clone());
@@ -94,7 +78,7 @@ impl<'t> Trials<'t> {
         let last_resorts = &possible & &changes.matching(Change::is_last_resort);
         if !risk.differences.is_empty() {
             possible = &possible & &changes.resets();
-        } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Loss) {
+        } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Lost) {
             // Other timeouts could only hide these by chance.
             return Ok(None);
         }
@@ -122,10 +106,7 @@ impl<'t> Trials<'t> {
             _ => Some(Remedy::BrokerSession),
         };
         let (runner, timeouts) = (self.runner, Vec::from_iter(self.rows.tried().filter_map(timeout)));
-        let mut changes = runner
-            .drill
-            .changes
-            .matching(|one| matches!(&one.edits[..], [Edit::Tuning(own)] if timeouts.contains(own)));
+        let mut changes = runner.drill.changes.matching(|one| timeouts.iter().any(|timeout| one.is_only(*timeout)));
         changes.retain(|at| runner.variant(&Set::from([*at])).is_some_and(|variant| !variant.steps.is_empty()));
         let slow = Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| timeout(row).is_some()));
         let mut helps = runner
@@ -167,7 +148,7 @@ impl<'t> Trials<'t> {
                 .rev()
                 .map(|((_, harm), titles)| format!("{harm} ({})", titles.join("; ")))
                 .collect(),
-            costs: distinct(edits.filter_map(|edit| causes::cost(&drill.base, edit))),
+            costs: distinct(edits.filter_map(|edit| edit.cost(&drill.base))),
             changes,
         })
     }
@@ -176,12 +157,12 @@ impl<'t> Trials<'t> {
     fn worse(&self, changes: &Set, kind: Kind, before: &Runs, after: &Runs) -> Vec<(Harm, String)> {
         let Some(run) = after.0.first().filter(|_| !before.0.is_empty()) else { return Vec::new() };
         let mut all = Vec::<(Harm, String)>::new();
-        for harm in Harm::MEASURED {
-            let Some(what) = harm.shown(kind, run, before) else { continue };
+        for harm in MEASURED {
+            let Some(what) = run.shows(harm, kind, before) else { continue };
             let is_new =
-                !before.has(harm, kind, before) || harm == Harm::Duplicates && harm.worse_figure(run, before).is_some();
+                !before.has(harm, kind, before) || harm == Harm::Duplicated && run.worse_figure(harm, before).is_some();
             if is_new && !all.iter().any(|(graver, _)| harm.follows_from(*graver)) {
-                all.push((harm, if harm == Harm::LongWait { what } else { harm.text().to_owned() }));
+                all.push((harm, if harm == Harm::LongWait { what } else { harm.in_general().to_owned() }));
             }
         }
         // Which row meets another risk depends on where leaders and coordinators happen to be.

@@ -4,21 +4,25 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
+use tribunal_explain::Harm;
+use tribunal_explain::remedy::Remedy;
 use tribunal_language::settings::Scope;
 use tribunal_language::{Aspect, Cluster, From, Protocol, Release, Topic};
 use tribunal_reports::words::{count, list};
 
-use crate::Drill;
 use crate::aims::is_same_kind;
 use crate::causes::Cause;
-use crate::changes::{Change, Edit, Set};
+use crate::change::Change;
+use crate::changes::Set;
+use crate::confirmed::Confirmed;
+use crate::distinct::distinct;
+use crate::drill::Drill;
+use crate::edit::Edit;
 use crate::failures::{Failure, Kind, Target, has_no_spare, has_transactions, is_transactional};
-use crate::harm::Harm;
 use crate::load::groups;
 use crate::placement::Internal;
-use crate::remedies::Confirmed;
 use crate::row::{Effect, Rows};
-use crate::runs::longest_wait;
+use crate::run::longest_wait;
 
 /// A wait of this many seconds ranks with the stops.
 const LONG_WAIT: f64 = 60.0;
@@ -84,7 +88,7 @@ impl Risk {
     /// Says what only its rows tell: what too few zones allow, and which internal topic is harmed.
     fn specify(&mut self, drill: &Drill, rows: &Rows, is_zone_loss: bool) {
         let changes = || drill.changes.of_set(&self.differences);
-        let is_of_zones = |change: &Change| matches!(change.edits[..], [Edit::SpreadBrokers]);
+        let is_of_zones = |change: &Change| change.is_only(Remedy::SpreadBrokers);
         if is_zone_loss {
             let words = "one zone can hold all in-sync replicas (broker.rack)";
             self.why = distinct(changes().map(|own| if is_of_zones(own) { words } else { &own.why })).join(", and ");
@@ -157,12 +161,6 @@ fn own_choices(drill: &Drill, cause: Cause, changes: &[&Change], topics: &[Strin
     all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect()
 }
 
-/// The items in their order, each once.
-pub(crate) fn distinct<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> Vec<T> {
-    let mut seen = BTreeSet::new();
-    items.into_iter().filter(|item| seen.insert(item.clone())).collect()
-}
-
 /// The gravest risk first. The stops that are by design are among them.
 pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
     let mut by_cause = BTreeMap::<_, Vec<_>>::new();
@@ -175,7 +173,7 @@ pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
             let mut edits = drill.changes.of_set(&effect.differences).flat_map(|change| &change.edits);
             let is_zone_loss = row.failure.kind == Kind::ZoneSearch
                 && row.failure.target.zone().is_some()
-                && edits.any(|edit| matches!(edit, Edit::SpreadBrokers));
+                && edits.any(|edit| edit.is(Remedy::SpreadBrokers));
             let key = (cause, effect.differences.clone(), (unexplained, is_zone_loss));
             by_cause.entry(key).or_default().push((at, effect.clone()));
         }

@@ -4,18 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use tribunal_explain::Harm;
 use tribunal_language::{Scenario, Seeds};
 use tribunal_world::run::{RunError, World};
 
 use crate::changes::Set;
 use crate::draft::Draft;
+use crate::drill::Drill;
 use crate::failures::Failure;
-use crate::harm::Harm;
 use crate::measure::{measure, record};
-use crate::runs::{Run, Runs};
+use crate::options::Options;
+use crate::parallel;
+use crate::run::Run;
+use crate::runs::Runs;
 use crate::schedule::Schedule;
 use crate::variant::Variant;
-use crate::{Drill, Options, parallel};
 
 pub(crate) struct Runner<'r> {
     pub(crate) drill: &'r Drill,

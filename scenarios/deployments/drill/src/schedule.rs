@@ -12,10 +12,11 @@ use crate::causes::Cause;
 use crate::draft::{Draft, seconds, table};
 use crate::failures::{Failure, Kind, Target, has_transactions};
 use crate::load::{self, groups, request_timeout};
+use crate::not_run::NotRun;
 use crate::placement::Internal;
 use crate::search::Action;
+use crate::sequence::{Hit, Sequence, Sought};
 use crate::settings::flush_every_write;
-use crate::zones::{Hit, Sequence, Sought};
 
 /// Seconds that a process is down in a rolling restart, and from one stop to the next. That is no multiple of a usual heartbeat
 /// interval, or every stop would be noticed equally soon.
@@ -135,11 +136,14 @@ fn whole(span: Span) -> u64 {
 
 impl Failure {
     /// Its faults, or why it does not apply.
-    pub(crate) fn schedule(&self, scenario: &Scenario, pace: Pace) -> Result<Schedule, String> {
+    pub(crate) fn schedule(&self, scenario: &Scenario, pace: Pace) -> Result<Schedule, NotRun> {
         let [failover, silence, restart] =
             [pace.failover, pace.silence, pace.restart].map(|usual| usual * self.stretch);
         let times = Times { scenario, pace: Pace { failover, silence, restart, ..pace } };
-        let mut schedule = self.refusal.clone().map_or_else(|| times.of(self).map_err(str::to_owned), Err)?;
+        if let Some(why) = &self.refusal {
+            return Err(NotRun::Refused(why.clone()));
+        }
+        let mut schedule = times.of(self)?;
         // A wait for a transaction coordinator is measured only if a record is written after it.
         if self.probes.iter().any(|probe| probe.internal == Internal::Transactions) || has_transactions(scenario) {
             schedule.rest += pace.loading + RECOVERY;
@@ -203,26 +207,26 @@ impl Sought {
 
 impl Times<'_> {
     /// The faults of a failure, or why it does not apply.
-    fn of(&self, failure: &Failure) -> Result<Schedule, &'static str> {
+    fn of(&self, failure: &Failure) -> Result<Schedule, NotRun> {
         let brokers = match &failure.target {
-            Target::NoZone => return Err("the brokers have no racks (broker.rack)"),
+            Target::NoZone => return Err(NotRun::NoRacks),
             Target::Broker(id) => Nodes::Broker(*id),
             Target::Leader(partition) => Nodes::Leader(partition.in_scenario()),
             Target::Coordinator(id) => Nodes::Coordinator(id.clone()),
             Target::Zone(zone) => Nodes::Rack(zone.clone()),
             Target::CoordinatorAndMembers(group) => return Ok(self.restart_group_without_coordinator(group)),
-            Target::Found(sequence) => return self.sequence(sequence, failure).ok_or("no such zone is left"),
+            Target::Found(sequence) => return self.sequence(sequence, failure).ok_or(NotRun::ZoneIsGone),
             Target::Loss(cause, partition) => return Ok(self.loss(*cause, partition)),
         };
         self.of_kind(failure, brokers)
     }
 
     /// The faults of a failure's kind, aimed at `broker`, or why the cluster cannot have them.
-    fn of_kind(&self, failure: &Failure, broker: Nodes) -> Result<Schedule, &'static str> {
+    fn of_kind(&self, failure: &Failure, broker: Nodes) -> Result<Schedule, NotRun> {
         let Pace { start, failover, silence, .. } = self.pace;
         Ok(match failure.kind {
             Kind::BrokerIsolated | Kind::SlowLink if self.scenario.cluster.brokers == 1 => {
-                return Err("the cluster has one broker");
+                return Err(NotRun::OneBroker);
             }
             Kind::BrokerCrash | Kind::GroupCoordinatorCrash | Kind::TransactionCoordinatorCrash | Kind::LossSearch => {
                 Schedule::once(start, Crash::of(broker), failover)
@@ -232,8 +236,8 @@ impl Times<'_> {
             Kind::BrokerPowerLoss | Kind::ZoneLoss | Kind::ZoneSearch => self.power_loss(&failure.target, broker),
             Kind::ControllerLoss => Schedule::once(start, Crash::of(Nodes::Controller), failover),
             Kind::BrokerRollingRestart => self.restart_brokers(),
-            Kind::ConsumerRollingRestart => self.restart_members().ok_or("no consumer is in a group")?,
-            Kind::ConsumerCrash => self.crash_members().ok_or("no consumer is in a group")?,
+            Kind::ConsumerRollingRestart => self.restart_members().ok_or(NotRun::NoGroup)?,
+            Kind::ConsumerCrash => self.crash_members().ok_or(NotRun::NoGroup)?,
             Kind::DiskFull => Schedule::once(start, FullDisk { broker, free: 0 }, failover),
             Kind::DiskStall => Schedule::once(start, StallDisk { broker, writes: None }, silence),
             Kind::SlowLink => {
@@ -247,14 +251,14 @@ impl Times<'_> {
     }
 
     /// A follower of the partition whose leader is the target.
-    fn follower(&self, target: &Target) -> Result<Nodes, &'static str> {
+    fn follower(&self, target: &Target) -> Result<Nodes, NotRun> {
         let is_replicated = |partition: &Partition| match self.scenario.cluster.replicas_of(&partition.topic) {
             Some(lists) => lists[partition.index as usize].len() > 1,
             None => self.scenario.topics.iter().any(|topic| topic.name == partition.topic && topic.replication > 1),
         };
         match target {
             Target::Leader(partition) if is_replicated(partition) => Ok(Nodes::Follower(partition.in_scenario())),
-            _ => Err("no topic has a second replica"),
+            _ => Err(NotRun::NoSecondReplica),
         }
     }
 

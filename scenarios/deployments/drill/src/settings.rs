@@ -7,18 +7,13 @@ use toml_edit::{InlineTable, Value};
 use tribunal_common::settings;
 use tribunal_explain::remedy::Place;
 use tribunal_language::settings::{Scope, Settings};
-use tribunal_language::{Commit, Scenario, Workload};
-use tribunal_language::{parse_size, parse_span, properties};
+use tribunal_language::{Commit, Scenario, Workload, parse_size, parse_span, properties};
 
 use crate::base::Base;
 use crate::draft::{Draft, inner};
-
-pub(crate) const MIN_INSYNC: &str = "min.insync.replicas";
-pub(crate) const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
-pub(crate) const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
-pub(crate) const TRANSACTION_MIN_INSYNC: &str = "transaction.state.log.min.isr";
-pub(crate) const BROKER_SESSION: &str = "broker.session.timeout.ms";
-pub(crate) const ZOOKEEPER_SESSION: &str = "zookeeper.session.timeout.ms";
+use crate::setting_names::{
+    BROKER_SESSION, MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS, ZOOKEEPER_SESSION,
+};
 
 /// The sound cluster shares these, because they give the size of the cluster or say what the application wants to read.
 const SHARED: &str = "auto.offset.reset cleanup.policy enable.auto.commit isolation.level log.cleanup.policy num.partitions \

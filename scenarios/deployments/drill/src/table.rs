@@ -1,10 +1,10 @@
 //! The figures of each row.
 
 use serde_json::{Value, json};
+use tribunal_explain::Harm;
 use tribunal_reports::range_and_median;
 
 use crate::figures::{FIGURES, Figure, Unit};
-use crate::harm::Harm;
 use crate::row::{Row, Rows};
 use crate::runs::Runs;
 

@@ -10,10 +10,12 @@ use tribunal_language::settings::Settings;
 use tribunal_language::{Aspect, Scenario};
 
 use crate::base::Base;
-use crate::changes::{Change, Edit};
+use crate::change::Change;
 use crate::draft::Draft;
+use crate::edit::Edit;
 use crate::placement::{Internal, fewest_replicas};
-use crate::settings::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION, flush_every_write};
+use crate::setting_names::{BROKER_SESSION, MIN_INSYNC, TRANSACTION_MIN_INSYNC, ZOOKEEPER_SESSION};
+use crate::settings::{Stated, flush_every_write};
 
 pub(crate) struct Variant {
     pub(crate) draft: Draft,
@@ -34,7 +36,7 @@ impl Variant {
     pub(crate) fn of<'c>(base: &Base, changes: impl Iterator<Item = &'c Change>) -> Option<Variant> {
         let (cluster, edits) = (&base.scenario.cluster, Vec::from_iter(changes.flat_map(|change| &change.edits)));
         let mut editor = Editor { base, draft: base.draft.clone(), brokers: cluster.brokers, steps: Vec::new() };
-        let changes_topology = edits.iter().any(|edit| !matches!(edit, Edit::Setting(_) | Edit::Tuning(_)));
+        let changes_topology = edits.iter().any(|edit| !matches!(edit, Edit::Setting(_)) && !edit.is_tuning());
         if changes_topology {
             editor.state_topology();
         }
@@ -102,62 +104,84 @@ impl Editor<'_> {
         self.steps.insert(0, format!("{brokers} brokers{detail}"));
     }
 
+    /// Makes an edit in the draft, and notes its words. `None` if the draft cannot take it.
     fn apply(&mut self, edit: &Edit) -> Option<()> {
-        let (base, cluster) = (self.base, &self.base.scenario.cluster);
         match edit {
-            Edit::Setting(stated) => {
-                stated.reset(&mut self.draft, &base.scenario);
-                let name = stated.shown_name(base);
-                let step = stated.sound.map_or(format!("the default of {name}"), |sound| format!("{name}={sound}"));
-                self.steps.push(format!("{step} {}", base.whose(name, &stated.places)));
-            }
+            Edit::Remedy(remedy) => self.apply_remedy(*remedy)?,
+            Edit::Setting(stated) => self.reset(stated),
             Edit::Replicas(topics) => self.set_replication(topics, 3),
-            // It needs the final factors and zones.
+            // A reassignment needs the final factors and zones, so it comes after all edits.
             Edit::Reassign(_) => {}
-            Edit::OffsetsTopic => {
-                let [replicas, least] = Internal::Offsets.replicas(cluster);
-                let is_own = least != 2 && base.draft.cluster.contains_key("offsets_min_insync");
-                self.set_internal(Internal::Offsets, [Some(replicas.max(3)), is_own.then_some(2)]);
-            }
-            Edit::TransactionLog => {
-                let replicas = Internal::Transactions.replicas(cluster)[0];
-                self.set_internal(Internal::Transactions, [Some(replicas.max(3)), Some(2)]);
-            }
-            Edit::Controllers => {
-                let combined = if cluster.dedicated() == 0 { 3 } else { cluster.controllers.min(2) };
-                self.set("controllers", combined);
-                let mut step = format!("3 {}s", base.voter());
-                if combined < 3 {
-                    self.set("dedicated_controllers", 3 - combined);
-                    step += &self.spread("controller_racks", combined..3);
-                }
-                self.steps.push(step);
-            }
-            Edit::SpreadBrokers => {
-                let who = if cluster.controllers > 0 { "brokers and controllers" } else { "brokers" };
-                let how = self.spread("racks", 0..self.brokers);
-                self.steps.push(format!("{who}{how}"));
-            }
-            Edit::SpreadControllers => {
-                let how = self.spread("controller_racks", cluster.controllers..cluster.voters());
-                self.steps.push(format!("{}s{how}", base.voter()));
-            }
-            Edit::Volumes => {
-                self.draft.of_cluster("deployment").insert("ephemeral_brokers", Array::new().into());
-                self.steps.push("persistent volumes for the brokers".to_owned());
-            }
-            Edit::CommitAfter(groups) => {
-                let whose = self.set_in(groups.iter().copied().map(Place::Workload), "commit", "after".into());
-                self.steps.push(format!("commits after processing {whose}"));
-            }
-            Edit::Tuning(remedy) => self.tune(*remedy)?,
-            Edit::Flush => {
-                flush_every_write(&mut self.draft);
-                self.steps.push("log.flush.interval.messages=1 on the brokers".to_owned());
-            }
             Edit::ForZones(goal) => self.reach(*goal)?,
         }
         Some(())
+    }
+
+    /// Puts a remedy in place in the draft. Those that change the shape of the cluster are a drill's own; any other has the same
+    /// edits as in a run. `None` if the draft cannot take it.
+    fn apply_remedy(&mut self, remedy: Remedy) -> Option<()> {
+        match remedy {
+            Remedy::OffsetsReplicas => self.replicate_offsets(),
+            Remedy::TransactionReplicas => self.replicate_transactions(),
+            Remedy::MoreControllers => self.set_three_voters(),
+            Remedy::SpreadBrokers => self.spread_brokers(),
+            Remedy::SpreadControllers => self.spread_controllers(),
+            Remedy::PersistentStorage => {
+                self.draft.of_cluster("deployment").insert("ephemeral_brokers", Array::new().into());
+                self.steps.push("persistent volumes for the brokers".to_owned());
+            }
+            Remedy::Flush => {
+                flush_every_write(&mut self.draft);
+                self.steps.push("log.flush.interval.messages=1 on the brokers".to_owned());
+            }
+            // This is a reset, and the draft need not be valid until all resets are made.
+            Remedy::CommitAfterProcessing => self.edit_keys(remedy, &self.base.scenario)?,
+            tuning => self.edit_keys(tuning, &self.draft.parse("").ok()?)?,
+        }
+        Some(())
+    }
+
+    fn reset(&mut self, stated: &Stated) {
+        stated.reset(&mut self.draft, &self.base.scenario);
+        let name = stated.shown_name(self.base);
+        let step = stated.sound.map_or(format!("the default of {name}"), |sound| format!("{name}={sound}"));
+        self.steps.push(format!("{step} {}", self.base.whose(name, &stated.places)));
+    }
+
+    fn replicate_offsets(&mut self) {
+        let [replicas, min_insync] = Internal::Offsets.replicas(&self.base.scenario.cluster);
+        let has_weak_own_minimum = min_insync != 2 && self.base.draft.cluster.contains_key("offsets_min_insync");
+        self.set_internal(Internal::Offsets, [Some(replicas.max(3)), has_weak_own_minimum.then_some(2)]);
+    }
+
+    fn replicate_transactions(&mut self) {
+        let [replicas, _] = Internal::Transactions.replicas(&self.base.scenario.cluster);
+        self.set_internal(Internal::Transactions, [Some(replicas.max(3)), Some(2)]);
+    }
+
+    /// Gives the quorum three voters. A cluster with dedicated controllers keeps at least one, and gets the new voters as such.
+    fn set_three_voters(&mut self) {
+        let cluster = &self.base.scenario.cluster;
+        let on_brokers = if cluster.dedicated() == 0 { 3 } else { cluster.controllers.min(2) };
+        self.set("controllers", on_brokers);
+        let mut step = format!("3 {}s", self.base.voter());
+        if on_brokers < 3 {
+            self.set("dedicated_controllers", 3 - on_brokers);
+            step += &self.spread("controller_racks", on_brokers..3);
+        }
+        self.steps.push(step);
+    }
+
+    fn spread_brokers(&mut self) {
+        let who = if self.base.scenario.cluster.controllers > 0 { "brokers and controllers" } else { "brokers" };
+        let how = self.spread("racks", 0..self.brokers);
+        self.steps.push(format!("{who}{how}"));
+    }
+
+    fn spread_controllers(&mut self) {
+        let cluster = &self.base.scenario.cluster;
+        let how = self.spread("controller_racks", cluster.controllers..cluster.voters());
+        self.steps.push(format!("{}s{how}", self.base.voter()));
     }
 
     /// Returns the words for these places.
@@ -180,13 +204,16 @@ impl Editor<'_> {
         format!(" spread over {} zones", zones.len().min(positions.end as usize))
     }
 
-    fn tune(&mut self, remedy: Remedy) -> Option<()> {
-        for change in Setup::of(&self.draft.parse("").ok()?).edits(remedy, Strength::Usual) {
-            let Key::Own(key) = change.key else { return None };
-            let whose = self.set_in(change.places.into_iter(), key, change.value.parse().ok()?);
-            self.steps.push(match remedy {
-                Remedy::BrokerSession if !self.base.has_zookeeper() => format!("{} on the controllers", change.text),
-                _ => format!("{} {whose}", change.text.replace(BROKER_SESSION, ZOOKEEPER_SESSION)),
+    /// Writes into the draft the edits that a remedy makes in `present`, and notes their words. `None` for an edit that is no key.
+    fn edit_keys(&mut self, remedy: Remedy, present: &Scenario) -> Option<()> {
+        for edit in Setup::of(present).edits(remedy, Strength::Usual) {
+            let Key::Own(key) = edit.key else { return None };
+            let whose = self.set_in(edit.places.into_iter(), key, edit.value.parse().ok()?);
+            let is_of_kraft_session = remedy == Remedy::BrokerSession && !self.base.has_zookeeper();
+            self.steps.push(if is_of_kraft_session {
+                format!("{} on the controllers", edit.text)
+            } else {
+                format!("{} {whose}", edit.text.replace(BROKER_SESSION, ZOOKEEPER_SESSION))
             });
         }
         Some(())

@@ -3,74 +3,21 @@
 //!
 //! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
 
+use tribunal_explain::Harm;
 use tribunal_language::{Cluster, Commit, Target as Nodes};
 use tribunal_world::run::RunError;
 
 use crate::failures::{Failure, Kind, Target};
-use crate::harm::Harm;
 use crate::load::hiding_stops;
 use crate::placement::Internal;
 use crate::probes::{Probe, Reading};
 use crate::row::Rows;
 use crate::runner::Runner;
-use crate::search::{self, Action, Limits, Search, Subject, Trial, Unit, Witness};
+use crate::search::{self, Action, Limits, Search, Subject, TopicAnswers, Trial, Unit, Witness};
+use crate::sequence::{Hit, Sequence, Sought};
 
 /// More faults of zones harm a sound cluster too.
 const MAX_FAULTS: u8 = 2;
-
-/// Faults, which all last until the last one has happened.
-#[derive(Clone, PartialEq)]
-pub(crate) struct Sequence {
-    pub(crate) faults: Vec<(Action, Hit)>,
-    /// Whether the first zone to fail also returns first.
-    pub(crate) returns_in_order: bool,
-    /// Whether the dedicated controllers stay up, because their zones are not known.
-    pub(crate) spares_controllers: bool,
-    /// Whether the row's groups are down during the faults, so that they ask for their offsets afterwards.
-    pub(crate) restarts_groups: bool,
-}
-
-/// What a fault hits.
-#[derive(Clone, PartialEq)]
-pub(crate) enum Hit {
-    /// The broker with this id in the search, and the target that stands for it in a scenario.
-    Broker {
-        id: u32,
-        target: Nodes,
-    },
-    Zone(String),
-}
-
-impl Hit {
-    pub(crate) fn zone(&self) -> Option<&str> {
-        match self {
-            Hit::Broker { .. } => None,
-            Hit::Zone(zone) => Some(zone),
-        }
-    }
-}
-
-impl Sequence {
-    /// One with each kind of fault, which stands for the search until it has run.
-    pub(crate) fn example(cluster: &Cluster) -> Sequence {
-        let faults = match cluster.racks.first().cloned().map(Hit::Zone) {
-            Some(zone) => vec![(Action::Isolation, zone.clone()), (Action::PowerLoss, zone)],
-            None => vec![(Action::PowerLoss, Hit::Broker { id: 1, target: Nodes::Broker(1) })],
-        };
-        Sequence { faults, returns_in_order: false, spares_controllers: false, restarts_groups: false }
-    }
-}
-
-/// How a row of the search differs from the others.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Sought {
-    /// The only harm that counts in it.
-    pub(crate) harm: Harm,
-    /// The internal topic that it asks about. Its probes then replace the user's topics, whose own harm would hide theirs.
-    pub(crate) internal: Option<Internal>,
-    /// Whether the user's release has eligible leader replicas (KIP-966).
-    pub(crate) has_eligible_leaders: bool,
-}
 
 /// The failures that the search finds, except for those that `rows` show already. `example` is the row that stood for them.
 pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> Result<Vec<Failure>, RunError> {
@@ -103,10 +50,7 @@ pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> R
     }
     let mut all = Vec::<Failure>::new();
     for (topic, answers) in found {
-        let witnesses = answers.into_iter().filter_map(|((harm, _), answer)| Some((harm, answer.witness?)));
-        for (harm, witness) in
-            witnesses.flat_map(|(harm, own)| [milder(&own), Some(own)].map(|one| Some((harm, one?)))).flatten()
-        {
+        for (harm, witness) in witnesses(&answers) {
             let Some(failure) = failure(runner, &subject, example, harm, &witness) else { continue };
             let is_same = |known: &Failure| {
                 (&known.target, known.sought, &known.probes) == (&failure.target, failure.sought, &failure.probes)
@@ -117,6 +61,19 @@ pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> R
         }
     }
     Ok(all)
+}
+
+/// The faults that the search has found for each harm, in the order of `check`'s output. A milder form comes before each that has one.
+fn witnesses(answers: &TopicAnswers) -> Vec<(Harm, Witness)> {
+    let mut all = Vec::new();
+    for harm in search::HARMS {
+        let of_harm = answers.iter().filter(|((own, _), _)| *own == harm);
+        for witness in of_harm.filter_map(|(_, answer)| answer.witness.as_ref()) {
+            all.extend(milder(witness).map(|milder| (harm, milder)));
+            all.push((harm, witness.clone()));
+        }
+    }
+    all
 }
 
 /// The subject without the harms that the other rows show with one fault of a broker. An answer has only one witness, so these
@@ -158,21 +115,11 @@ fn failure(
     runner: &Runner<'_>,
     subject: &Subject,
     example: &Failure,
-    harm: search::Harm,
+    harm: Harm,
     Witness { trial, partition }: &Witness,
 ) -> Option<Failure> {
     let (cluster, layout) = (&runner.drill.base.scenario.cluster, &subject.layout);
-    let harm = match harm {
-        // The producers of a drill run throughout.
-        _ if trial.is_early => return None,
-        search::Harm::Lost => Harm::Loss,
-        search::Harm::CommitLost => Harm::CommitLost,
-        search::Harm::Skipped => Harm::Skipped,
-        search::Harm::Duplicated | search::Harm::Reordered | search::Harm::OffsetChanged => return None,
-        _ if trial.faults.len() > 1 => return None,
-        search::Harm::WritesStop | search::Harm::TransactionsStop => Harm::WritesStop,
-        search::Harm::ConsumersStop => Harm::ConsumersStop,
-    };
+    let harm = harm_of_row(harm, trial)?;
     let (internal, reading) = match &trial.probe {
         // Its readers stop because its writes do.
         search::Probe::Records(..) if harm == Harm::ConsumersStop => return None,
@@ -225,6 +172,22 @@ fn failure(
     Some(Failure { kind, title, target, probes, sought, has_only_acks_all, ..example.clone() })
 }
 
+/// The harm that a row looks for when it repeats a trial of the search. `None` if the trial is not worth a row.
+fn harm_of_row(found: Harm, trial: &Trial) -> Option<Harm> {
+    // The producers of a drill run throughout, so no fault can come before their start.
+    if trial.is_early {
+        return None;
+    }
+    // A stop after several faults is no surprise.
+    let is_single_fault = trial.faults.len() <= 1;
+    match found {
+        Harm::Lost | Harm::CommitLost | Harm::Skipped => Some(found),
+        Harm::WritesStop | Harm::TransactionsStop if is_single_fault => Some(Harm::WritesStop),
+        Harm::ConsumersStop if is_single_fault => Some(found),
+        _ => None,
+    }
+}
+
 /// What the fault of a node hits in a row, and the words for that fault. None if the row cannot have it.
 fn of_broker(cluster: &Cluster, trial: &Trial, (action, id): (Action, u32), probe: &Probe) -> Option<(Hit, String)> {
     let what = match action {
@@ -247,11 +210,11 @@ fn of_broker(cluster: &Cluster, trial: &Trial, (action, id): (Action, u32), prob
 
 /// Whether a row of `zone-loss` has the harm that a failure is to show.
 fn is_shown(runner: &Runner<'_>, rows: &Rows, failure: &Failure, topic: &str) -> bool {
-    if let (Target::Found(Sequence { faults, .. }), Some(Sought { harm: Harm::Loss, .. })) =
+    if let (Target::Found(Sequence { faults, .. }), Some(Sought { harm: Harm::Lost, .. })) =
         (&failure.target, failure.sought)
         && let [(Action::PowerLoss, Hit::Zone(zone))] = &faults[..]
     {
-        return rows.tried().any(|row| row.failure.target == Target::Zone(zone.clone()) && row.has(Harm::Loss));
+        return rows.tried().any(|row| row.failure.target == Target::Zone(zone.clone()) && row.has(Harm::Lost));
     }
     let Some(Sought { harm, internal, .. }) = failure.sought.filter(|sought| sought.harm.is_stop()) else {
         return false;

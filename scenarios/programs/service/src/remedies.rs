@@ -3,7 +3,7 @@
 //! The more direct evidence decides: the path of a record (`path/remedies.rs`), then the fetches and sends of the harmed records
 //! (`checks/evidence.rs`), and without a delivery or a verifier the requests alone.
 
-use tribunal_contract::StableSort;
+use tribunal_contract::SortedSet;
 use tribunal_explain::remedy::Remedy;
 use tribunal_language::{RequestEvent, RequestFault};
 use tribunal_model::Property;
@@ -11,84 +11,146 @@ use tribunal_protocol::ErrorCode;
 
 use crate::run::observed::{Observed, Request};
 
-/// The remedies for the first violation, or for the failed command. `faults` are those at requests that the failure needs.
+/// The errors with which a coordinator rejects the commit of a member that has lost its partitions.
+const REJECTIONS: [&str; 4] =
+    ["ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID"];
+
+/// The remedies for the first violation of a run, or for its failed command, in words. `faults` are those at requests that the
+/// failure needs.
 pub fn of_run(run: &Observed, faults: &[&RequestFault], has_registry_outage: bool) -> Vec<String> {
-    use Property::*;
-    let is_unfenced = |one: &Request| one.api == "TxnOffsetCommit" && !one.is_member;
-    let is_only_paused = !faults.is_empty() && faults.iter().all(|one| one.event == Some(RequestEvent::Pause));
+    use Property::{AtLeastOnce, AtMostOnce, DeliveryChecked, FilteredOut, LastValue, SilentLoss, Verify};
+    if let Some(remedy) = &run.diagnosis.remedy_of_path {
+        return vec![remedy.clone()];
+    }
+    let traffic = Traffic { run, faults, has_registry_outage };
+    let of_records = run.diagnosis.remedies.clone();
+    let of_requests = || traffic.remedies().into_iter().map(|remedy| remedy.to_string());
     match run.violations.first().and_then(|(name, _)| Property::of_program(name)) {
-        _ if let Some(remedy) = &run.diagnosis.remedy_of_path => vec![remedy.clone()],
-        Some(AtMostOnce)
-            if run.diagnosis.remedies.is_empty() && is_only_paused && run.requests.iter().any(is_unfenced) =>
-        {
+        Some(AtMostOnce) if of_records.is_empty() && traffic.has_zombie_commit() => {
             vec![Remedy::FenceCommits.to_string()]
         }
+        Some(AtLeastOnce | AtMostOnce | LastValue) => of_records,
         Some(SilentLoss) => {
-            let mut all = of_requests(run, faults, has_registry_outage);
-            all.retain(|one| !run.diagnosis.remedies.contains(one));
-            [run.diagnosis.remedies.clone(), all].concat()
+            let further = of_requests().filter(|remedy| !run.diagnosis.remedies.contains(remedy));
+            of_records.into_iter().chain(further).collect()
         }
-        Some(AtLeastOnce | AtMostOnce | LastValue) => run.diagnosis.remedies.clone(),
         // A verifier does not say whether records are lost or repeated.
         Some(DeliveryChecked | FilteredOut | Verify) => Vec::new(),
-        _ => of_requests(run, faults, has_registry_outage),
+        _ => of_requests().collect(),
     }
 }
 
-fn of_requests(run: &Observed, faults: &[&RequestFault], has_registry_outage: bool) -> Vec<String> {
-    let is_refusal =
-        |fault: &RequestFault| matches!(fault.error, Some(ErrorCode::InvalidRecord | ErrorCode::MessageTooLarge));
-    let any = |test: &dyn Fn(&Request) -> bool| run.requests.iter().any(test);
-    let produced = |test: &dyn Fn(&Request) -> bool| any(&|one| one.injected && one.api == "Produce" && test(one));
-    let has = |test: &dyn Fn(&RequestFault) -> bool| faults.iter().any(|one| test(one));
-    let is_transactional =
-        |topic: &String| any(&|one| one.api == "Produce" && !one.groups.is_empty() && one.topics.contains(topic));
-    let mut uncommitted: Vec<&String> =
-        run.requests.iter().filter(|one| one.uncommitted).flat_map(|one| &one.topics).collect();
-    uncommitted.stable_sort();
-    uncommitted.dedup();
-    let aborted = any(&|one| one.aborts);
-    let is_followed = |hit: &Request| {
-        any(&|one| {
-            one.at > hit.at
-                && (&one.api, &one.client) == (&hit.api, &hit.client)
-                && one.topics.iter().any(|topic| hit.topics.contains(topic))
-        })
-    };
-    let at_request =
-        has(&|fault| fault.event.is_none_or(|event| event == RequestEvent::Failover) && !is_refusal(fault));
-    let is_slow = has(&|fault| fault.delay.is_some());
-    let failed =
-        |one: &Request| at_request && one.acks != Some(0) && (is_slow || one.response.as_deref() != Some("ok"));
-    let is_rejected = |one: &Request| {
-        let errors = ["ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID"];
-        one.api.ends_with("OffsetCommit") && one.response.as_deref().is_some_and(|error| errors.contains(&error))
-    };
-    let is_never_aborted = |hit: &Request| {
-        // A new InitProducerId aborts it too.
-        let ends = |one: &&Request| {
-            one.at > hit.at && one.groups == hit.groups && matches!(&*one.api, "EndTxn" | "InitProducerId")
+/// The requests of a failed run, with the faults that hit them.
+struct Traffic<'t> {
+    run: &'t Observed,
+    faults: &'t [&'t RequestFault],
+    has_registry_outage: bool,
+}
+
+impl Traffic<'_> {
+    /// The remedies whose cause the requests alone show.
+    fn remedies(&self) -> Vec<Remedy> {
+        let has_failover = self.faults.iter().any(|fault| fault.event == Some(RequestEvent::Failover));
+        let causes = [
+            (Remedy::AcksAllForNone, self.hit_produces().any(|produce| produce.acks == Some(0))),
+            (
+                Remedy::AcksAllForLeader,
+                has_failover && self.hit_produces().any(|one| one.acks == Some(1) && is_ok(one)),
+            ),
+            (Remedy::Retries, self.has_abandoned_produce()),
+            (Remedy::Idempotence, self.has_unsafe_retry()),
+            (Remedy::ReadCommitted, self.reads_aborted_records()),
+            (Remedy::AbortFailed, self.hit_produces().any(|produce| self.is_never_aborted(produce))),
+            (Remedy::AwaitResult, self.has_delay() && self.hit_produces().any(|produce| produce.idempotent)),
+            (
+                Remedy::CatchCommitError,
+                self.run.violations.is_empty() && self.run.requests.iter().any(is_rejected_commit),
+            ),
+            (Remedy::CheckSends, self.faults.iter().any(|fault| refuses_record(fault))),
+            (Remedy::RetryRegistry, self.has_registry_outage),
+        ];
+        causes.into_iter().filter(|(_, is_shown)| *is_shown).map(|(remedy, _)| remedy).collect()
+    }
+
+    /// Whether only pauses have hit the program, and it commits offsets in transactions without a member id, which nothing fences.
+    fn has_zombie_commit(&self) -> bool {
+        let is_only_paused =
+            !self.faults.is_empty() && self.faults.iter().all(|one| one.event == Some(RequestEvent::Pause));
+        is_only_paused && self.run.requests.iter().any(|request| request.api == "TxnOffsetCommit" && !request.is_member)
+    }
+
+    /// The Produce requests that a fault has hit.
+    fn hit_produces(&self) -> impl Iterator<Item = &Request> {
+        self.run.requests.iter().filter(|request| request.injected && request.api == "Produce")
+    }
+
+    fn has_delay(&self) -> bool {
+        self.faults.iter().any(|fault| fault.delay.is_some())
+    }
+
+    /// Whether a Produce that a fault has hit needs a retry from its client's point of view: it got an error or no timely response.
+    fn needs_retry(&self, produce: &Request) -> bool {
+        let fails_request = |fault: &&RequestFault| {
+            fault.event.is_none_or(|event| event == RequestEvent::Failover) && !refuses_record(fault)
         };
-        hit.response.as_deref() == Some(ErrorCode::UnknownServerError.name())
-            && run.requests.iter().find(ends).is_none_or(|end| end.api == "EndTxn" && !end.aborts)
-    };
-    // A client that has waited for a slow response has repeated nothing.
-    let is_waited_out = is_slow && run.diagnosis.records.as_ref().is_some_and(|own| own.repeated + own.overtaken == 0);
-    let all = [
-        (produced(&|one| one.acks == Some(0)), Remedy::AcksAllForNone),
-        (
-            produced(&|one| one.acks == Some(1) && one.response.as_deref() == Some("ok"))
-                && has(&|fault| fault.event == Some(RequestEvent::Failover)),
-            Remedy::AcksAllForLeader,
-        ),
-        (!is_slow && produced(&|one| failed(one) && one.groups.is_empty() && !is_followed(one)), Remedy::Retries),
-        (!is_waited_out && produced(&|one| !one.idempotent && failed(one) && is_followed(one)), Remedy::Idempotence),
-        (aborted && uncommitted.into_iter().any(is_transactional), Remedy::ReadCommitted),
-        (produced(&is_never_aborted), Remedy::AbortFailed),
-        (produced(&|one| one.idempotent) && is_slow, Remedy::AwaitResult),
-        (run.violations.is_empty() && any(&is_rejected), Remedy::CatchCommitError),
-        (has(&is_refusal), Remedy::CheckSends),
-        (has_registry_outage, Remedy::RetryRegistry),
-    ];
-    all.into_iter().filter(|(applies, _)| *applies).map(|(_, remedy)| remedy.to_string()).collect()
+        self.faults.iter().any(fails_request) && produce.acks != Some(0) && (self.has_delay() || !is_ok(produce))
+    }
+
+    /// Whether the client of a request has later sent another of the same API for one of its topics.
+    fn is_followed(&self, request: &Request) -> bool {
+        self.run.requests.iter().any(|later| {
+            let shares_topic = later.topics.iter().any(|topic| request.topics.contains(topic));
+            later.at > request.at && later.api == request.api && later.client == request.client && shares_topic
+        })
+    }
+
+    /// Whether a Produce outside a transaction has failed, and was never sent again.
+    fn has_abandoned_produce(&self) -> bool {
+        let is_abandoned =
+            |produce: &Request| produce.groups.is_empty() && self.needs_retry(produce) && !self.is_followed(produce);
+        !self.has_delay() && self.hit_produces().any(is_abandoned)
+    }
+
+    /// Whether a producer without idempotence has sent a failed Produce again.
+    fn has_unsafe_retry(&self) -> bool {
+        // A client that has waited for a slow response has repeated nothing.
+        let records = self.run.diagnosis.records.as_ref();
+        let has_waited = self.has_delay() && records.is_some_and(|records| records.repeated + records.overtaken == 0);
+        let is_retried =
+            |produce: &Request| !produce.idempotent && self.needs_retry(produce) && self.is_followed(produce);
+        !has_waited && self.hit_produces().any(is_retried)
+    }
+
+    /// Whether a transaction was aborted, and a consumer with `read_uncommitted` reads a topic that is written in transactions.
+    fn reads_aborted_records(&self) -> bool {
+        let requests = || self.run.requests.iter();
+        let is_transactional =
+            |topic| requests().any(|one| one.api == "Produce" && !one.groups.is_empty() && one.topics.contains(topic));
+        let read_uncommitted =
+            SortedSet::from_iter(requests().filter(|one| one.uncommitted).flat_map(|one| &one.topics));
+        requests().any(|request| request.aborts) && read_uncommitted.into_iter().any(is_transactional)
+    }
+
+    /// Whether a Produce has failed with UNKNOWN_SERVER_ERROR, and its transaction was then committed or left open.
+    fn is_never_aborted(&self, produce: &Request) -> bool {
+        let mut later = self.run.requests.iter().filter(|one| one.at > produce.at && one.groups == produce.groups);
+        let end = later.find(|request| matches!(&*request.api, "EndTxn" | "InitProducerId"));
+        // A new InitProducerId aborts the transaction too.
+        let is_aborted = end.is_some_and(|end| end.aborts || end.api == "InitProducerId");
+        produce.response.as_deref() == Some(ErrorCode::UnknownServerError.name()) && !is_aborted
+    }
+}
+
+fn is_ok(request: &Request) -> bool {
+    request.response.as_deref() == Some("ok")
+}
+
+/// Whether a fault gives an error about the record itself, which no retry cures.
+fn refuses_record(fault: &RequestFault) -> bool {
+    matches!(fault.error, Some(ErrorCode::InvalidRecord | ErrorCode::MessageTooLarge))
+}
+
+fn is_rejected_commit(request: &Request) -> bool {
+    request.api.ends_with("OffsetCommit")
+        && request.response.as_deref().is_some_and(|error| REJECTIONS.contains(&error))
 }

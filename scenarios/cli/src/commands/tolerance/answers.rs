@@ -1,15 +1,17 @@
 //! The answers of both searches for topics that tolerate the same, and their verdict.
 
+use std::cmp::Reverse;
 use std::path::PathBuf;
 
 use tribunal_checker::tolerance::{Acks, Counterexample, Settings};
-use tribunal_drill::search::{self, Action, Harm, Subject, Topic, TopicAnswers, Unit, Witness};
+use tribunal_drill::search::{self, Action, HARMS, Subject, Topic, TopicAnswers, Unit, Witness};
+use tribunal_explain::Harm;
 use tribunal_reports::words::count;
 
-use super::Searches;
 use super::defects::{self, Defect};
-use super::partitions::{self, HARMS};
+use super::error::CheckError;
 use super::remedies::Remedies;
+use super::{Searches, partitions};
 use crate::commands::Exit;
 
 /// Topics with the same settings and the same answers.
@@ -122,13 +124,16 @@ impl Line {
     }
 }
 
+/// The place of a topic in the output: its verdict, the fewest faults that harm it, and that harm. The worst topic is the least.
+pub(super) type Rank = (u8, u8, Reverse<Harm>);
+
 /// The lines of a topic. `bound` lowers that of the model checker.
 pub(super) fn lines(
     subject: &Subject,
     topic: &Topic,
     of_cluster: &TopicAnswers,
     (searches, bound): (&mut Searches, Option<u8>),
-) -> Result<Vec<Line>, String> {
+) -> Result<Vec<Line>, CheckError> {
     let line = |harm: Harm| {
         let [brokers, zones] = [Unit::Brokers, Unit::Zones].map(|unit| of_cluster.get(&(harm, unit)));
         Some(Line {
@@ -140,11 +145,11 @@ pub(super) fn lines(
             defects: Vec::new(),
         })
     };
-    let mut lines = Vec::from_iter(Harm::ALL.into_iter().filter(|harm| topic.always(*harm).is_none()).filter_map(line));
+    let mut lines = Vec::from_iter(HARMS.into_iter().filter(|harm| topic.always(*harm).is_none()).filter_map(line));
     for settings in partitions::kinds(&subject.layout, topic) {
         for answer in searches.partitions.answers(settings, bound)?.iter() {
-            let harm = HARMS.iter().find(|(own, _)| *own == answer.harm).map(|(_, harm)| *harm);
-            let Some(Line { brokers: cell, .. }) = lines.iter_mut().find(|line| Some(line.harm) == harm) else {
+            let harm = partitions::harm_of(answer.harm);
+            let Some(Line { brokers: cell, .. }) = lines.iter_mut().find(|line| line.harm == harm) else {
                 continue;
             };
             // The checker's page has every log, but its brokers are not those of a replica list.
@@ -177,8 +182,8 @@ pub(super) fn lines(
 }
 
 impl<'s> Checked<'s> {
-    pub(super) fn of(subject: &'s Subject, searches: &mut Searches) -> Result<Vec<Checked<'s>>, String> {
-        let of_cluster = searches.cluster.answers(subject).map_err(|error| error.to_string())?;
+    pub(super) fn of(subject: &'s Subject, searches: &mut Searches) -> Result<Vec<Checked<'s>>, CheckError> {
+        let of_cluster = searches.cluster.answers(subject)?;
         let mut all = Vec::<Checked<'s>>::new();
         for (topic, answers) in subject.topics.iter().zip(&of_cluster) {
             let lines = lines(subject, topic, answers, (searches, None))?;
@@ -210,7 +215,7 @@ impl<'s> Checked<'s> {
 
     /// The line of the worst of the harms that need the fewest faults.
     pub(super) fn worst(&self) -> Option<&Line> {
-        self.counted().filter(|line| line.faults().is_some()).min_by_key(|line| (line.faults(), line.harm.rank()))
+        self.counted().filter(|line| line.faults().is_some()).min_by_key(|line| (line.faults(), Reverse(line.harm)))
     }
 
     /// The exit code, its word, and the reason. `tolerated` is the number of faults that must do no harm.
@@ -218,7 +223,7 @@ impl<'s> Checked<'s> {
         let needed = self.counted().map(Line::needs_faults).min().unwrap_or(0);
         match self.worst().and_then(Line::faults) {
             _ if let Some((harm, _)) = self.always => {
-                (Exit::Violation, "FAIL", format!("{} without any fault", harm.text()))
+                (Exit::Violation, "FAIL", format!("{} without any fault", harm.once()))
             }
             Some(fewest) if fewest <= tolerated => (Exit::Violation, "FAIL", format!("{} can do harm", faults(fewest))),
             _ if needed <= tolerated => {
@@ -228,15 +233,15 @@ impl<'s> Checked<'s> {
         }
     }
 
-    /// Its place in the output, where the worst is first.
-    pub(super) fn rank(&self, tolerated: u8) -> (u8, u8, u8) {
+    /// The key that sorts the worst topic first: by its verdict, then by the fewest faults that harm it, then by that harm.
+    pub(super) fn rank(&self, tolerated: u8) -> Rank {
         let verdict = match self.verdict(tolerated).0 {
             Exit::Violation => 0,
             Exit::Inconclusive => 1,
             _ => 2,
         };
-        let worst = self.worst().and_then(|line| Some((line.faults()?, line.harm.rank())));
-        let (faults, harm) = worst.unwrap_or((u8::MAX, 0));
-        (verdict, if self.always.is_some() { 0 } else { faults }, harm)
+        let worst = self.worst();
+        let faults = if self.always.is_some() { 0 } else { worst.and_then(Line::faults).unwrap_or(u8::MAX) };
+        (verdict, faults, Reverse(worst.map_or(Harm::Lost, |line| line.harm)))
     }
 }

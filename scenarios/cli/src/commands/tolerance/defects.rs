@@ -4,7 +4,8 @@
 
 use std::ops::Range;
 
-use tribunal_drill::search::{Harm, Subject, Topic, Writer};
+use tribunal_drill::search::{Subject, Topic, Writer};
+use tribunal_explain::Harm;
 use tribunal_language::{Client, Commit, Library, Release, ReleaseChange};
 
 type Version = (u32, u32);

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use tribunal_checker::tolerance::{Counterexample, Settings};
 use tribunal_drill::measure::{Measured, measure, record, save};
-use tribunal_drill::search::{Action, Harm, Layout, Subject, Trial};
+use tribunal_drill::search::{Action, HARMS, Layout, Subject, Trial, shown_harm};
+use tribunal_explain::Harm;
 use tribunal_language::{Scenario, Source};
 use tribunal_reports::own_file;
 use tribunal_reports::steps::{StepRecord, Steps};
@@ -13,6 +14,7 @@ use tribunal_reports::words::describe_world;
 use tribunal_world::run::{World, unless_interrupted};
 
 use super::answers::{Cell, Checked, Example};
+use super::error::CheckError;
 use super::{output, scenario};
 use crate::commands::progress;
 use crate::commands::worlds::{self, Chosen};
@@ -27,9 +29,9 @@ pub(super) fn run(
     subject: &Subject,
     chosen: &Chosen<'_>,
     folder: &Path,
-) -> Result<(), String> {
+) -> Result<(), CheckError> {
     // A counterexample of earlier settings would mislead.
-    for name in Harm::ALL.into_iter().flat_map(|harm| [harm.name().to_owned(), format!("{}-zones", harm.name())]) {
+    for name in HARMS.into_iter().flat_map(|harm| [harm.name().to_owned(), format!("{}-zones", harm.name())]) {
         let file = own_file::scenario_place(&folder.join(name).with_extension("toml"));
         own_file::remove_scenario(&file);
         own_file::remove_page(&file.with_extension("html"));
@@ -51,8 +53,8 @@ pub(super) fn run(
                 Example::Cluster(witness) => steps_of_cluster(&subject.layout, &witness.trial),
                 Example::Partition(settings, way) => steps_of_partition(settings, way),
             };
-            let title = format!("{names}: {} {}", harm.text(), cell.when());
-            steps.write_page(&file.with_extension("html"), &title, &paragraphs).map_err(|error| error.to_string())?;
+            let title = format!("{names}: {} {}", harm.once(), cell.when());
+            steps.write_page(&file.with_extension("html"), &title, &paragraphs)?;
             cell.file = Some(file);
         }
     }
@@ -66,37 +68,37 @@ impl Cell {
         (layout, topic, harm): (&Layout, &str, Harm),
         chosen: &Chosen<'_>,
         file: &Path,
-    ) -> Result<(), String> {
+    ) -> Result<(), CheckError> {
         let text = |seed: u64| match example {
             Example::Cluster(witness) => witness.trial.text(layout, topic, harm, seed),
             Example::Partition(settings, way) => scenario::text(topic, settings, harm, way, seed),
         };
         let shown = |run: &Measured| match example {
             Example::Cluster(witness) => witness.trial.shown(harm, topic, run),
-            Example::Partition(_, way) => harm.shown(run, topic, scenario::stop(way)),
+            Example::Partition(_, way) => shown_harm(harm, run, topic, scenario::stop(way)),
         };
         let parse = |seed: u64| {
             let source = worlds::for_world(Source::new(file.to_string_lossy(), text(seed)));
-            Scenario::parse(source).map(Arc::new).map_err(|wrong| wrong.to_string())
+            Scenario::parse(source).map(Arc::new).map_err(CheckError::Example)
         };
         let first = if let Example::Cluster(witness) = example { witness.trial.seed } else { 0 };
         let (out, mut parsed, mut seen) = (file.with_file_name("runs"), parse(first)?, None);
         for seed in first..first + SEEDS {
             let own: &dyn World = &tribunal_world::KernelWorld;
-            seen = shown(&measure(&parsed, seed, own, &out).map_err(|error| error.to_string())?);
+            seen = shown(&measure(&parsed, seed, own, &out)?);
             if seen.is_some() {
                 parsed = parse(seed)?;
                 break;
             }
         }
-        save(file, &text(parsed.seeds.start)).map_err(|error| error.to_string())?;
+        save(file, &text(parsed.seeds.start))?;
         self.runs.push((describe_world("sim", true), seen));
         let fits =
             chosen.brokers().is_none() || parsed.cluster.brokers.max(parsed.cluster.dedicated()) <= MOST_REAL_BROKERS;
         if chosen.name() != "sim" && fits {
             let world = chosen.world();
             progress::stage(format!("running {} on {}", file.display(), chosen.description()));
-            let run = record(&parsed, parsed.seeds.start, world, &out).map_err(|error| error.to_string())?;
+            let run = record(&parsed, parsed.seeds.start, world, &out)?;
             self.runs.push((chosen.description(), shown(&run)));
         } else if !fits {
             crate::commands::note(format!(

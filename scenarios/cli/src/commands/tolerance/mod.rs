@@ -10,10 +10,12 @@
 //! | running and saving a counterexample | `examples.rs` |
 //! | the listed defects that lower an answer | `defects.rs` |
 //! | changes with which a topic tolerates more | `remedies.rs` |
+//! | why a check can end without an answer | `error.rs` |
 //! | text, JSON and the table of topics by harms | `output.rs`, `summary.rs` |
 
 mod answers;
 mod defects;
+mod error;
 mod examples;
 mod output;
 mod partitions;
@@ -35,6 +37,7 @@ use tribunal_reports::cases::Case;
 use tribunal_world::run::{GRACE, with_grace};
 
 use self::answers::Checked;
+use self::error::CheckError;
 use self::partitions::Partitions;
 use self::summary::Summary;
 use super::args::{CheckArgs, MessageFormat};
@@ -88,6 +91,7 @@ pub(super) fn check(
         match subject.check(args, chosen, out, &mut summary) {
             Ok(own) => cases.extend(own),
             Err(error) => {
+                let error = error.to_string();
                 say_error(&error, args.output);
                 let case = ci::case(&subject.name, Exit::Failed, &error);
                 summary.unchecked.push(super::ci::row(Exit::Failed, &case));
@@ -147,7 +151,7 @@ impl Subject {
         chosen: &Chosen<'_>,
         out: &Path,
         summary: &mut Summary,
-    ) -> Result<Vec<(Exit, Case)>, String> {
+    ) -> Result<Vec<(Exit, Case)>, CheckError> {
         let world = if args.world.is_given() { Some(chosen.name()) } else { self.world.as_deref() };
         let subject = search::Subject::of(&self.scenario, world);
         let context = Context {

@@ -1,7 +1,7 @@
 //! What some topics tolerate, for the terminal and as JSON.
 
 use serde_json::{Value, json};
-use tribunal_drill::search::{Harm, Probe, Subject, Unit, Witness, Writer};
+use tribunal_drill::search::{HARMS, Probe, Subject, Unit, Witness, Writer};
 use tribunal_language::command::CommandLine;
 use tribunal_language::{Aspect, ReleaseChange};
 use tribunal_reports::words::{count, list};
@@ -192,7 +192,7 @@ impl Checked<'_> {
         if let Some(witness) = by_design.first().and_then(|line| line.by_design.as_ref()) {
             lines.push(format!(
                 "  by Kafka's design, and so not counted: {} after 1 fault, because clients stay with a broker that they still reach ({})",
-                list(by_design.iter().map(|line| line.harm.text())),
+                list(by_design.iter().map(|line| line.harm.once())),
                 self.example_in_words(subject, &Example::Cluster(witness.clone())),
             ));
         }
@@ -220,23 +220,23 @@ impl Checked<'_> {
     /// A row for each harm, with its counterexamples below it.
     fn table(&self, subject: &Subject) -> Vec<String> {
         let has_zones = !subject.layout.zone_names().is_empty();
-        let width = Harm::ALL.iter().map(|harm| harm.text().len()).max().unwrap_or(0);
+        let width = HARMS.iter().map(|harm| harm.once().len()).max().unwrap_or(0);
         let second = self.lines.iter().map(|line| line.brokers.when().len()).max().unwrap_or(0);
         let row = |harm: &str, brokers: &str, zones: &str| {
             format!("  {harm:width$}  {brokers:second$}  {}", if has_zones { zones } else { "" }).trim_end().to_owned()
         };
         let mut rows = Vec::from_iter(has_zones.then(|| row("", "faults of brokers", "faults of zones")));
-        for harm in Harm::ALL {
+        for harm in HARMS {
             let Some(line) = self.lines.iter().find(|line| line.harm == harm) else {
                 let why = self
                     .topic
                     .always(harm)
                     .map_or("not checked: no group reads the topic".to_owned(), |why| format!("always: {why}"));
-                rows.push(row(harm.text(), &why, ""));
+                rows.push(row(harm.once(), &why, ""));
                 continue;
             };
             rows.push(row(
-                harm.text(),
+                harm.once(),
                 &line.brokers.when(),
                 &line.zones.as_ref().map_or("as for brokers".to_owned(), Cell::when),
             ));

@@ -4,18 +4,22 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tribunal_checker::tolerance::{self as checker, Acks, Answer, Limits, Settings, tolerance};
-use tribunal_drill::search::{Harm, Layout, Subject, Topic, Writer};
+use tribunal_drill::search::{Layout, Subject, Topic, Writer};
+use tribunal_explain::Harm;
 
+use super::error::CheckError;
 use crate::commands::progress;
 
-/// Each harm of the model checker, with its name in the search of the whole cluster.
-pub(super) const HARMS: [(checker::Harm, Harm); 5] = [
-    (checker::Harm::Lost, Harm::Lost),
-    (checker::Harm::Duplicated, Harm::Duplicated),
-    (checker::Harm::Reordered, Harm::Reordered),
-    (checker::Harm::OffsetChanged, Harm::OffsetChanged),
-    (checker::Harm::WritesStop, Harm::WritesStop),
-];
+/// The harm that the model checker has found in one partition.
+pub(super) fn harm_of(found: checker::Harm) -> Harm {
+    match found {
+        checker::Harm::Lost => Harm::Lost,
+        checker::Harm::Duplicated => Harm::Duplicated,
+        checker::Harm::Reordered => Harm::Reordered,
+        checker::Harm::OffsetChanged => Harm::OffsetChanged,
+        checker::Harm::WritesStop => Harm::WritesStop,
+    }
+}
 
 /// The settings of a search, and its most faults unless it has the usual bound.
 type Asked = (Settings, Option<u8>);
@@ -71,7 +75,7 @@ impl Partitions {
     }
 
     /// The answers for each of [`HARMS`]. `faults` lowers the bound of the search.
-    pub(super) fn answers(&mut self, settings: Settings, faults: Option<u8>) -> Result<Rc<Vec<Answer>>, String> {
+    pub(super) fn answers(&mut self, settings: Settings, faults: Option<u8>) -> Result<Rc<Vec<Answer>>, CheckError> {
         if let Some((_, known)) = self.known.iter().find(|(own, _)| *own == (settings, faults)) {
             return Ok(known.clone());
         }
@@ -97,8 +101,13 @@ impl Partitions {
         self.answers(settings, faults)
     }
 
-    fn search(&mut self, settings: Settings, harms: &[checker::Harm], limits: Limits) -> Result<Vec<Answer>, String> {
-        let found = tolerance(settings, harms, limits).map_err(|panic| panic.detail.clone())?;
+    fn search(
+        &mut self,
+        settings: Settings,
+        harms: &[checker::Harm],
+        limits: Limits,
+    ) -> Result<Vec<Answer>, CheckError> {
+        let found = tolerance(settings, harms, limits).map_err(CheckError::Panic)?;
         self.states += found.states;
         Ok(found.answers)
     }

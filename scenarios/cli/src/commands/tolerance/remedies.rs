@@ -1,8 +1,12 @@
 //! Finds the fewest changes with which a topic tolerates more, and confirms them by both searches.
 
-use tribunal_drill::search::{Change, Harm, Limits, Subject, Whose, candidates};
+use tribunal_checker::tolerance::Settings;
+use tribunal_drill::search::{Change, HARMS, Subject, candidates};
+use tribunal_explain::Harm;
+use tribunal_explain::remedy::Remedy;
 
 use super::answers::{self, Checked, faults};
+use super::error::CheckError;
 use super::{Context, Searches};
 use crate::commands::{Exit, progress};
 
@@ -21,8 +25,21 @@ pub(super) struct Remedies {
 }
 
 /// Harms that so many faults must not do.
-type Goal = (Vec<Harm>, u8);
+struct Goal {
+    harms: Vec<Harm>,
+    faults: u8,
+}
 
+/// What a topic's remedies are to achieve, and which are tried.
+struct Task {
+    goals: Vec<Goal>,
+    /// The goals in words.
+    effect: String,
+    /// For each way to go, its sets of changes, the cheapest first.
+    ways: Vec<Vec<Vec<Change>>>,
+}
+
+/// Tries changes of a subject with one topic.
 struct Trials<'t> {
     subject: Subject,
     goals: Vec<Goal>,
@@ -30,31 +47,16 @@ struct Trials<'t> {
     is_cut_short: bool,
 }
 
-/// A topic that fails gets changes with which it passes. One that passes gets the usual settings, if two faults lose a record without them.
-pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mut Searches) -> Result<(), String> {
+/// Gives each topic the remedies that both searches confirm. The runs of all topics share one limit.
+pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mut Searches) -> Result<(), CheckError> {
+    let runs_so_far = searches.cluster.runs();
     let limits = &mut searches.cluster.limits;
-    (limits.runs, limits.further_work) = (limits.runs.min(RUNS), 0);
-    searches.cluster.limits.runs += searches.cluster.runs();
+    limits.runs = runs_so_far + limits.runs.min(RUNS);
+    limits.further_work = 0;
     for checked in all {
         progress::stage(format!("trying remedies for {}", checked.topic.name));
-        let (subject, tolerated) = (context.subject.with_only(checked.topic), context.tolerated);
-        let counts = |harm: &Harm| *harm != Harm::TransactionsStop || checked.topic.needs_transactions();
-        let mut goals = vec![(Vec::from_iter(Harm::ALL.into_iter().filter(counts)), tolerated)];
-        let (ways, effect) = match checked.verdict(tolerated).0 {
-            Exit::Violation => (
-                candidates(&subject, tolerated, &context.deployment.unchangeable),
-                format!("it then tolerates {}", faults(tolerated)),
-            ),
-            Exit::AllHeld
-                if checked.lines.iter().any(|line| line.harm == Harm::Lost && line.brokers.faults() == Some(2)) =>
-            {
-                goals.push((vec![Harm::Lost], 2));
-                let usual = [Change::CleanElections(Whose::Topic), Change::MinInsync(Whose::Topic, 2)];
-                let set = [&usual[..], &[Change::Replicas(Whose::Topic, 3), Change::EligibleLeaders]].concat();
-                (vec![vec![set]], "2 faults then lose no record".to_owned())
-            }
-            _ => continue,
-        };
+        let subject = context.subject.with_only(checked.topic);
+        let Some(Task { goals, effect, ways }) = task(checked, &subject, context) else { continue };
         let mut trials = Trials { subject, goals, searches, is_cut_short: false };
         let mut found = Vec::new();
         for sets in ways {
@@ -65,58 +67,119 @@ pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mu
     Ok(())
 }
 
+/// What to try for a topic. One that fails gets changes with which it passes. One that passes gets the usual settings, if two faults
+/// lose a record without them. Any other needs no remedy.
+fn task(checked: &Checked<'_>, subject: &Subject, context: &Context<'_>) -> Option<Task> {
+    let tolerated = context.tolerated;
+    let counts = |harm: &Harm| *harm != Harm::TransactionsStop || checked.topic.needs_transactions();
+    let passing = Goal { harms: HARMS.into_iter().filter(counts).collect(), faults: tolerated };
+    let loses_after_two = checked.lines.iter().any(|line| line.harm == Harm::Lost && line.brokers.faults() == Some(2));
+    match checked.verdict(tolerated).0 {
+        Exit::Violation => Some(Task {
+            goals: vec![passing],
+            effect: format!("it then tolerates {}", faults(tolerated)),
+            ways: candidates(subject, tolerated, &context.deployment.unchangeable),
+        }),
+        Exit::AllHeld if loses_after_two => Some(Task {
+            goals: vec![passing, Goal { harms: vec![Harm::Lost], faults: 2 }],
+            effect: "2 faults then lose no record".to_owned(),
+            ways: vec![vec![usual_settings()]],
+        }),
+        _ => None,
+    }
+}
+
+fn usual_settings() -> Vec<Change> {
+    vec![
+        Change::of(Remedy::CleanElections),
+        Change::of(Remedy::RaiseMinInsync).to(2),
+        Change::of(Remedy::MoreReplicas).to(3),
+        Change::of(Remedy::EligibleLeaders),
+    ]
+}
+
 impl Trials<'_> {
-    /// The changes of the first set that helps, without those that it does not need.
-    fn fewest(&mut self, sets: Vec<Vec<Change>>) -> Result<Option<Vec<String>>, String> {
+    /// The words for the changes of the first set that helps, without those that it does not need. `None` if no set helps.
+    fn fewest(&mut self, sets: Vec<Vec<Change>>) -> Result<Option<Vec<String>>, CheckError> {
         for mut set in sets {
             if self.helps(&set)? {
-                // A change may be needed only because of one that is left out after it.
-                let mut before = usize::MAX;
-                while set.len() < before {
-                    before = set.len();
-                    for at in (0..set.len()).rev() {
-                        let left_out = set.remove(at);
-                        if !self.helps(&set)? {
-                            set.insert(at, left_out);
-                        }
-                    }
-                }
-                return Ok(Some(self.apply(&set).1));
+                self.drop_needless(&mut set)?;
+                let (_, steps) = self.apply(&set);
+                return Ok(Some(steps));
             }
         }
         Ok(None)
     }
 
+    /// Removes each change without which a set still helps. The last changes cost most, so they are the first to be left out.
+    fn drop_needless(&mut self, set: &mut Vec<Change>) -> Result<(), CheckError> {
+        // A change may be needed only because of one that is left out after it, so the passes go on until one removes nothing.
+        loop {
+            let length_before = set.len();
+            for index in (0..set.len()).rev() {
+                let left_out = set.remove(index);
+                if !self.helps(set)? {
+                    set.insert(index, left_out);
+                }
+            }
+            if set.len() == length_before {
+                return Ok(());
+            }
+        }
+    }
+
+    /// The subject with these changes, and the words for those that have changed anything.
     fn apply(&self, changes: &[Change]) -> (Subject, Vec<String>) {
         let mut subject = self.subject.clone();
         let steps = changes.iter().filter_map(|change| change.apply(&mut subject)).collect();
         (subject, steps)
     }
 
-    fn helps(&mut self, changes: &[Change]) -> Result<bool, String> {
+    /// Whether the subject reaches every goal with these changes. Notes if only a limit of a search stands in the way.
+    fn helps(&mut self, changes: &[Change]) -> Result<bool, CheckError> {
         let (subject, _) = self.apply(changes);
         let topic = &subject.topics[0];
-        if topic.certain_stop().is_some()
-            || topic.stored.replication > tribunal_checker::tolerance::Settings::MOST_REPLICAS.into()
-        {
+        let is_too_large_to_check = topic.stored.replication > Settings::MOST_REPLICAS.into();
+        if topic.certain_stop().is_some() || is_too_large_to_check {
             return Ok(false);
         }
-        for (harms, most) in &self.goals {
-            let Limits { required, faults, .. } = &mut self.searches.cluster.limits;
-            (*required, *faults) = (*most, *most);
-            let of_cluster =
-                self.searches.cluster.answers_until(&subject, harms).map_err(|error| error.to_string())?.remove(0);
-            let asked = || of_cluster.iter().filter(|((harm, _), _)| harms.contains(harm)).map(|(_, answer)| answer);
-            if asked().any(|answer| answer.needs_faults <= *most) {
-                self.is_cut_short |= asked().all(|answer| answer.witness.is_none());
-                return Ok(false);
-            }
-            let lines = answers::lines(&subject, topic, &of_cluster, (self.searches, Some(*most)))?;
-            if let Some(line) = lines.iter().find(|line| harms.contains(&line.harm) && line.needs_faults() <= *most) {
-                self.is_cut_short |= line.faults().is_none();
+        for goal in &self.goals {
+            let result = goal.search(&subject, self.searches)?;
+            if result != Attempt::Reached {
+                self.is_cut_short |= result == Attempt::CutShort;
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+}
+
+/// What the searches say about a goal.
+#[derive(PartialEq)]
+enum Attempt {
+    Reached,
+    /// A search has found a way to one of its harms.
+    Missed,
+    /// A limit has ended a search before it could rule out all of its harms.
+    CutShort,
+}
+
+impl Goal {
+    /// Searches a subject with one topic for the harms of this goal: first the whole cluster, and then one partition.
+    fn search(&self, subject: &Subject, searches: &mut Searches) -> Result<Attempt, CheckError> {
+        searches.cluster.limits.required = self.faults;
+        searches.cluster.limits.faults = self.faults;
+        let of_cluster = searches.cluster.answers_until(subject, &self.harms)?.remove(0);
+        let asked = || of_cluster.iter().filter(|((harm, _), _)| self.harms.contains(harm)).map(|(_, answer)| answer);
+        if asked().any(|answer| answer.needs_faults <= self.faults) {
+            let has_witness = asked().any(|answer| answer.witness.is_some());
+            return Ok(if has_witness { Attempt::Missed } else { Attempt::CutShort });
+        }
+        let lines = answers::lines(subject, &subject.topics[0], &of_cluster, (searches, Some(self.faults)))?;
+        Ok(match lines.iter().find(|line| self.harms.contains(&line.harm) && line.needs_faults() <= self.faults) {
+            None => Attempt::Reached,
+            Some(line) if line.faults().is_some() => Attempt::Missed,
+            Some(_) => Attempt::CutShort,
+        })
     }
 }

@@ -2,7 +2,7 @@
 
 use tribunal_checker::tolerance::{Acks, Counterexample, Fault, Move, Settings};
 use tribunal_contract::Span;
-use tribunal_drill::search::Harm;
+use tribunal_explain::Harm;
 use tribunal_language::{Action, Crash, Cut, Fault as PlanFault, Features, RequestFault, Target};
 use tribunal_protocol::{ApiKey, ErrorCode};
 
@@ -62,7 +62,7 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
          [[workload]]\nkind = \"producer\"\ntopic = \"{topic}\"\nstart = \"{start}s\"\nrate = \"{rate}/s\"\nacks = {acks}\n\
          idempotent = {idempotent}\nmax_in_flight = {max_in_flight}\nretries = {retries}\ndelivery_timeout = \"120s\"\n",
         harm.name(),
-        harm.text(),
+        harm.once(),
         seed + 1,
         end + STEP_S,
     );

@@ -1,15 +1,17 @@
 //! The end of the output: every verdict with its reason and its remedy, the worst first.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use tribunal_contract::StableSort;
-use tribunal_drill::search::{Harm, Unit};
+use tribunal_drill::search::{HARMS, Unit};
+use tribunal_explain::Harm;
 use tribunal_reports::overview::{Cell, Grade, Row};
 use tribunal_reports::words::count;
 
 use super::Context;
-use super::answers::{Checked, faults};
+use super::answers::{Checked, Rank, faults};
 use crate::commands::output::line_of;
 use crate::commands::{Exit, ci};
 
@@ -27,7 +29,7 @@ pub(in crate::commands) struct Summary {
 }
 
 struct Entry {
-    rank: (u8, u8, u8),
+    rank: Rank,
     scenario: String,
     exit: Exit,
     word: &'static str,
@@ -53,12 +55,12 @@ impl Summary {
         } else if let Some((line, (unit, cell))) = checked.worst().and_then(|line| Some((line, line.worst()?))) {
             let mut first =
                 Vec::from_iter(checked.counted().filter(|other| other.faults() == line.faults()).map(|line| line.harm));
-            first.stable_sort_by_key(|harm| harm.rank());
+            first.stable_sort_by_key(|harm| Reverse(*harm));
             let of_zones = if unit == Unit::Zones { " of zones" } else { "" };
             let harms = format!(
                 "after {}{of_zones}, {}",
                 faults(line.faults().unwrap_or(0)),
-                first.iter().map(|harm| harm.text()).collect::<Vec<_>>().join(", ")
+                first.iter().map(|harm| harm.once()).collect::<Vec<_>>().join(", ")
             );
             answer = if exit == Exit::Violation { harms } else { format!("{answer}; {harms}") };
             let example = cell.example.as_ref().filter(|_| exit == Exit::Violation);
@@ -77,7 +79,7 @@ impl Summary {
             names: checked.names_in_words(),
             answer,
             details,
-            cells: Harm::ALL.into_iter().filter_map(|harm| Some((harm, cell(checked, harm, context)?))).collect(),
+            cells: HARMS.into_iter().filter_map(|harm| Some((harm, cell(checked, harm, context)?))).collect(),
         });
         self.entries.stable_sort_by_key(|entry| entry.rank);
     }
@@ -115,14 +117,14 @@ impl Summary {
 
     /// The harms that concern some topic, the worst first.
     fn harms(&self) -> Vec<Harm> {
-        let mut all = Vec::from(Harm::ALL);
+        let mut all = Vec::from(HARMS);
         all.retain(|harm| self.entries.iter().any(|entry| entry.cells.contains_key(harm)));
-        all.stable_sort_by_key(|harm| harm.rank());
+        all.stable_sort_by_key(|harm| Reverse(*harm));
         all
     }
 
     pub(in crate::commands) fn columns(&self) -> Vec<String> {
-        self.harms().iter().map(|harm| harm.text().to_owned()).collect()
+        self.harms().iter().map(|harm| harm.once().to_owned()).collect()
     }
 
     /// The rows of the table, each with the number of its topics.

@@ -1,39 +1,22 @@
-//! Changes that may let a topic tolerate more faults. Whether they do is for a search to say.
+//! The remedies that may let a topic tolerate more faults. Whether they do is for a search to say.
 
-use tribunal_language::{Acks, Aspect, Assignment, Commit};
+use std::mem::{replace, take};
+use std::ops::Range;
+
+use tribunal_explain::remedy::Remedy;
+use tribunal_language::{Acks, Assignment, Commit};
 use tribunal_reports::words::{count, list};
 
-use super::subject::{Stored, Subject, Writer};
+use super::subject::{Layout, Stored, Subject, Topic, Writer};
 
-/// A change of a subject with one topic.
+/// A remedy for a subject with one topic. `check` asks for any number of faults, so a remedy here may need more than three of a thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
-    /// `acks=all` and idempotence.
-    SafeProducers,
-    /// Commits after processing.
-    CommitAfter,
-    /// `auto.offset.reset=earliest`.
-    EarliestReset,
-    /// At least this many replicas, and the brokers for them.
-    Replicas(Whose, u32),
-    /// The replica lists that the controller would choose.
-    Reassignment(Whose),
-    /// This `min.insync.replicas`.
-    MinInsync(Whose, u32),
-    /// No unclean elections.
-    CleanElections(Whose),
-    /// At least this many voters.
-    Voters(u32),
-    /// The brokers take at least this many zones in turn.
-    SpreadBrokers(usize),
-    /// So do the dedicated controllers.
-    SpreadControllers(usize),
-    /// Kafka's `broker.session.timeout.ms` and timeouts of the quorum.
-    UsualSessions,
-    /// Storage that outlives a pod.
-    Volumes,
-    /// Eligible leader replicas (KIP-966).
-    EligibleLeaders,
+pub struct Change {
+    remedy: Remedy,
+    /// The topic, for a remedy that changes one.
+    whose: Whose,
+    /// The number of replicas, in-sync replicas, voters or zones, for a remedy that sets one.
+    number: u32,
 }
 
 /// The topic that a change is for.
@@ -47,162 +30,6 @@ pub enum Whose {
     Transactions,
 }
 
-/// Sets of changes with which the subject may tolerate so many faults, in one list for each way to go: with the brokers in their zones, and
-/// with more zones. A later set of a list costs more, and so does a later change of a set.
-pub fn candidates(subject: &Subject, faults: u8, unchangeable: &[Aspect]) -> Vec<Vec<Vec<Change>>> {
-    let (layout, faults, mut all) = (&subject.layout, u32::from(faults), Vec::new());
-    let (min_insync, majority) = (faults.max(2), 2 * faults + 1);
-    let may = |aspect| !unchangeable.contains(&aspect);
-    let has_zones = !layout.zone_names().is_empty();
-    let moves_brokers = [Some(false), (has_zones && may(Aspect::Racks)).then_some(true)];
-    for moves_brokers in moves_brokers.into_iter().flatten() {
-        let mut sets = Vec::new();
-        // Two zones need twice the minimum, so that each can write alone.
-        for replicas in min_insync + faults..=(min_insync + faults).max(2 * min_insync) {
-            let mut set = vec![Change::EarliestReset, Change::CommitAfter];
-            set.extend(may(Aspect::Producers).then_some(Change::SafeProducers));
-            for whose in [Whose::Topic, Whose::Offsets, Whose::Transactions] {
-                set.extend([
-                    Change::CleanElections(whose),
-                    Change::MinInsync(whose, min_insync),
-                    Change::Reassignment(whose),
-                ]);
-                set.extend(
-                    (replicas <= layout.brokers || may(Aspect::Brokers)).then_some(Change::Replicas(whose, replicas)),
-                );
-            }
-            set.extend(may(Aspect::BrokerSession).then_some(Change::UsualSessions));
-            set.push(Change::Volumes);
-            if may(Aspect::Controllers) && layout.voters_fail {
-                set.push(Change::Voters(majority));
-                set.extend(
-                    (has_zones && (!moves_brokers || layout.dedicated > 0))
-                        .then_some(Change::SpreadControllers(majority as usize)),
-                );
-            }
-            set.extend(moves_brokers.then_some(Change::SpreadBrokers(majority as usize)));
-            set.push(Change::EligibleLeaders);
-            sets.push(set);
-        }
-        all.push(sets);
-    }
-    all
-}
-
-impl Change {
-    /// Applies it. Returns it in Kafka's terms, unless it has changed nothing.
-    pub fn apply(self, subject: &mut Subject) -> Option<String> {
-        let step = self.apply_to_settings(subject);
-        let mut stops = std::mem::take(&mut subject.topics[0].stops);
-        stops.retain(|stop| stop.needs.0.of(subject).0.sizes().first().is_some_and(|fewest| *fewest < stop.needs.1));
-        subject.topics[0].stops = stops;
-        step
-    }
-
-    fn apply_to_settings(self, subject: &mut Subject) -> Option<String> {
-        let (topic, layout) = (&mut subject.topics[0], &mut subject.layout);
-        match self {
-            Change::SafeProducers => {
-                let before = topic.writers.clone();
-                for own in &mut topic.writers {
-                    let (max_in_flight, retries) = (own.max_in_flight.min(5), own.retries.max(1));
-                    *own = Writer { acks: Acks::All, idempotent: true, max_in_flight, retries, ..*own };
-                }
-                let differs = |test: fn(&Writer) -> bool, text| before.iter().any(test).then_some(text);
-                let steps = [
-                    differs(|own| own.acks != Acks::All, "acks=all"),
-                    differs(|own| !own.idempotent, "enable.idempotence=true"),
-                    differs(|own| own.max_in_flight > 5, "max.in.flight.requests.per.connection=5"),
-                    differs(|own| own.retries == 0, "retries above 0"),
-                ];
-                (before != topic.writers).then(|| list(steps.into_iter().flatten()) + " for producers")
-            }
-            Change::CommitAfter => {
-                let early = topic.readers.iter_mut().filter(|own| own.commit == Commit::Before);
-                (early.map(|own| own.commit = Commit::After).count() > 0).then(|| "commits after processing".to_owned())
-            }
-            Change::EarliestReset => {
-                let late = topic.readers.iter_mut().filter(|own| !own.resets_to_earliest);
-                (late.map(|own| own.resets_to_earliest = true).count() > 0)
-                    .then(|| "auto.offset.reset=earliest for groups".to_owned())
-            }
-            Change::Replicas(whose, replicas) => {
-                let (stored, name) = whose.of(subject);
-                stored.sizes().first().filter(|fewest| **fewest < replicas)?;
-                (stored.replication, stored.lists) = (stored.replication.max(replicas), None);
-                let (replicas, brokers) = (stored.replication, subject.layout.brokers);
-                subject.layout.add_brokers(replicas);
-                let more = if brokers < replicas { format!(", on {replicas} brokers") } else { String::new() };
-                Some(format!("{replicas} replicas for each partition of {name}{more}"))
-            }
-            Change::Reassignment(whose) => {
-                let how = if layout.zone_names().is_empty() { "" } else { ", spread over the zones" };
-                let (stored, name) = whose.of(subject);
-                let replicas = count(stored.replication.into(), "replica");
-                stored.lists.take().map(|_| format!("a reassignment of {name} to {replicas} for each partition{how}"))
-            }
-            Change::MinInsync(whose, least) => {
-                let (stored, name) = whose.of(subject);
-                let before = std::mem::replace(&mut stored.durability.min_insync, least);
-                (before != least).then(|| format!("min.insync.replicas={least} for {name}"))
-            }
-            Change::CleanElections(whose) => {
-                let (stored, name) = whose.of(subject);
-                std::mem::take(&mut stored.durability.unclean_elections)
-                    .then(|| format!("unclean.leader.election.enable=false for {name}"))
-            }
-            Change::Voters(voters) => {
-                // An even number tolerates no more than the odd one below it, and cannot be spread as well.
-                let wanted = layout.voters().max(voters) | 1;
-                let more = wanted.checked_sub(layout.voters()).filter(|more| *more > 0)?;
-                let combined = if layout.dedicated == 0 { more.min(layout.brokers - layout.combined) } else { 0 };
-                let mut places =
-                    Vec::from_iter((1..=combined).map(|nth| format!("on broker {}", layout.combined + nth)));
-                layout.combined += combined;
-                for _ in combined..more {
-                    let voters = |zone: &&str| {
-                        layout.nodes().filter(|id| layout.votes(*id) && layout.zone_of(*id) == Some(zone)).count()
-                    };
-                    let is_known = layout.zones.last().is_some_and(Option::is_some);
-                    let zone =
-                        layout.zone_names().into_iter().min_by_key(voters).filter(|_| is_known).map(str::to_owned);
-                    places.extend(zone.iter().map(|zone| format!("in zone {zone}")));
-                    layout.zones.push(zone);
-                    layout.dedicated += 1;
-                }
-                let voters = if layout.has_zookeeper { "ZooKeeper servers" } else { "controllers" };
-                let new = if more == 1 { "the new one" } else { "the new ones" };
-                let places = (!places.is_empty() && !layout.zone_names().is_empty())
-                    .then(|| format!(", {new} {}", list(places)));
-                Some(format!("{wanted} {voters}{}", places.unwrap_or_default()))
-            }
-            Change::SpreadBrokers(zones) => {
-                let who = if layout.combined > 0 { "brokers and controllers" } else { "brokers" };
-                layout.add_brokers(zones as u32);
-                let zones = spread(subject, zones, 0..subject.layout.brokers as usize)?;
-                Some(format!("{who} spread evenly over {zones} zones"))
-            }
-            Change::SpreadControllers(zones) => {
-                layout.zones.last()?.as_ref()?;
-                let who = if layout.combined > 0 { "dedicated controllers" } else { "controllers" };
-                // Voters on brokers can reach a zone without brokers only as nodes of their own.
-                (layout.dedicated, layout.combined) = (layout.voters(), 0);
-                layout.zones.resize((layout.brokers + layout.dedicated) as usize, None);
-                let nodes = layout.brokers as usize..layout.zones.len();
-                spread(subject, zones, nodes).map(|zones| format!("{who} spread evenly over {zones} zones"))
-            }
-            Change::UsualSessions => layout.short_sessions.take().map(|_| {
-                "Kafka's defaults for broker.session.timeout.ms and the timeouts of the controller quorum".to_owned()
-            }),
-            Change::Volumes => (!std::mem::take(&mut layout.ephemeral).is_empty())
-                .then(|| "persistent volumes for the brokers".to_owned()),
-            Change::EligibleLeaders => (!std::mem::replace(&mut layout.eligible_leaders, true)).then(|| {
-                "eligible leader replicas (Kafka 4.1 or later, with eligible.leader.replicas.version=1)".to_owned()
-            }),
-        }
-    }
-}
-
 impl Whose {
     fn of(self, subject: &mut Subject) -> (&mut Stored, &'static str) {
         match self {
@@ -213,13 +40,213 @@ impl Whose {
     }
 }
 
+impl Change {
+    /// A remedy for the cluster, the clients or the user's topic.
+    pub fn of(remedy: Remedy) -> Change {
+        Change { remedy, whose: Whose::Topic, number: 0 }
+    }
+
+    /// The same remedy for another topic.
+    pub(super) fn of_topic(self, whose: Whose) -> Change {
+        Change { whose, ..self }
+    }
+
+    /// The same remedy with its number of replicas, in-sync replicas, voters or zones.
+    pub fn to(self, number: u32) -> Change {
+        Change { number, ..self }
+    }
+
+    /// Makes the change in a subject. Returns it in Kafka's terms, unless it has changed nothing.
+    pub fn apply(self, subject: &mut Subject) -> Option<String> {
+        let step = self.apply_to_settings(subject);
+        // A stop that needs no fault ends once its topic has enough replicas.
+        let mut stops = take(&mut subject.topics[0].stops);
+        stops.retain(|stop| {
+            let (whose, needed) = stop.needs;
+            let (stored, _) = whose.of(subject);
+            stored.sizes().first().is_some_and(|fewest| *fewest < needed)
+        });
+        subject.topics[0].stops = stops;
+        step
+    }
+
+    /// Makes the change in the settings of a subject, and returns its words. `None` if it is in place already, or if the remedy is
+    /// about something that the search does not have.
+    fn apply_to_settings(self, subject: &mut Subject) -> Option<String> {
+        let Change { remedy, whose, number } = self;
+        match remedy {
+            Remedy::Idempotence => make_producers_safe(&mut subject.topics[0]),
+            Remedy::CommitAfterProcessing => commit_after_processing(&mut subject.topics[0]),
+            Remedy::EarliestReset => reset_to_earliest(&mut subject.topics[0]),
+            Remedy::MoreReplicas => add_replicas(subject, whose, number),
+            Remedy::Reassignment => reassign(subject, whose),
+            Remedy::RaiseMinInsync => set_min_insync(subject, whose, number),
+            Remedy::CleanElections => forbid_unclean_elections(subject, whose),
+            Remedy::MoreControllers => add_voters(&mut subject.layout, number),
+            Remedy::SpreadBrokers => spread_brokers(&mut subject.layout, number),
+            Remedy::SpreadControllers => spread_controllers(&mut subject.layout, number),
+            Remedy::UsualSessions => use_usual_sessions(&mut subject.layout),
+            Remedy::PersistentStorage => use_volumes(&mut subject.layout),
+            Remedy::EligibleLeaders => use_eligible_leaders(&mut subject.layout),
+            _ => None,
+        }
+    }
+}
+
+/// Turns on idempotence for every producer of a topic, with the settings that it needs. Returns those that have changed, in words.
+fn make_producers_safe(topic: &mut Topic) -> Option<String> {
+    let before = topic.writers.clone();
+    for writer in &mut topic.writers {
+        writer.acks = Acks::All;
+        writer.idempotent = true;
+        writer.max_in_flight = writer.max_in_flight.min(5);
+        writer.retries = writer.retries.max(1);
+    }
+    if before == topic.writers {
+        return None;
+    }
+    let step_if_any = |was_weak: fn(&Writer) -> bool, text| before.iter().any(was_weak).then_some(text);
+    let steps = [
+        step_if_any(|writer| writer.acks != Acks::All, "acks=all"),
+        step_if_any(|writer| !writer.idempotent, "enable.idempotence=true"),
+        step_if_any(|writer| writer.max_in_flight > 5, "max.in.flight.requests.per.connection=5"),
+        step_if_any(|writer| writer.retries == 0, "retries above 0"),
+    ];
+    Some(list(steps.into_iter().flatten()) + " for producers")
+}
+
+fn commit_after_processing(topic: &mut Topic) -> Option<String> {
+    let mut step = None;
+    for reader in topic.readers.iter_mut().filter(|reader| reader.commit == Commit::Before) {
+        reader.commit = Commit::After;
+        step = Some("commits after processing".to_owned());
+    }
+    step
+}
+
+fn reset_to_earliest(topic: &mut Topic) -> Option<String> {
+    let mut step = None;
+    for reader in topic.readers.iter_mut().filter(|reader| !reader.resets_to_earliest) {
+        reader.resets_to_earliest = true;
+        step = Some("auto.offset.reset=earliest for groups".to_owned());
+    }
+    step
+}
+
+/// Gives each partition of a topic at least so many replicas, which the controller places, and adds brokers if they are too few.
+/// Returns the words for that, or `None` if every partition has enough.
+fn add_replicas(subject: &mut Subject, whose: Whose, wanted: u32) -> Option<String> {
+    let (stored, name) = whose.of(subject);
+    if *stored.sizes().first()? >= wanted {
+        return None;
+    }
+    let replicas = stored.replication.max(wanted);
+    stored.replication = replicas;
+    stored.lists = None;
+    let on_more_brokers =
+        if subject.layout.brokers < replicas { format!(", on {replicas} brokers") } else { String::new() };
+    subject.layout.add_brokers(replicas);
+    Some(format!("{replicas} replicas for each partition of {name}{on_more_brokers}"))
+}
+
+/// Replaces the replica lists of a topic with those that the controller would choose.
+fn reassign(subject: &mut Subject, whose: Whose) -> Option<String> {
+    let how = if subject.layout.zone_names().is_empty() { "" } else { ", spread over the zones" };
+    let (stored, name) = whose.of(subject);
+    stored.lists.take()?;
+    Some(format!("a reassignment of {name} to {} for each partition{how}", count(stored.replication.into(), "replica")))
+}
+
+fn set_min_insync(subject: &mut Subject, whose: Whose, min_insync: u32) -> Option<String> {
+    let (stored, name) = whose.of(subject);
+    let before = replace(&mut stored.durability.min_insync, min_insync);
+    (before != min_insync).then(|| format!("min.insync.replicas={min_insync} for {name}"))
+}
+
+fn forbid_unclean_elections(subject: &mut Subject, whose: Whose) -> Option<String> {
+    let (stored, name) = whose.of(subject);
+    let were_allowed = take(&mut stored.durability.unclean_elections);
+    were_allowed.then(|| format!("unclean.leader.election.enable=false for {name}"))
+}
+
+/// Gives the quorum an odd number of voters that is at least `least`. A cluster without dedicated controllers gets them on brokers
+/// while it has some. Returns the words for that, or `None` if the quorum is such already.
+fn add_voters(layout: &mut Layout, least: u32) -> Option<String> {
+    // An even number tolerates no more than the odd one below it, and cannot be spread as well.
+    let wanted = layout.voters().max(least) | 1;
+    let added = wanted - layout.voters();
+    if added == 0 {
+        return None;
+    }
+    let on_brokers = if layout.dedicated == 0 { added.min(layout.brokers - layout.combined) } else { 0 };
+    let mut places = Vec::from_iter((1..=on_brokers).map(|nth| format!("on broker {}", layout.combined + nth)));
+    layout.combined += on_brokers;
+    for _ in on_brokers..added {
+        places.extend(add_dedicated_controller(layout).map(|zone| format!("in zone {zone}")));
+    }
+
+    let voters = if layout.has_zookeeper { "ZooKeeper servers" } else { "controllers" };
+    if places.is_empty() || layout.zone_names().is_empty() {
+        return Some(format!("{wanted} {voters}"));
+    }
+    let new = if added == 1 { "the new one" } else { "the new ones" };
+    Some(format!("{wanted} {voters}, {new} {}", list(places)))
+}
+
+/// Adds a dedicated controller in the zone with the fewest voters. Returns that zone, unless the controllers' zones are unknown.
+fn add_dedicated_controller(layout: &mut Layout) -> Option<String> {
+    let voters_in =
+        |zone: &&str| layout.nodes().filter(|id| layout.votes(*id) && layout.zone_of(*id) == Some(zone)).count();
+    let are_zones_known = layout.zones.last().is_some_and(Option::is_some);
+    let zone =
+        if are_zones_known { layout.zone_names().into_iter().min_by_key(voters_in).map(str::to_owned) } else { None };
+    layout.zones.push(zone.clone());
+    layout.dedicated += 1;
+    zone
+}
+
+fn spread_brokers(layout: &mut Layout, zones: u32) -> Option<String> {
+    let who = if layout.combined > 0 { "brokers and controllers" } else { "brokers" };
+    layout.add_brokers(zones);
+    let used = spread(layout, zones, 0..layout.brokers as usize)?;
+    Some(format!("{who} spread evenly over {used} zones"))
+}
+
+/// Spreads the voters over zones, as dedicated controllers. `None` if their zones are unknown, or if none has moved.
+fn spread_controllers(layout: &mut Layout, zones: u32) -> Option<String> {
+    layout.zones.last()?.as_ref()?;
+    let who = if layout.combined > 0 { "dedicated controllers" } else { "controllers" };
+    // Voters on brokers can reach a zone without brokers only as nodes of their own.
+    layout.dedicated = layout.voters();
+    layout.combined = 0;
+    layout.zones.resize((layout.brokers + layout.dedicated) as usize, None);
+    let used = spread(layout, zones, layout.brokers as usize..layout.zones.len())?;
+    Some(format!("{who} spread evenly over {used} zones"))
+}
+
 /// Gives the nodes at these positions at least so many zones in turn. Returns the number of those that they use, if any node has moved.
-fn spread(subject: &mut Subject, zones: usize, nodes: std::ops::Range<usize>) -> Option<usize> {
-    let mut names = Vec::from_iter(subject.layout.zone_names().into_iter().map(str::to_owned));
-    let added = (1..).map(|nth| format!("added-{nth}")).filter(|name| !names.contains(name));
-    let added = Vec::from_iter(added.take(zones.saturating_sub(names.len())));
+fn spread(layout: &mut Layout, zones: u32, nodes: Range<usize>) -> Option<usize> {
+    let mut names = Vec::from_iter(layout.zone_names().into_iter().map(str::to_owned));
+    let new_names = (1..).map(|nth| format!("added-{nth}")).filter(|name| !names.contains(name));
+    let added = Vec::from_iter(new_names.take((zones as usize).saturating_sub(names.len())));
     names.extend(added);
     let after = Vec::from_iter(names.iter().cloned().map(Some).cycle().take(nodes.len()));
-    let before = Vec::from_iter(subject.layout.zones.splice(nodes, after.clone()));
+    let before = Vec::from_iter(layout.zones.splice(nodes, after.clone()));
     (before != after).then_some(names.len().min(after.len()))
+}
+
+fn use_usual_sessions(layout: &mut Layout) -> Option<String> {
+    layout.short_sessions.take()?;
+    Some("Kafka's defaults for broker.session.timeout.ms and the timeouts of the controller quorum".to_owned())
+}
+
+fn use_volumes(layout: &mut Layout) -> Option<String> {
+    let had_ephemeral_storage = !take(&mut layout.ephemeral).is_empty();
+    had_ephemeral_storage.then(|| "persistent volumes for the brokers".to_owned())
+}
+
+fn use_eligible_leaders(layout: &mut Layout) -> Option<String> {
+    let had_them = replace(&mut layout.eligible_leaders, true);
+    (!had_them)
+        .then(|| "eligible leader replicas (Kafka 4.1 or later, with eligible.leader.replicas.version=1)".to_owned())
 }

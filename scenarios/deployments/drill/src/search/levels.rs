@@ -4,10 +4,10 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Instant;
 
+use tribunal_explain::Harm;
 use tribunal_world::run::{RunError, is_interrupted, unless_interrupted};
 
 use super::faults::{self, Action, Unit};
-use super::harm::Harm;
 use super::questions::{Asked, Partition, Question, Questions, Situation, Way};
 use super::subject::{Layout, Subject, Topic};
 use super::trial::{Probe, Trial};

@@ -15,8 +15,9 @@
 //! | the scenario of a trial, and the harm that its run shows | `trial.rs`, `harm.rs` |
 //! | the distinct partitions, and the trials of each | `questions.rs` |
 //! | the order and the limits of the trials | `levels.rs` |
-//! | changes that may let a cluster tolerate more | `changes.rs` |
+//! | changes that may let a cluster tolerate more | `candidates.rs`, `changes.rs` |
 
+mod candidates;
 mod changes;
 mod faults;
 mod harm;
@@ -27,9 +28,10 @@ mod stops;
 mod subject;
 mod trial;
 
-pub use self::changes::{Change, Whose, candidates};
+pub use self::candidates::candidates;
+pub use self::changes::{Change, Whose};
 pub use self::faults::{Action, Fault, Target, Unit};
-pub use self::harm::Harm;
+pub use self::harm::{HARMS, shown_harm};
 pub use self::levels::{Answer, Limits, Search, TopicAnswers, Witness};
 pub use self::subject::{Durability, Layout, Reader, Stored, Subject, Topic, Writer, major_and_minor};
 pub use self::trial::{Probe, Trial};

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use tribunal_explain::Harm;
+
 use super::faults::{self, Action, Fault, Role, Sequence, Shape, Target, Unit};
-use super::harm::Harm;
 use super::placements;
 use super::subject::{Durability, Layout, Stored};
 use super::trial::{Probe, Trial};

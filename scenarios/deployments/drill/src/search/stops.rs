@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use tribunal_explain::Harm;
 use tribunal_language::{Acks, Cluster, Release, ReleaseChange, Scenario, Topic};
 use tribunal_reports::words::count;
 
 use super::changes::Whose;
-use super::harm::Harm;
 use super::subject::Writer;
-use crate::base::Origin;
 use crate::chosen::Chosen;
+use crate::origin::Origin;
 use crate::placement::Internal;
 
 const MIN_INSYNC: &str = "min.insync.replicas";

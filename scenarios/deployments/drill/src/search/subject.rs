@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{FlushPolicy, TruncationMode};
 use tribunal_contract::Span;
+use tribunal_explain::Harm;
 use tribunal_language::{
     self, Acks, Aspect, Assignment, Client, Cluster, Commit, Group, Isolation, Producer, Protocol, Release,
     ReleaseChange, Scenario, Workload,
 };
 
-use super::harm::Harm;
 use super::stops;
 
 const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";

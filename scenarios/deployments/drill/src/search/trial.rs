@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tribunal_contract::Span;
+use tribunal_explain::Harm;
 use tribunal_language::{
     Acks, Assignment, Commit, Crash, Cut, Diagnostics, DiskLoss, Fault as PlanFault, Features, Power, RequestFault,
     Scenario, Shutdown, Source, Target as Nodes,
@@ -11,7 +12,7 @@ use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_world::run::{RunError, World};
 
 use super::faults::{Action, Fault, Target};
-use super::harm::Harm;
+use super::harm::shown_harm;
 use super::subject::{Durability, Layout, Reader, Writer};
 use crate::measure::{Measured, measure};
 
@@ -124,7 +125,7 @@ impl Trial {
 
     fn shown_with(&self, hold: u64, harm: Harm, topic: &str, measured: &Measured) -> Option<String> {
         let last = self.last_fault();
-        harm.shown(measured, topic, [last + hold / 2, last + hold])
+        shown_harm(harm, measured, topic, [last + hold / 2, last + hold])
     }
 
     fn last_fault(&self) -> u64 {
@@ -212,7 +213,7 @@ impl Writing<'_> {
 
     /// The part of the file that precedes its faults.
     fn setup(&self) -> String {
-        let (name, about) = self.harm.map_or(("trial", "a trial"), |harm| (harm.name(), harm.text()));
+        let (name, about) = self.harm.map_or(("trial", "a trial"), |harm| (harm.name(), harm.once()));
         let head = format!(
             "name = \"{name}\"\nabout = \"A counterexample for the whole cluster: {about}.\"\nseeds = \"{}..{}\"\nduration = \"{}s\"\n",
             self.trial.seed,
@@ -462,7 +463,7 @@ impl Writing<'_> {
             Some(Harm::ConsumersStop | Harm::TransactionsStop) => {
                 format!("delivery_latency = {{ max = \"{}s\" }}", HOLD_S / 2)
             }
-            Some(Harm::Reordered | Harm::OffsetChanged) | None => return String::new(),
+            Some(_) | None => return String::new(),
         };
         format!("\n[expect]\n{line}\n")
     }

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::Array;
-use tribunal_explain::remedy::Place;
+use tribunal_explain::remedy::{Place, Remedy};
 use tribunal_language::{Aspect, Cluster, Scenario};
 
 use super::Editor;
 use crate::causes;
-use crate::changes::{Edit, Goal};
 use crate::chosen::DEFAULT_REPLICAS;
+use crate::edit::{Edit, Goal};
 use crate::placement::{Flaw, Internal, assign, longest, refit, weak_partitions};
-use crate::settings::MIN_INSYNC;
+use crate::setting_names::MIN_INSYNC;
 
 impl Goal {
     /// The replication factor and `min.insync.replicas` that reach it, with equally many replicas in each of two zones or more.
@@ -135,7 +135,8 @@ impl Editor<'_> {
                 repaired.insert((one.topic, one.index, one.weakness.flaw == Flaw::Short));
             }
         }
-        let spreads_all = edits.iter().any(|edit| matches!(edit, Edit::SpreadBrokers | Edit::ForZones(_)));
+        let spreads_all =
+            edits.iter().any(|edit| matches!(edit, Edit::Remedy(Remedy::SpreadBrokers) | Edit::ForZones(_)));
         let factor = |name: &str| {
             let internal =
                 Internal::BOTH.into_iter().find(|own| own.name() == name).map(|own| own.replicas(cluster)[0]);

@@ -1,6 +1,7 @@
 //! Chooses the records whose paths a finding shows.
 
 use tribunal_contract::{SortedSet, StableSort};
+use tribunal_explain::Harm;
 use tribunal_language::{Delivery, Identity};
 use tribunal_model::Property::{AtLeastOnce, AtMostOnce, LastValue, OrderPerKey};
 use tribunal_model::delivery::{Anomaly, Compared};
@@ -8,7 +9,7 @@ use tribunal_model::delivery::{Anomaly, Compared};
 use super::delivery::{identify, records};
 use super::verify::Settled;
 use crate::diagnosis::{Absence, Diagnosis};
-use crate::path::{FollowedRecord, Harm, RecordsToFollow, mentions};
+use crate::path::{FollowedRecord, RecordsToFollow, mentions};
 use crate::run::further_input::is_odd;
 
 /// The most records among which the compared one is chosen, and the most harmed records.
@@ -51,13 +52,13 @@ impl Settled {
             LastValue if diagnosis.of_deliveries == Some(Absence::Lost) => Some((Harm::Outdated, absent.clone())),
             AtLeastOnce if diagnosis.of_deliveries == Some(Absence::Lost) => Some((Harm::Lost, absent.clone())),
             AtLeastOnce | LastValue => Some((Harm::Missing, absent.clone())),
-            AtMostOnce => Some((Harm::Repeated, repeated.clone())),
-            OrderPerKey => Some((Harm::Overtaken, [compared.overtaken.clone()?.0].into())),
+            AtMostOnce => Some((Harm::Duplicated, repeated.clone())),
+            OrderPerKey => Some((Harm::Reordered, [compared.overtaken.clone()?.0].into())),
             _ => None,
         })?;
         let (earlier, later) = inputs.split_at(inputs.iter().position(|one| harmed.contains(&one.identity))?);
         let others = earlier.iter().rev().chain(later).filter(|one| match &compared.overtaken {
-            Some((_, first)) if harm == Harm::Overtaken => one.identity == *first,
+            Some((_, first)) if harm == Harm::Reordered => one.identity == *first,
             _ => compared.arrived_once.contains(&one.identity),
         });
         let harmed = later.iter().filter(|one| harmed.contains(&one.identity)).take(HARMED).cloned().collect();

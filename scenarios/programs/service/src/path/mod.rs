@@ -20,6 +20,7 @@ pub(crate) mod writes;
 mod wrong_call;
 
 use tribunal_contract::{SortedMap, SortedSet, StableSort};
+use tribunal_explain::Harm;
 use tribunal_explain::remedy::Remedy;
 use tribunal_hosts::{HostEvents, stacks};
 use tribunal_process::{Activity, IncidentKind, ProcessStacks};
@@ -28,8 +29,9 @@ use tribunal_reports::{PathRow, RecordPath};
 use self::calls::{Call, Kind, Outcome, Partition};
 use self::follow::Role;
 use self::identity::Forms;
-pub(crate) use self::identity::mentions;
 use self::steps::Step;
+
+pub(crate) use self::identity::mentions;
 pub use self::wrong_call::WrongCall;
 
 /// The most calls whose line is looked up. Each needs a copy of the run's processes.
@@ -48,19 +50,6 @@ pub(crate) struct FollowedRecord {
     pub(crate) key: Vec<u8>,
     /// Its partition and offset. `None` for the input of a command.
     pub(crate) place: Option<(Partition, i64)>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Harm {
-    Lost,
-    /// It may still arrive.
-    Missing,
-    /// It is the last of its key, but the output ends with another.
-    Outdated,
-    Overtaken,
-    Repeated,
-    /// A verifier has rejected the result.
-    Unknown,
 }
 
 /// The records whose paths explain a violation.
@@ -198,9 +187,9 @@ impl RecordsToFollow {
             Harm::Lost => ("is lost", "arrived"),
             Harm::Missing => ("has not arrived", "arrived"),
             Harm::Outdated => ("is the last of its key, but is not in effect", "is in effect"),
-            Harm::Overtaken => ("was overtaken", "overtook it"),
-            Harm::Repeated => ("arrived more than once", "arrived once"),
-            Harm::Unknown => ("may be what the verifier rejects", "took the usual path"),
+            Harm::Reordered => ("was overtaken", "overtook it"),
+            Harm::Duplicated => ("arrived more than once", "arrived once"),
+            _ => ("may be what the verifier rejects", "took the usual path"),
         };
         let mut path = RecordPath {
             harmed: format!("{}, which {own_words}", name(record)),
@@ -214,7 +203,7 @@ impl RecordsToFollow {
         };
         // Healthy records differ in such results as the length of a list, so those count only if nothing else does.
         path.first_difference = first(&|own, other| {
-            own.gist() != other.gist() || self.harm == Harm::Overtaken && other.call.at < own.call.at
+            own.gist() != other.gist() || self.harm == Harm::Reordered && other.call.at < own.call.at
         })
         .or_else(|| first(&|own, other| !own.is_same(other)).filter(|_| self.harm != Harm::Unknown));
         path.rows.extend(rows.iter().map(|[own, other]| PathRow {

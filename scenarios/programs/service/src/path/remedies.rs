@@ -1,8 +1,8 @@
 //! The remedies whose cause a path shows, and those that it contradicts. Each rule is about calls of one process, in their order.
 
+use tribunal_explain::Harm;
 use tribunal_explain::remedy::Remedy;
 
-use super::Harm;
 use super::calls::{Call, Fate, Kind, Outcome, Purpose, Reset};
 use super::follow::{HANGS_AFTER, Role};
 use super::steps::Step;
@@ -113,21 +113,24 @@ pub(super) fn contradicted(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Vec<Re
     all.into_iter().filter(|(holds, _)| *holds).map(|(_, remedy)| remedy).collect()
 }
 
-/// `end` is the time at which the run was judged.
+/// The remedy whose cause the path of a `harmed` record shows, beside the path of a healthy one. `end` is the time at which the run
+/// was judged.
 pub(super) fn of(harm: Harm, harmed: &[Step<'_>], compared: &[Step<'_>], end: f64) -> Option<Remedy> {
     match harm {
         Harm::Lost => of_loss(harmed, compared),
-        Harm::Repeated if is_read_after_commit(harmed) => Some(Remedy::StayAfterCommit),
-        Harm::Repeated => of_repeat(harmed),
-        Harm::Missing => {
-            let waiting = harmed.iter().map(|step| step.call).rfind(|call| call.request().is_some())?;
-            let has_ended =
-                harmed.iter().any(|step| step.call.tree == waiting.tree && matches!(step.call.kind, Kind::End(_)));
-            (waiting.outcome == Outcome::Open && !has_ended && waiting.at + 6.0 * HANGS_AFTER < end)
-                .then_some(Remedy::SetTimeout)
-        }
-        Harm::Outdated | Harm::Overtaken | Harm::Unknown => None,
+        Harm::Duplicated if is_read_after_commit(harmed) => Some(Remedy::StayAfterCommit),
+        Harm::Duplicated => of_repeat(harmed),
+        Harm::Missing => waits_for_ever(harmed, end).then_some(Remedy::SetTimeout),
+        _ => None,
     }
+}
+
+/// Whether the last request on a path has had no reply for a long time at `end`, while its process still runs.
+fn waits_for_ever(harmed: &[Step<'_>], end: f64) -> bool {
+    let calls = || harmed.iter().map(|step| step.call);
+    let Some(last_request) = calls().rfind(|call| call.request().is_some()) else { return false };
+    let has_process_ended = calls().any(|call| call.tree == last_request.tree && matches!(call.kind, Kind::End(_)));
+    last_request.outcome == Outcome::Open && !has_process_ended && last_request.at + 6.0 * HANGS_AFTER < end
 }
 
 fn of_loss(harmed: &[Step<'_>], compared: &[Step<'_>]) -> Option<Remedy> {

@@ -4,12 +4,13 @@
 //! which an app passes a record on, and not of the first step that differs.
 
 use serde::{Deserialize, Serialize};
+use tribunal_explain::Harm;
 
+use super::RecordsToFollow;
 use super::calls::{Call, Fate, Kind};
 use super::follow::Role;
 use super::identity::mentions;
 use super::steps::Step;
-use super::{Harm, RecordsToFollow};
 
 /// The call at which the path of a record goes wrong.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -100,8 +101,8 @@ pub(super) fn of(records: &RecordsToFollow, harmed: &[Step<'_>], compared: &[Ste
             writes.retain(|one| first_lacking.is_none_or(|app| app == one.call.app()));
         }
         // Earlier apps may repeat a record, as long as the last one removes the copies.
-        Harm::Overtaken | Harm::Repeated => {}
-        Harm::Unknown => return None,
+        Harm::Reordered | Harm::Duplicated => {}
+        _ => return None,
     }
     // A mistake that harms several deliveries has one name.
     let read_by = |outputs: &str| writes.iter().rfind(|one| one.is_read_by(outputs));

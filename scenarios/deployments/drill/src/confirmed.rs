@@ -1,0 +1,23 @@
+//! A remedy that reruns have confirmed.
+
+use crate::changes::Set;
+use crate::runs::Runs;
+
+/// Changes that have helped.
+pub(crate) struct Confirmed {
+    /// The name of its scenario file.
+    pub(crate) name: String,
+    pub(crate) changes: Set,
+    pub(crate) steps: Vec<String>,
+    /// The indexes of the rows in which they help, each with its reruns.
+    pub(crate) helps: Vec<(usize, Runs)>,
+    /// The failures in which a harm of the risk remains, although it had no other cause.
+    pub(crate) remains: Vec<String>,
+    /// Those in which it remains until another risk is removed too.
+    pub(crate) needs_others: Vec<String>,
+    /// The number of failures that were rerun.
+    pub(crate) tried: usize,
+    /// What the reruns show to be worse.
+    pub(crate) worse: Vec<String>,
+    pub(crate) costs: Vec<&'static str>,
+}

@@ -1,0 +1,83 @@
+//! A drill before it runs: the cluster, its differences from the sound one, and the failures.
+
+use tribunal_language::{Diagnostics, Scenario, Seeds, Source};
+
+use crate::base::Base;
+use crate::changes::Changes;
+use crate::failures::{self, Failure, Kind};
+use crate::not_run::NotRun;
+use crate::origin::Origin;
+use crate::schedule::Pace;
+
+/// A cluster, and the failures that it is to face.
+pub struct Drill {
+    pub(crate) base: Base,
+    pub(crate) changes: Changes,
+    pub(crate) pace: Pace,
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) has_real_brokers: bool,
+}
+
+impl Drill {
+    /// A drill with every failure. With `is_whole`, a large cluster or load is not reduced. `has_real_brokers` says that the
+    /// brokers will run in child processes.
+    pub fn new(source: Source, origin: Origin, is_whole: bool, has_real_brokers: bool) -> Result<Drill, Diagnostics> {
+        let base = Base::of(source, origin, is_whole)?;
+        let (changes, sound) = Changes::of(&base, has_real_brokers);
+        let pace = Pace::of([&base.scenario, &sound], has_real_brokers);
+        let failures = failures::all(&base, &base.scenario);
+        Ok(Drill { base, changes, pace, failures, has_real_brokers })
+    }
+
+    /// The scenario's name.
+    pub fn name(&self) -> &str {
+        &self.base.name
+    }
+
+    /// The release of Kafka that the user's cluster runs.
+    pub fn release(&self) -> Option<&str> {
+        self.base.scenario.cluster.stated_release()
+    }
+
+    /// Keeps only these kinds of failures.
+    pub fn select(&mut self, kinds: &[Kind]) {
+        self.failures.retain(|failure| kinds.contains(&failure.kind));
+    }
+
+    /// Asks the world about each failure that applies to the cluster. `refusal` gets the failure's scenario, and returns why the
+    /// world cannot inject it, if it cannot. Such a failure is then not run.
+    pub fn admit<E>(
+        &mut self,
+        seeds: Seeds,
+        refusal: impl Fn(Result<Scenario, Diagnostics>) -> Result<Option<String>, E>,
+    ) -> Result<(), E> {
+        let Base { name, draft, scenario, .. } = &self.base;
+        for failure in &mut self.failures {
+            if let Ok(schedule) = failure.schedule(scenario, self.pace) {
+                let file = failure.draft(&schedule, name, (draft, scenario), seeds);
+                failure.refusal = refusal(file.parse(&failure.name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The simulated seconds of each failure that can run. If none can, the error is the reason of the first.
+    pub fn durations(&self) -> Result<Vec<u64>, NotRun> {
+        let schedules = || self.failures.iter().map(|failure| failure.schedule(&self.base.scenario, self.pace));
+        let durations = Vec::from_iter(schedules().flatten().map(|schedule| schedule.duration()));
+        if durations.is_empty() {
+            return Err(schedules().find_map(Result::err).unwrap_or(NotRun::NoTarget));
+        }
+        Ok(durations)
+    }
+
+    /// The number of brokers and dedicated controllers.
+    pub fn nodes(&self) -> u32 {
+        self.base.scenario.cluster.nodes()
+    }
+
+    /// Whether the cluster has the sound settings, so that its runs are also those of the sound cluster.
+    pub fn is_sound(&self) -> bool {
+        self.changes.resets().is_empty()
+    }
+}
