@@ -74,16 +74,17 @@ fn resets(base: &Base, has_real_brokers: bool) -> Vec<Change> {
     all
 }
 
-/// Drops the resets that conflict with the load, such as that of `static` beside `instances`. Returns the cluster with the others.
-fn keep_valid(base: &Base, all: &mut Vec<Change>) -> Scenario {
-    let (mut waiting, mut sound) = (std::mem::take(all), base.scenario.clone());
-    while let Some((at, valid)) =
-        waiting.iter().enumerate().find_map(|(at, next)| Some((at, Variant::of(base, all.iter().chain([next]))?)))
-    {
-        all.push(waiting.remove(at));
+/// Drops from `resets` those that conflict with the load, such as that of `static` beside `instances`. It keeps them one at a time,
+/// for as long as any leaves the cluster valid. Returns the cluster with the kept ones.
+fn keep_valid(base: &Base, resets: &mut Vec<Change>) -> Scenario {
+    let mut waiting = std::mem::take(resets);
+    let mut sound = base.scenario.clone();
+    loop {
+        let with_one_more = |(index, next)| Some((index, Variant::of(base, resets.iter().chain([next]))?));
+        let Some((index, valid)) = waiting.iter().enumerate().find_map(with_one_more) else { return sound };
+        resets.push(waiting.remove(index));
         sound = valid.scenario;
     }
-    sound
 }
 
 /// The resets that are more than a value of one setting: replicas, replica lists, zones, storage, and the time of commits.

@@ -55,42 +55,68 @@ pub(crate) fn minimize(all: &Set, holds: impl Fn(&Set) -> Result<bool, RunError>
 /// The causes that were found so far, each with a harm that it does. They are tried first.
 pub(crate) type Known = Vec<(Set, Harm)>;
 
-/// Gives the rows their effects.
+/// Finds the causes of every harm that these rows show, and gives the rows their effects. `known` gets the causes that are found.
 pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) -> Result<(), RunError> {
-    let mut open = Vec::from_iter((0..rows.len()).flat_map(|at| MEASURED.map(|harm| (at, harm))));
-    open.retain(|(at, harm)| !rows[*at].with(*harm).0.is_empty());
-    // A cause is found with the fewest runs where every seed shows its harm.
-    open.stable_sort_by_key(|(at, harm)| {
-        let row = &rows[*at];
-        let is_aimed = matches!(row.failure.target, Target::CoordinatorAndMembers(_));
-        (row.failure.kind.is_relative(*harm), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm), !is_aimed)
-    });
-    for (number, &(at, harm)) in (1..).zip(&open) {
+    let open = harms_to_explain(rows);
+    for (number, &(index, harm)) in (1..).zip(&open) {
         runner.begin(format!("finding the cause of harm {number} of {}", open.len()));
-        let (row, kind) = (&rows[at], rows[at].failure.kind);
-        let found = unless_interrupted(causes(runner, row, harm, known))?;
-        let row = &mut rows[at];
-        let Some((causes, sound)) = found else {
-            // Only further runs could tell the other harms from chance.
-            let runs = if harm.is_stop() || !kind.is_relative(harm) { row.with(harm) } else { Default::default() };
-            let what = runs.worst_in(harm).and_then(|run| run.shows(harm, kind, &row.sound));
-            row.unexplained.extend(what.map(|what| (harm, what)));
-            continue;
-        };
-        row.sound = sound;
-        let Some(run) = row.with(harm).worst_in(harm).cloned() else { continue };
-        let (what, is_alone) = (run.shows(harm, kind, &row.sound).unwrap_or_default(), causes.len() == 1);
-        if causes.is_empty() {
-            row.unconfirmed.push(what.clone());
+        let row = &mut rows[index];
+        match unless_interrupted(causes(runner, row, harm, known))? {
+            Some((causes, sound)) => {
+                row.sound = sound;
+                add_effects(row, harm, causes);
+            }
+            None => add_unexplained(row, harm),
         }
-        row.effects.extend(causes.into_iter().map(|(differences, alone)| {
-            let what = alone
-                .filter(|alone| !is_alone && *alone != what)
-                .map_or(what.clone(), |alone| format!("{alone}, with all else sound"));
-            Effect { harm, differences, is_by_design: false, is_alone, what, run: run.clone() }
-        }));
     }
     Ok(())
+}
+
+/// Each harm that a row shows, with the row's index. Those whose cause takes the fewest runs to find come first, because their
+/// causes are then tried first for the others.
+fn harms_to_explain(rows: &[Row]) -> Vec<(usize, Harm)> {
+    let mut open = Vec::from_iter((0..rows.len()).flat_map(|index| MEASURED.map(|harm| (index, harm))));
+    open.retain(|(index, harm)| !rows[*index].with(*harm).0.is_empty());
+    open.stable_sort_by_key(|&(index, harm)| {
+        let row = &rows[index];
+        let needs_comparison = row.failure.kind.is_relative(harm);
+        let is_in_some_seeds_only = row.with(harm).0.len() < row.own.0.len();
+        let is_aimed = matches!(row.failure.target, Target::CoordinatorAndMembers(_));
+        (needs_comparison, is_in_some_seeds_only, Reverse(harm), !is_aimed)
+    });
+    open
+}
+
+/// Gives a row one effect for each cause of a harm. A harm without a cause was too rare to tell from chance, and is noted as such.
+fn add_effects(row: &mut Row, harm: Harm, causes: Causes) {
+    // More runs of the sound cluster may have shown that it is no better.
+    let Some(run) = row.with(harm).worst_in(harm).cloned() else { return };
+    let in_users_cluster = run.shows(harm, row.failure.kind, &row.sound).unwrap_or_default();
+    if causes.is_empty() {
+        row.unconfirmed.push(in_users_cluster);
+        return;
+    }
+    let is_alone = causes.len() == 1;
+    for (differences, by_itself) in causes {
+        // One of several causes is shown with the harm that it does by itself.
+        let what = match by_itself {
+            Some(by_itself) if !is_alone && by_itself != in_users_cluster => {
+                format!("{by_itself}, with all else sound")
+            }
+            _ => in_users_cluster.clone(),
+        };
+        row.effects.push(Effect { harm, differences, is_by_design: false, is_alone, what, run: run.clone() });
+    }
+}
+
+/// Notes a harm whose search for a cause was interrupted, unless only further runs could tell it from chance.
+fn add_unexplained(row: &mut Row, harm: Harm) {
+    let kind = row.failure.kind;
+    if kind.is_relative(harm) && !harm.is_stop() {
+        return;
+    }
+    let what = row.with(harm).worst_in(harm).and_then(|run| run.shows(harm, kind, &row.sound));
+    row.unexplained.extend(what.map(|what| (harm, what)));
 }
 
 /// Each cause, with the harm that it does by itself.
@@ -159,23 +185,24 @@ impl<'e> Experiment<'e> {
         runs.find_map(|(failure, seed)| self.runner.run(changes, failure, seed).map(&test).transpose()).transpose()
     }
 
-    /// Changes that move nodes between zones may only move the harm of losing one to another.
+    /// For the loss of a zone, the losses of the other zones in a variant whose changes move nodes between zones. Such changes may only
+    /// move the harm to another zone. Empty for any other failure or variant.
     fn other_zones(&self, changes: &Set) -> Vec<Failure> {
-        let (own, drill) = (self.failure, self.runner.drill);
-        let mut edits = drill.changes.of_set(changes).flat_map(|change| &change.edits);
-        let moves =
-            own.kind == Kind::ZoneLoss && !own.kind.is_relative(self.harm) && edits.any(Edit::moves_between_zones);
-        let all = moves
-            .then(|| self.runner.variant(changes))
-            .flatten()
-            .into_iter()
-            .flat_map(|variant| failures::all(&self.runner.drill.base, &variant.scenario));
-        let others = all.filter(|other| other.kind == own.kind && other.target != own.target);
-        let moved = |other: Failure| match own.sought {
+        let own = self.failure;
+        let drill = self.runner.drill;
+        let moves_nodes = drill.changes.of_set(changes).flat_map(|change| &change.edits).any(Edit::moves_between_zones);
+        if own.kind != Kind::ZoneLoss || own.kind.is_relative(self.harm) || !moves_nodes {
+            return Vec::new();
+        }
+        let Some(variant) = self.runner.variant(changes) else { return Vec::new() };
+        let mut others = failures::all(&drill.base, &variant.scenario);
+        others.retain(|other| other.kind == own.kind && other.target != own.target);
+        // Each needs a name of its own, by which the runner knows its runs. A row of the search keeps its probes.
+        let renamed = |other: Failure| match own.sought {
             Some(_) => Failure { name: format!("{}-{}", own.name, other.name), target: other.target, ..own.clone() },
             None => Failure { name: format!("{}-moved", other.name), stretch: own.stretch, ..other },
         };
-        others.map(moved).collect()
+        others.into_iter().map(renamed).collect()
     }
 
     fn shown(&self, changes: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {
@@ -192,77 +219,110 @@ impl<'e> Experiment<'e> {
         minimize(settings, |kept| Ok(self.shown_by(kept, seeds)?.is_some()))
     }
 
-    /// Whether these changes remove the harm at every seed, and not by putting a loss in its place.
+    /// Whether these changes remove the harm at every seed, and not by putting a loss or a run without a result in its place.
     pub(crate) fn is_cured_by(&self, changes: &Set) -> Result<bool, RunError> {
         let kind = self.failure.kind;
-        let mut harms = vec![self.harm, Harm::Unknown];
-        harms.extend(
-            [Harm::Lost, Harm::Skipped]
-                .into_iter()
-                .filter(|harm| *harm > self.harm && !self.own.has(*harm, kind, &self.sound)),
-        );
-        let fails = |run: Arc<Run>| harms.iter().any(|harm| run.shows(*harm, kind, &self.sound).is_some());
-        let more = self.runner.seeds(if self.runner.is_slow || kind.is_relative(self.harm) { 0 } else { SEEDS });
-        let seeds = distinct([self.hits(&self.own), self.own.seeds(), more].concat());
-        Ok(self.find(changes, &seeds, |run| run.is_none_or(fails).then_some(()))?.is_none())
+        let is_new_and_graver = |harm: &Harm| *harm > self.harm && !self.own.has(*harm, kind, &self.sound);
+        let mut unwanted = vec![self.harm, Harm::Unknown];
+        unwanted.extend([Harm::Lost, Harm::Skipped].into_iter().filter(is_new_and_graver));
+        let shows_unwanted = |run: Arc<Run>| unwanted.iter().any(|harm| run.shows(*harm, kind, &self.sound).is_some());
+
+        let further_seeds = if kind.is_relative(self.harm) { Vec::new() } else { self.seeds_unless_slow(SEEDS) };
+        let seeds = distinct([self.hits(&self.own), self.own.seeds(), further_seeds].concat());
+        // A variant that is invalid has no run, and cures nothing.
+        let failing = self.find(changes, &seeds, |run| run.is_none_or(shows_unwanted).then_some(()))?;
+        Ok(failing.is_none())
     }
 
-    /// Empty if the harm may be chance. `implied` are the causes of a graver harm from which it follows.
+    /// So many seeds, or none on brokers whose runs take minutes.
+    fn seeds_unless_slow(&self, count: usize) -> Vec<u64> {
+        if self.runner.is_slow { Vec::new() } else { self.runner.seeds(count) }
+    }
+
+    /// The causes of the harm. It is empty if the harm may be chance, and has one empty cause if no setting explains the harm.
+    /// `implied` are the causes of a graver harm from which it follows. `known` gets the causes that are found.
     fn causes(&mut self, implied: &[Set], known: &mut Known) -> Result<Causes, RunError> {
-        let (all, seeds) = (self.runner.drill.changes.resets(), self.telling_seeds(&self.own));
-        let is_relative = self.failure.kind.is_relative(self.harm);
         if self.hits(&self.own).is_empty() {
             return Ok(Vec::new());
-        } else if !is_relative && self.shown(&all, &seeds)?.is_some() {
-            return Ok(vec![(Set::new(), None)]);
         }
-        let (mut found, mut reset) = (Causes::new(), Set::from_iter(implied.iter().flatten().copied()));
-        let mut suspects =
-            distinct(known.iter().map(|(cause, _)| cause.clone()).filter(|cause| cause.is_disjoint(&reset)));
-        suspects.stable_sort_by_key(Set::len);
-        // These runs do not depend on each other, and the runner keeps them for the loop below.
-        let single = &suspects[..suspects.partition_point(|cause| cause.len() == 1)];
-        self.runner.each(single, |_, cause| self.shown_by(cause, &seeds))?;
-        for cause in suspects {
-            if cause.is_disjoint(&reset) && self.shown_by(&cause, &seeds)?.is_some() {
-                // In this row, a part of it may be enough.
-                let cause = self.smallest(&cause, &seeds)?;
-                reset.extend(&cause);
-                found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
-            }
+        let seeds = self.telling_seeds(&self.own);
+        let is_relative = self.failure.kind.is_relative(self.harm);
+        let no_setting = (Set::new(), None);
+        if !is_relative && self.shown(&self.runner.drill.changes.resets(), &seeds)?.is_some() {
+            return Ok(vec![no_setting]);
         }
-        loop {
-            // A default may be valid only beside that of another setting.
-            if self.runner.variant(&reset).is_none() {
-                let more = minimize(&(&all - &reset), |more| Ok(self.runner.variant(&(&reset | more)).is_some()))?;
-                reset.extend(more);
-            }
-            if reset == all || self.shown(&reset, &seeds)?.is_none() {
-                break;
-            }
-            if let Some(cause) = self.known_stop(known, &reset, &seeds)? {
-                found.push((cause, None));
-                break;
-            }
-            let Some(mut seeds) = self.confirm(&reset, &seeds)? else { break };
-            let cause = self.smallest(&(&all - &reset), &seeds)?;
-            // A setting may seem necessary only because it shifts the timing of one seed.
-            seeds.extend(self.runner.seeds(if self.runner.is_slow { 0 } else { THOROUGH_SEEDS }));
-            let cause = self.smallest(&cause, &seeds)?;
-            reset.extend(&cause);
-            found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
-        }
+
+        // One cause can hide another, so each that is found is reset for the rest of the search.
+        let mut reset = Set::from_iter(implied.iter().flatten().copied());
+        let mut found = self.causes_among_known(known, &mut reset, &seeds)?;
+        found.extend(self.further_causes(known, reset, &seeds)?);
         known.extend(found.iter().map(|(cause, _)| (cause.clone(), self.harm)));
         found.extend(implied.iter().map(|cause| (cause.clone(), None)));
-        // Such a harm counts whether or not a setting explains it.
-        found.extend((found.is_empty() && !is_relative).then(|| (Set::new(), None)));
+        // A harm that a sound cluster should never have counts whether or not a setting explains it.
+        if found.is_empty() && !is_relative {
+            found.push(no_setting);
+        }
         Ok(found)
+    }
+
+    /// The causes of other harms that also do this one by themselves, the smallest first. Adds them to `reset`.
+    fn causes_among_known(&self, known: &Known, reset: &mut Set, seeds: &[u64]) -> Result<Causes, RunError> {
+        let mut suspects =
+            distinct(known.iter().map(|(cause, _)| cause.clone()).filter(|cause| cause.is_disjoint(reset)));
+        suspects.stable_sort_by_key(Set::len);
+        // These runs do not depend on each other, so they run in parallel. The runner keeps them for the loop below.
+        let single_settings = &suspects[..suspects.partition_point(|cause| cause.len() == 1)];
+        self.runner.each(single_settings, |_, cause| self.shown_by(cause, seeds))?;
+
+        let mut found = Causes::new();
+        for suspect in suspects {
+            if suspect.is_disjoint(reset) && self.shown_by(&suspect, seeds)?.is_some() {
+                // In this row, a part of it may be enough.
+                let cause = self.smallest(&suspect, seeds)?;
+                reset.extend(&cause);
+                found.push((cause.clone(), self.shown_by(&cause, seeds)?));
+            }
+        }
+        Ok(found)
+    }
+
+    /// The causes that remain once the settings in `reset` are sound. It finds one, resets that too, and goes on until the harm is gone.
+    fn further_causes(&mut self, known: &Known, mut reset: Set, seeds: &[u64]) -> Result<Causes, RunError> {
+        let all = self.runner.drill.changes.resets();
+        let mut found = Causes::new();
+        loop {
+            reset = self.made_valid(reset)?;
+            if reset == all || self.shown(&reset, seeds)?.is_none() {
+                return Ok(found);
+            }
+            if let Some(cause) = self.known_stop(known, &reset, seeds)? {
+                found.push((cause, None));
+                return Ok(found);
+            }
+            let Some(mut telling_seeds) = self.confirm(&reset, seeds)? else { return Ok(found) };
+            let first_guess = self.smallest(&(&all - &reset), &telling_seeds)?;
+            // A setting may seem necessary only because it shifts the timing of one seed.
+            telling_seeds.extend(self.seeds_unless_slow(THOROUGH_SEEDS));
+            let cause = self.smallest(&first_guess, &telling_seeds)?;
+            reset.extend(&cause);
+            found.push((cause.clone(), self.shown_by(&cause, &telling_seeds)?));
+        }
+    }
+
+    /// These resets, with the fewest further ones that make them a valid cluster. A default may be valid only beside another one.
+    fn made_valid(&self, reset: Set) -> Result<Set, RunError> {
+        if self.runner.variant(&reset).is_some() {
+            return Ok(reset);
+        }
+        let others = &self.runner.drill.changes.resets() - &reset;
+        let needed = minimize(&others, |more| Ok(self.runner.variant(&(&reset | more)).is_some()))?;
+        Ok(&reset | &needed)
     }
 
     /// A cause of the same stop in another row, without which this one is gone. By itself it may stop nothing here, because
     /// the coordinator or controller is then on another broker.
     fn known_stop(&self, known: &Known, reset: &Set, seeds: &[u64]) -> Result<Option<Set>, RunError> {
-        let seeds = [seeds, &self.runner.seeds(if self.runner.is_slow { 0 } else { SEEDS })].concat();
+        let seeds = [seeds, &self.seeds_unless_slow(SEEDS)].concat();
         for (cause, _) in known.iter().filter(|(_, harm)| *harm == self.harm && harm.is_stop()) {
             let without = reset | cause;
             if self.runner.variant(&without).is_some() && self.shown(&without, &seeds)?.is_none() {
@@ -274,29 +334,53 @@ impl<'e> Experiment<'e> {
 
     /// Tells from chance a harm that a variant shows at one of `seeds`. Returns the seeds with which to search for its cause.
     fn confirm(&mut self, changes: &Set, seeds: &[u64]) -> Result<Option<Vec<u64>>, RunError> {
-        let (runner, failure, sound) = (self.runner, self.failure, self.runner.drill.changes.resets());
-        let runs = |count| runner.runs(changes, failure, &distinct([seeds, &runner.seeds(count)].concat()));
-        if !failure.kind.is_relative(self.harm) {
-            let own = runs(if runner.is_slow { 0 } else { SEEDS })?;
-            let is_rare = !runner.is_slow && self.hits(&own).len() < own.0.len();
-            let is_shared = is_rare && self.shown(&sound, &runner.seeds(THOROUGH_SEEDS))?.is_some();
-            return Ok((!is_shared).then(|| self.telling_seeds(&own)));
+        if self.failure.kind.is_relative(self.harm) {
+            self.confirm_by_comparison(changes, seeds)
+        } else {
+            self.confirm_absolute(changes, seeds)
         }
-        let mut own = runs(0)?;
+    }
+
+    /// Confirms a harm that a sound cluster should never have. It counts unless it is rare and more seeds show it in the sound cluster
+    /// too. Returns the seeds with which to search for its cause.
+    fn confirm_absolute(&self, changes: &Set, seeds: &[u64]) -> Result<Option<Vec<u64>>, RunError> {
+        let runs = self.runs_with(changes, seeds, &self.seeds_unless_slow(SEEDS))?;
+        let is_rare = !self.runner.is_slow && self.hits(&runs).len() < runs.0.len();
+        let sound = self.runner.drill.changes.resets();
+        if is_rare && self.shown(&sound, &self.runner.seeds(THOROUGH_SEEDS))?.is_some() {
+            return Ok(None);
+        }
+        Ok(Some(self.telling_seeds(&runs)))
+    }
+
+    /// Confirms a harm of which a sound cluster has some too. Each round runs both clusters with more seeds, until enough runs of the
+    /// variant are clearly worse than all sound ones, or too few. Returns the seeds with which to search for its cause.
+    fn confirm_by_comparison(&mut self, changes: &Set, seeds: &[u64]) -> Result<Option<Vec<u64>>, RunError> {
+        let runner = self.runner;
+        let resets = runner.drill.changes.resets();
+        let mut runs = self.runs_with(changes, seeds, &[])?;
         for round in if runner.is_slow { SLOW_ROUNDS } else { ROUNDS } {
-            for seed in runner.seeds(round.seeds[1]).into_iter().skip(self.sound.0.len()) {
-                self.sound.0.extend(runner.run(&sound, failure, seed)?);
-                if self.hits(&own).is_empty() {
+            let [seeds_of_variant, seeds_of_sound] = round.seeds.map(|count| runner.seeds(count));
+            for seed in seeds_of_sound.into_iter().skip(self.sound.0.len()) {
+                self.sound.0.extend(runner.run(&resets, self.failure, seed)?);
+                if self.hits(&runs).is_empty() {
                     return Ok(None);
                 }
             }
-            own = runs(round.seeds[0])?;
-            match self.hits(&own).len() {
-                hits if hits >= round.enough => return Ok(Some(self.telling_seeds(&own))),
-                hits if hits < round.least => break,
-                _ => {}
+            runs = self.runs_with(changes, seeds, &seeds_of_variant)?;
+            let hits = self.hits(&runs).len();
+            if hits >= round.enough {
+                return Ok(Some(self.telling_seeds(&runs)));
+            }
+            if hits < round.least {
+                return Ok(None);
             }
         }
         Ok(None)
+    }
+
+    /// The runs of a variant with `seeds`, and then with those of `further` that are new.
+    fn runs_with(&self, changes: &Set, seeds: &[u64], further: &[u64]) -> Result<Runs, RunError> {
+        self.runner.runs(changes, self.failure, &distinct([seeds, further].concat()))
     }
 }

@@ -10,6 +10,7 @@ use crate::change::Change;
 use crate::changes::Set;
 use crate::confirmed::Confirmed;
 use crate::distinct::distinct;
+use crate::drill::Drill;
 use crate::experiment::{Experiment, minimize};
 use crate::failures::{Failure, Kind};
 use crate::harm::MEASURED;
@@ -40,138 +41,161 @@ impl<'t> Trials<'t> {
         Trials { runner, rows, failures: failures.chain(of_search).collect() }
     }
 
+    /// The smallest changes that remove the gravest harm of a risk, with what they do in every other failure. `None` if none do.
+    /// `rank` is the risk's number, which names the remedy's file.
     pub(crate) fn of_risk(&self, risk: &Risk, rank: usize) -> Result<Option<Confirmed>, RunError> {
         let Some((lead, effect)) = risk.effects.first() else { return Ok(None) };
-        let (runner, row) = (self.runner, &self.rows.all[*lead]);
-        let own = Experiment::of(runner, row, effect.harm);
-        let guess =
-            Experiment::quick(runner, row, effect.harm)?.map(|quick| self.smallest(risk, &quick)).transpose()?;
-        let changes = match guess.flatten() {
-            Some(changes) if own.is_cured_by(&changes)? => Some(changes),
-            _ => self.smallest(risk, &own)?,
-        };
-        let Some(changes) = changes else { return Ok(None) };
+        let Some(changes) = self.cure(risk, &self.rows.all[*lead], effect.harm)? else { return Ok(None) };
         let mut remedy = self.confirm(changes, format!("remedy-{rank}"))?;
-        for at in risk.rows() {
-            let row = &self.rows.all[at];
-            let after = runner.runs(
-                &remedy.changes,
-                &row.failure,
-                &if at == *lead { row.own.seeds() } else { vec![row.worst().seed()] },
-            )?;
-            let Some((_, gravest)) = risk.effects.iter().find(|(own, _)| *own == at) else { continue };
-            if !after.has(gravest.harm, row.failure.kind, &row.sound) {
-                remedy.helps.push((at, after));
-            } else if !row.failure.kind.is_relative(gravest.harm) {
-                let is_own =
-                    gravest.is_alone && !self.has_other_cause(gravest.harm, &(&remedy.changes | &risk.differences));
-                if is_own { &mut remedy.remains } else { &mut remedy.needs_others }.push(row.failure.title.clone());
-            }
+        for index in risk.rows() {
+            let row = &self.rows.all[index];
+            let seeds = if index == *lead { row.own.seeds() } else { vec![row.worst().seed()] };
+            let reruns = self.runner.runs(&remedy.changes, &row.failure, &seeds)?;
+            self.note_result(&mut remedy, risk, index, reruns);
         }
         Ok(Some(remedy))
     }
 
-    /// The fewest possible changes that remove the harm: of the risk's own settings, and of others only if those are not enough.
-    fn smallest(&self, risk: &Risk, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
-        let (changes, base) = (&self.runner.drill.changes, &self.runner.drill.base);
-        let mut possible = changes.matching(|change| change.is_possible(base));
-        let last_resorts = &possible & &changes.matching(Change::is_last_resort);
-        if !risk.differences.is_empty() {
-            possible = &possible & &changes.resets();
-        } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Lost) {
-            // Other timeouts could only hide these by chance.
-            return Ok(None);
+    /// The smallest changes that remove a harm in a row. If the row's brokers are slow, Tribunal's find a guess, which is kept if it
+    /// also cures the row itself.
+    fn cure(&self, risk: &Risk, row: &Row, harm: Harm) -> Result<Option<Set>, RunError> {
+        let experiment = Experiment::of(self.runner, row, harm);
+        if let Some(quick) = Experiment::quick(self.runner, row, harm)?
+            && let Some(guess) = self.smallest(risk, &quick)?
+            && experiment.is_cured_by(&guess)?
+        {
+            return Ok(Some(guess));
         }
-        possible = &possible - &last_resorts;
-        let (own, mut others) = (&possible & &risk.differences, Set::new());
-        if own.is_empty() || !experiment.is_cured_by(&own)? {
-            // The last resorts have goals that exclude each other, so they are tried one at a time.
-            let further = last_resorts.iter().filter(|_| !risk.differences.is_empty()).map(|at| Set::from([*at]));
-            let mut tries = [Set::new()].into_iter().chain(further).map(|more| &possible | &more);
-            let cures = |all: Set| experiment.is_cured_by(&all).map(|is_cured| is_cured.then_some(all)).transpose();
-            let Some(possible) = tries.find_map(cures).transpose()? else { return Ok(None) };
-            others = minimize(&(&possible - &own), |others| experiment.is_cured_by(&(&own | others)))?;
-        }
-        Ok(Some(&minimize(&own, |own| experiment.is_cured_by(&(own | &others)))? | &others))
+        self.smallest(risk, &experiment)
     }
 
-    /// For a cluster without a risk: the timeouts that shorten its waits, tried together.
+    /// Notes in a remedy whether the reruns of the row at `index` still have the gravest harm that a risk does there.
+    fn note_result(&self, remedy: &mut Confirmed, risk: &Risk, index: usize, reruns: Runs) {
+        let Row { failure, sound, .. } = &self.rows.all[index];
+        let Some((_, gravest)) = risk.effects.iter().find(|(own, _)| *own == index) else { return };
+        if !reruns.has(gravest.harm, failure.kind, sound) {
+            remedy.helps.push((index, reruns));
+            return;
+        }
+        // One rerun cannot tell such a harm from chance.
+        if failure.kind.is_relative(gravest.harm) {
+            return;
+        }
+        let dealt_with = &remedy.changes | &risk.differences;
+        if gravest.is_alone && !self.has_other_cause(gravest.harm, &dealt_with) {
+            remedy.remains.push(failure.title.clone());
+        } else {
+            remedy.needs_others.push(failure.title.clone());
+        }
+    }
+
+    /// The fewest possible changes that remove the harm: of the risk's own settings, and of others only if those are not enough.
+    fn smallest(&self, risk: &Risk, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
+        // If no setting causes such a harm, other timeouts could only hide it by chance.
+        if risk.differences.is_empty() && matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Lost) {
+            return Ok(None);
+        }
+        let pools = self.pools(risk);
+        let own = &pools[0] & &risk.differences;
+        let mut others = Set::new();
+        if own.is_empty() || !experiment.is_cured_by(&own)? {
+            let Some(pool) = first_cure(pools, experiment)? else { return Ok(None) };
+            others = minimize(&(&pool - &own), |others| experiment.is_cured_by(&(&own | others)))?;
+        }
+        let needed_of_own = minimize(&own, |own| experiment.is_cured_by(&(own | &others)))?;
+        Ok(Some(&needed_of_own | &others))
+    }
+
+    /// The sets from which a remedy for a risk may be taken, in the order in which they are tried. The first has the usual changes
+    /// that the user's platform allows. Each further one adds one last resort, because their goals exclude each other.
+    fn pools(&self, risk: &Risk) -> Vec<Set> {
+        let Drill { changes, base, .. } = self.runner.drill;
+        let possible = changes.matching(|change| change.is_possible(base));
+        let last_resorts = &possible & &changes.matching(Change::is_last_resort);
+        // The sound cluster has this harm too, so only a step beyond it can help.
+        if risk.differences.is_empty() {
+            return vec![&possible - &last_resorts];
+        }
+        let resets = &possible & &changes.resets();
+        let with_last_resorts = last_resorts.into_iter().map(|index| &resets | &Set::from([index]));
+        [resets.clone()].into_iter().chain(with_last_resorts).collect()
+    }
+
+    /// For a cluster without a risk: the shorter timeouts that clearly shorten its long waits, tried together.
     pub(crate) fn of_waits(&self) -> Result<Option<Confirmed>, RunError> {
-        let timeout = |row: &Row| match row.failure.kind {
-            kind if kind.hits_several() || row.own.longest_wait() < TOLERABLE_WAIT => None,
-            Kind::BrokerRollingRestart | Kind::ConsumerCrash | Kind::DiskStall | Kind::SlowLink => None,
-            Kind::BrokerIsolated => Some(Remedy::MetadataAge),
-            Kind::ConsumerRollingRestart => Some(Remedy::GroupHeartbeat),
-            kind if kind.is_silent() => Some(Remedy::RequestTimeout),
-            _ => Some(Remedy::BrokerSession),
-        };
-        let (runner, timeouts) = (self.runner, Vec::from_iter(self.rows.tried().filter_map(timeout)));
-        let mut changes = runner.drill.changes.matching(|one| timeouts.iter().any(|timeout| one.is_only(*timeout)));
-        changes.retain(|at| runner.variant(&Set::from([*at])).is_some_and(|variant| !variant.steps.is_empty()));
-        let slow = Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| timeout(row).is_some()));
-        let mut helps = runner
-            .each(&slow, |_, (at, row)| Ok((*at, runner.runs(&changes, &row.failure, &[row.worst().seed()])?)))?;
-        helps.retain(|(at, after)| {
-            after.0.iter().any(|run| run.stops.is_empty() && run.no_result().is_none())
-                && after.longest_wait() <= self.rows.all[*at].own.longest_wait() * REMAINING_WAIT
-        });
+        let runner = self.runner;
+        let timeouts = Vec::from_iter(self.rows.tried().filter_map(awaited_timeout));
+        let mut changes =
+            runner.drill.changes.matching(|change| timeouts.iter().any(|timeout| change.is_only(*timeout)));
+        // A timeout that is short already changes nothing.
+        changes.retain(|index| runner.variant(&Set::from([*index])).is_some_and(|variant| !variant.steps.is_empty()));
+
+        let slow_rows =
+            Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| awaited_timeout(row).is_some()));
+        let mut helps = runner.each(&slow_rows, |_, (index, row)| {
+            let reruns = runner.runs(&changes, &row.failure, &[row.worst().seed()])?;
+            Ok((*index, reruns))
+        })?;
+        helps.retain(|(index, reruns)| is_clearly_quicker(reruns, &self.rows.all[*index].own));
         if helps.is_empty() || changes.is_empty() {
             return Ok(None);
         }
         Ok(Some(Confirmed { helps, ..self.confirm(changes, "shorter-waits".to_owned())? }))
     }
 
-    /// Runs every failure once with the changes, and compares it with the unchanged cluster.
+    /// Runs every failure once with the changes, and returns them as a remedy, with what they make worse and what they cost.
     fn confirm(&self, changes: Set, name: String) -> Result<Confirmed, RunError> {
-        let (runner, drill) = (self.runner, self.runner.drill);
-        let reruns = runner.each(&self.failures, |_, (failure, row)| {
-            let seeds = [row.map_or(runner.options.seeds.start, |row| row.worst().seed())];
-            let before = row.map_or_else(|| runner.runs(&Set::new(), failure, &seeds), |row| Ok(row.own.clone()))?;
-            Ok((*failure, before, runner.runs(&changes, failure, &seeds)?))
-        })?;
-        let mut worse = BTreeMap::<_, Vec<&str>>::new();
-        for (failure, before, after) in &reruns {
-            for harm in self.worse(&changes, failure.kind, before, after) {
-                worse.entry(harm).or_default().push(&failure.title);
-            }
-        }
+        let drill = self.runner.drill;
+        let reruns = self.runner.each(&self.failures, |_, (failure, row)| self.rerun(&changes, failure, *row))?;
         let edits = drill.changes.of_set(&changes).flat_map(|change| &change.edits);
         Ok(Confirmed {
             name,
-            steps: distinct(runner.variant(&changes).iter().flat_map(|variant| variant.steps.clone())),
+            steps: distinct(self.runner.variant(&changes).iter().flat_map(|variant| variant.steps.clone())),
             helps: Vec::new(),
             remains: Vec::new(),
             needs_others: Vec::new(),
-            tried: reruns.iter().filter(|(_, _, after)| !after.0.is_empty()).count(),
-            worse: worse
-                .into_iter()
-                .rev()
-                .map(|((_, harm), titles)| format!("{harm} ({})", titles.join("; ")))
-                .collect(),
+            tried: reruns.iter().filter(|rerun| !rerun.after.0.is_empty()).count(),
+            worse: self.side_effects(&changes, &reruns),
             costs: distinct(edits.filter_map(|edit| edit.cost(&drill.base))),
             changes,
         })
     }
 
-    /// Each harm that is new or clearly greater.
-    fn worse(&self, changes: &Set, kind: Kind, before: &Runs, after: &Runs) -> Vec<(Harm, String)> {
-        let Some(run) = after.0.first().filter(|_| !before.0.is_empty()) else { return Vec::new() };
-        let mut all = Vec::<(Harm, String)>::new();
-        for harm in MEASURED {
-            let Some(what) = run.shows(harm, kind, before) else { continue };
-            let is_new =
-                !before.has(harm, kind, before) || harm == Harm::Duplicated && run.worse_figure(harm, before).is_some();
-            if is_new && !all.iter().any(|(graver, _)| harm.follows_from(*graver)) {
-                all.push((harm, if harm == Harm::LongWait { what } else { harm.in_general().to_owned() }));
+    /// Runs a failure with the changes, at the worst seed of its row. A failure without a row first runs without them.
+    fn rerun(&self, changes: &Set, failure: &'t Failure, row: Option<&Row>) -> Result<Rerun<'t>, RunError> {
+        let seed = row.map_or(self.runner.options.seeds.start, |row| row.worst().seed());
+        let before = match row {
+            Some(row) => row.own.clone(),
+            None => self.runner.runs(&Set::new(), failure, &[seed])?,
+        };
+        Ok(Rerun { failure, before, after: self.runner.runs(changes, failure, &[seed])? })
+    }
+
+    /// A clause for each harm that the changes bring about, with the failures in which they do. The gravest is first.
+    fn side_effects(&self, changes: &Set, reruns: &[Rerun<'_>]) -> Vec<String> {
+        let mut titles_by_harm = BTreeMap::<(Harm, String), Vec<&str>>::new();
+        for rerun in reruns {
+            let kind = rerun.failure.kind;
+            for harm in rerun.new_harms().into_iter().filter(|(harm, _)| self.is_due_to(changes, *harm, kind)) {
+                titles_by_harm.entry(harm).or_default().push(&rerun.failure.title);
             }
         }
-        // Which row meets another risk depends on where leaders and coordinators happen to be.
-        all.retain(|(harm, _)| match harm {
+        titles_by_harm
+            .into_iter()
+            .rev()
+            .map(|((_, words), titles)| format!("{words} ({})", titles.join("; ")))
+            .collect()
+    }
+
+    /// Whether the changes are to blame for a harm that is new in a rerun. It may be that of another risk, because which failure
+    /// meets that risk depends on where leaders and coordinators happen to be.
+    fn is_due_to(&self, changes: &Set, harm: Harm, kind: Kind) -> bool {
+        match harm {
             Harm::ConsumersStop if kind.hits_several() => false,
             Harm::WritesStop if kind.may_stop() => true,
-            _ => *harm == Harm::LongWait || !self.has_other_cause(*harm, changes),
-        });
-        all
+            Harm::LongWait => true,
+            _ => !self.has_other_cause(harm, changes),
+        }
     }
 
     /// Whether a row has this harm from settings that these changes leave.
@@ -179,4 +203,60 @@ impl<'t> Trials<'t> {
         let mut effects = self.rows.tried().flat_map(|row| &row.effects);
         effects.any(|one| one.harm == harm && !one.differences.is_empty() && one.differences.is_disjoint(changes))
     }
+}
+
+/// A failure without a remedy and with it.
+struct Rerun<'f> {
+    failure: &'f Failure,
+    before: Runs,
+    after: Runs,
+}
+
+impl Rerun<'_> {
+    /// Each harm that is new or clearly greater with the remedy, with its words. One that follows from a graver one is left out.
+    fn new_harms(&self) -> Vec<(Harm, String)> {
+        let Rerun { failure, before, after } = self;
+        let (Some(run), Some(_)) = (after.0.first(), before.0.first()) else { return Vec::new() };
+        let mut harms = Vec::<(Harm, String)>::new();
+        for harm in MEASURED {
+            let Some(with_figures) = run.shows(harm, failure.kind, before) else { continue };
+            let is_new = !before.has(harm, failure.kind, before);
+            let has_more_duplicates = harm == Harm::Duplicated && run.worse_figure(harm, before).is_some();
+            let follows_from_graver = harms.iter().any(|(graver, _)| harm.follows_from(*graver));
+            if (is_new || has_more_duplicates) && !follows_from_graver {
+                harms.push((harm, if harm == Harm::LongWait { with_figures } else { harm.in_general().to_owned() }));
+            }
+        }
+        harms
+    }
+}
+
+/// The first of these sets of changes that removes the harm of an experiment.
+fn first_cure(sets: Vec<Set>, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
+    for set in sets {
+        if experiment.is_cured_by(&set)? {
+            return Ok(Some(set));
+        }
+    }
+    Ok(None)
+}
+
+/// The remedy that shortens the timeout for which clients wait in a row. `None` if their wait is short, or no timeout ends it.
+fn awaited_timeout(row: &Row) -> Option<Remedy> {
+    let kind = row.failure.kind;
+    if kind.hits_several() || row.own.longest_wait() < TOLERABLE_WAIT {
+        return None;
+    }
+    match kind {
+        Kind::BrokerRollingRestart | Kind::ConsumerCrash | Kind::DiskStall | Kind::SlowLink => None,
+        Kind::BrokerIsolated => Some(Remedy::MetadataAge),
+        Kind::ConsumerRollingRestart => Some(Remedy::GroupHeartbeat),
+        _ if kind.is_silent() => Some(Remedy::RequestTimeout),
+        _ => Some(Remedy::BrokerSession),
+    }
+}
+
+fn is_clearly_quicker(after: &Runs, before: &Runs) -> bool {
+    let has_recovered = after.0.iter().any(|run| run.stops.is_empty() && run.no_result().is_none());
+    has_recovered && after.longest_wait() <= before.longest_wait() * REMAINING_WAIT
 }

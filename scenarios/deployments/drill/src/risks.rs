@@ -85,23 +85,27 @@ impl Risk {
         Risk { cause, harm, differences, why, effects, topics, assumes, remedy: None }
     }
 
-    /// Says what only its rows tell: what too few zones allow, and which internal topic is harmed.
-    fn specify(&mut self, drill: &Drill, rows: &Rows, is_zone_loss: bool) {
+    /// Rewords a risk of too few zones whose rows lose records by faults of zones, and not only stop.
+    fn describe_zone_loss(&mut self, drill: &Drill) {
         let changes = || drill.changes.of_set(&self.differences);
-        let is_of_zones = |change: &Change| change.is_only(Remedy::SpreadBrokers);
-        if is_zone_loss {
-            let words = "one zone can hold all in-sync replicas (broker.rack)";
-            self.why = distinct(changes().map(|own| if is_of_zones(own) { words } else { &own.why })).join(", and ");
-            if changes().all(is_of_zones) {
-                self.cause = Cause::ReplicasInOneZone;
-            }
+        let words = "one zone can hold all in-sync replicas (broker.rack)";
+        let reasons = changes().map(|change| if change.is_only(Remedy::SpreadBrokers) { words } else { &change.why });
+        self.why = distinct(reasons).join(", and ");
+        if changes().all(|change| change.is_only(Remedy::SpreadBrokers)) {
+            self.cause = Cause::ReplicasInOneZone;
         }
-        let internal = self.effects.iter().map(|(at, _)| rows.all[*at].failure.sought?.internal);
-        let Some(internal) = internal.collect::<Option<BTreeSet<_>>>().filter(|_| changes().all(is_of_zones)) else {
+    }
+
+    /// Names the internal topics in a risk that has no other cause than the zones, if all its rows are about such topics. A risk of
+    /// `__transaction_state` alone concerns only the topics with transactions.
+    fn name_internal_topics(&mut self, drill: &Drill, rows: &Rows) {
+        if !drill.changes.of_set(&self.differences).all(|change| change.is_only(Remedy::SpreadBrokers)) {
             return;
-        };
+        }
+        let of_rows = self.effects.iter().map(|(index, _)| rows.all[*index].failure.sought?.internal);
+        let Some(internal) = of_rows.collect::<Option<BTreeSet<_>>>() else { return };
         if !self.differences.is_empty() {
-            self.why += &format!(", in {}", list(internal.iter().map(|own| own.name())));
+            self.why += &format!(", in {}", list(internal.iter().map(|topic| topic.name())));
         }
         if !internal.contains(&Internal::Offsets) {
             self.topics.retain(|topic| is_transactional(&drill.base.scenario, topic));
@@ -161,61 +165,84 @@ fn own_choices(drill: &Drill, cause: Cause, changes: &[&Change], topics: &[Strin
     all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect()
 }
 
-/// The gravest risk first. The stops that are by design are among them.
+/// What the effects of one risk have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RiskKey {
+    cause: Cause,
+    differences: Set,
+    /// The harm, if no setting explains it. Such harms need not have a common cause.
+    unexplained: Option<Harm>,
+    /// Too few zones allow both a stop and a loss, and without a further zone each has its own remedy.
+    is_zone_loss: bool,
+}
+
+/// The risks that the rows show, and those of the deployment that no run can, the gravest first. The stops by design are among them.
 pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
-    let mut by_cause = BTreeMap::<_, Vec<_>>::new();
-    for (at, row) in rows.all.iter().enumerate() {
+    let mut effects_by_risk = BTreeMap::<RiskKey, Vec<_>>::new();
+    for (index, row) in rows.all.iter().enumerate() {
         for effect in &row.effects {
-            let cause = cause_of(drill, row.failure.kind, effect);
-            // Unexplained harms need not have a common cause.
-            let unexplained = (cause == Cause::Unknown).then_some(effect.harm);
-            // Too few zones allow both a stop and a loss, and without a further zone each has its own remedy.
-            let mut edits = drill.changes.of_set(&effect.differences).flat_map(|change| &change.edits);
-            let is_zone_loss = row.failure.kind == Kind::ZoneSearch
-                && row.failure.target.zone().is_some()
-                && edits.any(|edit| edit.is(Remedy::SpreadBrokers));
-            let key = (cause, effect.differences.clone(), (unexplained, is_zone_loss));
-            by_cause.entry(key).or_default().push((at, effect.clone()));
+            effects_by_risk.entry(key_of(drill, &row.failure, effect)).or_default().push((index, effect.clone()));
         }
     }
-    let mut all = Vec::from_iter(by_cause.into_iter().map(|((cause, differences, (_, is_zone_loss)), mut effects)| {
-        effects.stable_sort_by_key(|(at, effect)| {
-            let row = &rows.all[*at];
-            (
-                Reverse(effect.harm),
-                !effect.is_alone,
-                row.own.0.len() - row.with(effect.harm).0.len(),
-                row.failure.kind.may_stop(),
-            )
-        });
-        let mut risk = Risk::of(drill, cause, differences, effects);
-        risk.specify(drill, rows, is_zone_loss);
-        risk
-    }));
-    all.extend(unmeasured(drill, &all));
-    all.stable_sort_by_key(|risk| risk.differences.len());
-    // Settings that do a harm together are no further risk if one of them does it alone in another row.
+    let mut risks =
+        Vec::from_iter(effects_by_risk.into_iter().map(|(key, effects)| risk_of(drill, rows, key, effects)));
+    risks.extend(unmeasured(drill, &risks));
+    let mut risks = merge_into_simpler(drill, risks);
+    risks.stable_sort_by_key(|risk| risk.rank(drill, rows));
+    risks
+}
+
+fn key_of(drill: &Drill, failure: &Failure, effect: &Effect) -> RiskKey {
+    let cause = cause_of(drill, failure.kind, effect);
+    let mut edits = drill.changes.of_set(&effect.differences).flat_map(|change| &change.edits);
+    let hits_zones = failure.kind == Kind::ZoneSearch && failure.target.zone().is_some();
+    RiskKey {
+        cause,
+        differences: effect.differences.clone(),
+        unexplained: (cause == Cause::Unknown).then_some(effect.harm),
+        is_zone_loss: hits_zones && edits.any(|edit| edit.is(Remedy::SpreadBrokers)),
+    }
+}
+
+/// The risk with these effects, each with the index of its row. The effect that shows the risk best comes first.
+fn risk_of(drill: &Drill, rows: &Rows, key: RiskKey, mut effects: Vec<(usize, Effect)>) -> Risk {
+    effects.stable_sort_by_key(|(index, effect)| {
+        let row = &rows.all[*index];
+        let seeds_without_harm = row.own.0.len() - row.with(effect.harm).0.len();
+        (Reverse(effect.harm), !effect.is_alone, seeds_without_harm, row.failure.kind.may_stop())
+    });
+    let mut risk = Risk::of(drill, key.cause, key.differences, effects);
+    if key.is_zone_loss {
+        risk.describe_zone_loss(drill);
+    }
+    risk.name_internal_topics(drill, rows);
+    risk
+}
+
+/// Settings that do a harm together are no further risk if some of them do it alone in another row. So the effects of such a risk
+/// go to the one with fewer settings, and say which other settings they have needed.
+fn merge_into_simpler(drill: &Drill, mut risks: Vec<Risk>) -> Vec<Risk> {
+    risks.stable_sort_by_key(|risk| risk.differences.len());
     let mut kept = Vec::<Risk>::new();
-    for risk in all {
-        let covers = |part: &&mut Risk| {
-            !part.differences.is_empty()
-                && part.differences.is_subset(&risk.differences)
-                && part.effects.iter().any(|(_, own)| own.harm == risk.harm || risk.harm.follows_from(own.harm))
+    for risk in risks {
+        let Some(simpler) = kept.iter_mut().find(|simpler| covers(simpler, &risk)) else {
+            kept.push(risk);
+            continue;
         };
-        match kept.iter_mut().find(covers) {
-            Some(part) => {
-                let others = &risk.differences - &part.differences;
-                let others = list(drill.changes.of_set(&others).map(|change| &change.why));
-                let with_others = |(at, effect): (usize, Effect)| {
-                    (at, Effect { what: format!("{}, given that {others}", effect.what), ..effect })
-                };
-                part.effects.extend(risk.effects.into_iter().map(with_others));
-            }
-            None => kept.push(risk),
+        let further = &risk.differences - &simpler.differences;
+        let further = list(drill.changes.of_set(&further).map(|change| &change.why));
+        for (index, effect) in risk.effects {
+            simpler.effects.push((index, Effect { what: format!("{}, given that {further}", effect.what), ..effect }));
         }
     }
-    kept.stable_sort_by_key(|risk| risk.rank(drill, rows));
     kept
+}
+
+/// Whether a risk has some of the settings of another, and does that one's harm or a graver one from which it follows.
+fn covers(simpler: &Risk, risk: &Risk) -> bool {
+    let has_part_of_settings = !simpler.differences.is_empty() && simpler.differences.is_subset(&risk.differences);
+    let does_its_harm = |effect: &Effect| effect.harm == risk.harm || risk.harm.follows_from(effect.harm);
+    has_part_of_settings && simpler.effects.iter().any(|(_, effect)| does_its_harm(effect))
 }
 
 fn cause_of(drill: &Drill, kind: Kind, effect: &Effect) -> Cause {

@@ -144,10 +144,7 @@ impl<'r> Runner<'r> {
     }
 
     pub(crate) fn parse(&self, draft: &Draft, failure: &Failure) -> Result<Arc<Scenario>, RunError> {
-        draft
-            .parse(&self.file(&failure.name).to_string_lossy())
-            .map(Arc::new)
-            .map_err(|why| RunError::new(why.to_string()))
+        draft.parse(&self.file(&failure.name).to_string_lossy()).map(Arc::new).map_err(RunError::new)
     }
 
     /// The scenario file of this name.

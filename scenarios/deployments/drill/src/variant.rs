@@ -32,9 +32,10 @@ struct Editor<'b> {
 }
 
 impl Variant {
-    /// None if Kafka would refuse these settings together.
+    /// The user's cluster with these changes. `None` if Kafka would refuse the settings together.
     pub(crate) fn of<'c>(base: &Base, changes: impl Iterator<Item = &'c Change>) -> Option<Variant> {
-        let (cluster, edits) = (&base.scenario.cluster, Vec::from_iter(changes.flat_map(|change| &change.edits)));
+        let cluster = &base.scenario.cluster;
+        let edits = Vec::from_iter(changes.flat_map(|change| &change.edits));
         let mut editor = Editor { base, draft: base.draft.clone(), brokers: cluster.brokers, steps: Vec::new() };
         let changes_topology = edits.iter().any(|edit| !matches!(edit, Edit::Setting(_)) && !edit.is_tuning());
         if changes_topology {
@@ -43,7 +44,9 @@ impl Variant {
         if edits.iter().any(|edit| edit.adds_brokers(cluster)) {
             editor.add_brokers();
         }
-        edits.iter().try_for_each(|edit| editor.apply(edit))?;
+        for edit in &edits {
+            editor.apply(edit)?;
+        }
         if changes_topology {
             editor.assign_replicas(&edits)?;
         }

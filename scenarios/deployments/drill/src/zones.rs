@@ -4,60 +4,69 @@
 //! The search has short timeouts and one partition. A row repeats its faults in the user's cluster, at the drill's pace.
 
 use tribunal_explain::Harm;
-use tribunal_language::{Cluster, Commit, Target as Nodes};
+use tribunal_language::{Cluster, Commit, Scenario, Target as Nodes};
 use tribunal_world::run::RunError;
 
 use crate::failures::{Failure, Kind, Target};
 use crate::load::hiding_stops;
 use crate::placement::Internal;
 use crate::probes::{Probe, Reading};
-use crate::row::Rows;
+use crate::row::{Row, Rows};
 use crate::runner::Runner;
-use crate::search::{self, Action, Limits, Search, Subject, TopicAnswers, Trial, Unit, Witness};
+use crate::search::{self, Action, Layout, Limits, Search, Subject, TopicAnswers, Trial, Unit, Witness};
 use crate::sequence::{Hit, Sequence, Sought};
 
 /// More faults of zones harm a sound cluster too.
 const MAX_FAULTS: u8 = 2;
 
+type Faults = Vec<(Action, Hit)>;
+
 /// The failures that the search finds, except for those that `rows` show already. `example` is the row that stood for them.
 pub(crate) fn failures(runner: &Runner<'_>, example: &Failure, rows: &Rows) -> Result<Vec<Failure>, RunError> {
-    let (drill, world) = (runner.drill, Some(runner.options.world_name));
-    let of = |scenario: &_| {
-        let mut subject = Subject::of(scenario, world);
-        subject
-            .layout
-            .zones
-            .iter_mut()
-            .for_each(|zone| _ = zone.take_if(|zone| drill.base.spared_zones.contains(zone)));
-        subject
-    };
-    let subject = of(&drill.base.scenario);
-    let sound = runner.variant(&drill.changes.resets()).map(|sound| of(&sound.scenario));
-    let Some(sound) = sound.filter(|sound| !suffer_alike(&subject, sound)) else { return Ok(Vec::new()) };
-    let mut limits = Limits::of(MAX_FAULTS);
-    (limits.hits_brokers, limits.jobs) = (false, runner.options.jobs.max(1));
-    let (mut search, internal) = (Search::new(limits), only_internal(&subject));
-    let mut found = Vec::from_iter(subject.topics.iter().zip(search.answers(&subject)?));
-    if (&subject.layout, &subject.offsets, &subject.transactions)
-        != (&sound.layout, &sound.offsets, &sound.transactions)
-    {
-        search.limits = Limits { required: 1, faults: 1, hits_brokers: true, ..limits };
-        for (topic, mut answers) in internal.topics.iter().zip(search.answers(&internal)?) {
-            // The rows of coordinators show their stops.
-            answers.retain(|(harm, unit), _| *unit == Unit::Brokers && !harm.is_stop());
-            found.push((topic, answers));
-        }
-    }
-    let mut all = Vec::<Failure>::new();
-    for (topic, answers) in found {
+    let subject = subject_of(runner, &runner.drill.base.scenario);
+    let Some(sound) = runner.variant(&runner.drill.changes.resets()) else { return Ok(Vec::new()) };
+    let mut failures = Vec::<Failure>::new();
+    for (topic, answers) in answers(runner, &subject, &subject_of(runner, &sound.scenario))? {
         for (harm, witness) in witnesses(&answers) {
             let Some(failure) = failure(runner, &subject, example, harm, &witness) else { continue };
             let is_same = |known: &Failure| {
-                (&known.target, known.sought, &known.probes) == (&failure.target, failure.sought, &failure.probes)
+                known.target == failure.target && known.sought == failure.sought && known.probes == failure.probes
             };
-            if !all.iter().any(is_same) && !is_shown(runner, rows, &failure, &topic.name) {
-                all.push(Failure { name: format!("{}-{}", example.name, all.len() + 1), ..failure });
+            if !failures.iter().any(is_same) && !is_shown(runner, rows, &failure, &topic) {
+                failures.push(Failure { name: format!("{}-{}", example.name, failures.len() + 1), ..failure });
             }
+        }
+    }
+    Ok(failures)
+}
+
+/// A scenario as the search sees it. The nodes in a zone that no fault may hit count as having none.
+fn subject_of(runner: &Runner<'_>, scenario: &Scenario) -> Subject {
+    let mut subject = Subject::of(scenario, Some(runner.options.world_name));
+    for zone in &mut subject.layout.zones {
+        zone.take_if(|zone| runner.drill.base.spared_zones.contains(zone));
+    }
+    subject
+}
+
+/// Searches the user's cluster, as far as it differs from the sound one, and returns the answers with the names of their topics.
+/// Faults of zones are always searched, and single faults of brokers if they may do harm through an internal topic.
+fn answers(runner: &Runner<'_>, own: &Subject, sound: &Subject) -> Result<Vec<(String, TopicAnswers)>, RunError> {
+    let has_sound_cluster =
+        own.layout == sound.layout && own.offsets == sound.offsets && own.transactions == sound.transactions;
+    if has_sound_cluster && own.topics == sound.topics {
+        return Ok(Vec::new());
+    }
+    let names = || own.topics.iter().map(|topic| topic.name.clone());
+    let limits = Limits { hits_brokers: false, jobs: runner.options.jobs.max(1), ..Limits::of(MAX_FAULTS) };
+    let mut search = Search::new(limits);
+    let mut all = Vec::from_iter(names().zip(search.answers(own)?));
+    if !has_sound_cluster {
+        search.limits = Limits { required: 1, faults: 1, hits_brokers: true, ..limits };
+        for (name, mut answers) in names().zip(search.answers(&only_internal(own))?) {
+            // The rows of coordinators show their stops.
+            answers.retain(|(harm, unit), _| *unit == Unit::Brokers && !harm.is_stop());
+            all.push((name, answers));
         }
     }
     Ok(all)
@@ -104,72 +113,100 @@ fn milder(witness: &Witness) -> Option<Witness> {
     are_power_losses.then_some(milder)
 }
 
-/// Whether the search would find the same in both, which is then no risk.
-fn suffer_alike(own: &Subject, sound: &Subject) -> bool {
-    (&own.layout, &own.offsets, &own.transactions, &own.topics)
-        == (&sound.layout, &sound.offsets, &sound.transactions, &sound.topics)
-}
-
-/// None for a harm that the other rows look for, or that is no surprise.
+/// The row that repeats in the user's cluster the faults with which the search has done a harm. `None` for a harm that the other
+/// rows look for or that is no surprise, and for faults that a row cannot have.
 fn failure(
     runner: &Runner<'_>,
     subject: &Subject,
     example: &Failure,
-    harm: Harm,
-    Witness { trial, partition }: &Witness,
+    found: Harm,
+    witness: &Witness,
 ) -> Option<Failure> {
-    let (cluster, layout) = (&runner.drill.base.scenario.cluster, &subject.layout);
-    let harm = harm_of_row(harm, trial)?;
-    let (internal, reading) = match &trial.probe {
-        // Its readers stop because its writes do.
-        search::Probe::Records(..) if harm == Harm::ConsumersStop => return None,
-        search::Probe::Records(..) => (None, Reading::Steady),
-        search::Probe::Commits if harm == Harm::CommitLost => (Some(Internal::Offsets), Reading::AtMostOnce),
-        search::Probe::Commits => (Some(Internal::Offsets), Reading::Steady),
-        search::Probe::Group(own) | search::Probe::RestartedGroup(own) => (Some(Internal::Offsets), Reading::As(*own)),
-        search::Probe::Transactions => (Some(Internal::Transactions), Reading::Steady),
-    };
-    // The controller gives consecutive partitions their leaders in the zones in turn, so one of them has the search's list.
-    // The fault of a broker aims at its probe's coordinator, so one probe is enough.
-    let hits_zones = trial.faults.iter().all(|fault| matches!(fault.target, search::Target::Zone(_)));
-    let count = if hits_zones { layout.zone_names().len() } else { 1 };
-    let partitions = partition.map_or(0..count, |index| index..index + 1);
-    let probes = partitions.filter_map(|index| Some(Probe { reading, ..Probe::on(cluster, internal?, index as u32)? }));
-    let probes = Vec::from_iter(probes);
-    let (mut faults, mut steps) = (Vec::new(), trial.steps(layout));
-    for (fault, step) in trial.faults.iter().zip(&mut steps) {
-        let hit = match &fault.target {
-            search::Target::Node(id) => {
-                let hit;
-                (hit, *step) = of_broker(cluster, trial, (fault.action, *id), probes.first()?)?;
-                hit
-            }
-            search::Target::Zone(zone) => Hit::Zone(zone.clone()),
-        };
-        faults.push((fault.action, hit));
-    }
+    let scenario = &runner.drill.base.scenario;
+    let layout = &subject.layout;
+    let trial = &witness.trial;
+    let harm = harm_of_row(found, trial)?;
+    let (internal, reading) = clients_for(&trial.probe, harm)?;
+    let probes = internal.map_or(Vec::new(), |internal| probes(&scenario.cluster, layout, witness, internal, reading));
+    let (faults, steps) = faults_and_steps(&scenario.cluster, layout, trial, &probes)?;
     let sequence = Sequence {
         faults,
         returns_in_order: trial.returns_in_order,
         spares_controllers: layout.nodes().any(|id| layout.zone_of(id).is_none()),
         restarts_groups: harm == Harm::CommitLost || matches!(trial.probe, search::Probe::RestartedGroup(_)),
     };
-    let has_only_acks_all = harm.is_stop() && hiding_stops(&runner.drill.base.scenario).next().is_some();
-    let mut title = steps.join(", then ");
-    title += match internal {
-        Some(Internal::Offsets) if harm != Harm::Skipped => " (commits)",
-        Some(Internal::Offsets) => " (groups)",
+    // A stop has one fault, and is repeated as the ordinary loss of that zone.
+    let (kind, target) = if harm.is_stop() {
+        (Kind::ZoneLoss, Target::Zone(sequence.faults[0].1.zone()?.to_owned()))
+    } else {
+        (Kind::ZoneSearch, Target::Found(sequence))
+    };
+    let sought = Sought { harm, internal, has_eligible_leaders: layout.eligible_leaders };
+    let has_only_acks_all = harm.is_stop() && hiding_stops(scenario).next().is_some();
+    let title = steps.join(", then ") + title_suffix(sought, has_only_acks_all);
+    Some(Failure { kind, title, target, probes, sought: Some(sought), has_only_acks_all, ..example.clone() })
+}
+
+/// The internal topic that a row must add clients for to show a harm, if any, and how their groups commit. `None` if the harm needs
+/// no row.
+fn clients_for(asked: &search::Probe, harm: Harm) -> Option<(Option<Internal>, Reading)> {
+    Some(match asked {
+        // The readers of a user's topic stop because its writes do.
+        search::Probe::Records(..) if harm == Harm::ConsumersStop => return None,
+        search::Probe::Records(..) => (None, Reading::Steady),
+        search::Probe::Commits if harm == Harm::CommitLost => (Some(Internal::Offsets), Reading::AtMostOnce),
+        search::Probe::Commits => (Some(Internal::Offsets), Reading::Steady),
+        search::Probe::Group(own) | search::Probe::RestartedGroup(own) => (Some(Internal::Offsets), Reading::As(*own)),
+        search::Probe::Transactions => (Some(Internal::Transactions), Reading::Steady),
+    })
+}
+
+/// The clients that a row adds, so that one of them uses a partition of an internal topic that is placed like that of the witness.
+fn probes(cluster: &Cluster, layout: &Layout, witness: &Witness, internal: Internal, reading: Reading) -> Vec<Probe> {
+    let hits_zones = witness.trial.faults.iter().all(|fault| matches!(fault.target, search::Target::Zone(_)));
+    let partitions = match witness.partition {
+        Some(index) => index..index + 1,
+        // The controller gives consecutive partitions their leaders in the zones in turn, so one of them has the search's list.
+        None if hits_zones => 0..layout.zone_names().len(),
+        // The fault of a broker aims at its probe's coordinator, so one probe is enough.
+        None => 0..1,
+    };
+    let probes = partitions.filter_map(|index| Probe::on(cluster, internal, index as u32));
+    probes.map(|probe| Probe { reading, ..probe }).collect()
+}
+
+/// The faults of a trial with their targets in a row, and the trial's steps in the row's words. `None` if a row cannot have one of them.
+fn faults_and_steps(
+    cluster: &Cluster,
+    layout: &Layout,
+    trial: &Trial,
+    probes: &[Probe],
+) -> Option<(Faults, Vec<String>)> {
+    let mut faults = Vec::new();
+    let mut steps = trial.steps(layout);
+    for (fault, step) in trial.faults.iter().zip(&mut steps) {
+        match &fault.target {
+            search::Target::Zone(zone) => faults.push((fault.action, Hit::Zone(zone.clone()))),
+            search::Target::Node(id) => {
+                let (hit, words) = of_broker(cluster, trial, (fault.action, *id), probes.first()?)?;
+                faults.push((fault.action, hit));
+                *step = words;
+            }
+        }
+    }
+    Some((faults, steps))
+}
+
+/// The end of a row's title, which says whose harm the row looks for.
+fn title_suffix(Sought { harm, internal, .. }: Sought, has_only_acks_all: bool) -> &'static str {
+    match internal {
+        Some(Internal::Offsets) if harm == Harm::Skipped => " (groups)",
+        Some(Internal::Offsets) => " (commits)",
         Some(Internal::Transactions) => " (transactions)",
         None if harm == Harm::Skipped => " (readers)",
         None if has_only_acks_all => " (acks=all)",
         None => "",
-    };
-    let (kind, target) = match harm.is_stop() {
-        true => (Kind::ZoneLoss, Target::Zone(sequence.faults[0].1.zone()?.to_owned())),
-        false => (Kind::ZoneSearch, Target::Found(sequence)),
-    };
-    let sought = Some(Sought { harm, internal, has_eligible_leaders: layout.eligible_leaders });
-    Some(Failure { kind, title, target, probes, sought, has_only_acks_all, ..example.clone() })
+    }
 }
 
 /// The harm that a row looks for when it repeats a trial of the search. `None` if the trial is not worth a row.
@@ -208,27 +245,31 @@ fn of_broker(cluster: &Cluster, trial: &Trial, (action, id): (Action, u32), prob
     Some((Hit::Broker { id, target }, format!("{who} {what}")))
 }
 
-/// Whether a row of `zone-loss` has the harm that a failure is to show.
+/// Whether a row of `zone-loss` already has the harm that a failure of the search is to show for a topic: the loss by one zone's
+/// power loss, or a stop.
 fn is_shown(runner: &Runner<'_>, rows: &Rows, failure: &Failure, topic: &str) -> bool {
-    if let (Target::Found(Sequence { faults, .. }), Some(Sought { harm: Harm::Lost, .. })) =
-        (&failure.target, failure.sought)
-        && let [(Action::PowerLoss, Hit::Zone(zone))] = &faults[..]
+    let Some(sought) = failure.sought else { return false };
+    if sought.harm == Harm::Lost
+        && let Target::Found(sequence) = &failure.target
+        && let [(Action::PowerLoss, Hit::Zone(zone))] = &sequence.faults[..]
     {
         return rows.tried().any(|row| row.failure.target == Target::Zone(zone.clone()) && row.has(Harm::Lost));
     }
-    let Some(Sought { harm, internal, .. }) = failure.sought.filter(|sought| sought.harm.is_stop()) else {
-        return false;
-    };
-    let quorum = runner.drill.base.scenario.cluster.racks_that_hold_the_quorum();
-    let mut stopped = rows.tried().filter(|row| row.failure.kind == Kind::ZoneLoss && row.own.stops(harm) > 0);
-    stopped.any(|row| match internal {
-        // Without a quorum, everything stops.
-        _ if quorum.iter().any(|(zone, _)| row.failure.target.zone() == Some(zone)) => {
-            row.failure.target == failure.target
-        }
-        None => row.own.0.iter().any(|run| run.stopped_topics.iter().any(|own| own == topic)),
-        // Consumers that stop where writes do say nothing about their commits.
+    let mut stopped = rows.tried().filter(|row| row.failure.kind == Kind::ZoneLoss && row.own.stops(sought.harm) > 0);
+    sought.harm.is_stop() && stopped.any(|row| has_same_stop(runner, row, failure, sought.internal, topic))
+}
+
+/// Whether the stop in a row of `zone-loss` is the one that a failure of the search is to show, for a topic or for an internal one.
+fn has_same_stop(runner: &Runner<'_>, row: &Row, failure: &Failure, internal: Option<Internal>, topic: &str) -> bool {
+    // Without a quorum everything stops, so such a row says something only about its own zone.
+    let zones_with_quorum = runner.drill.base.scenario.cluster.racks_that_hold_the_quorum();
+    if zones_with_quorum.iter().any(|(zone, _)| row.failure.target.zone() == Some(zone)) {
+        return row.failure.target == failure.target;
+    }
+    match internal {
+        None => row.own.0.iter().any(|run| run.stopped_topics.iter().any(|stopped| stopped == topic)),
+        // Consumers that stop while writes go on must be waiting for their commits.
         Some(Internal::Offsets) if row.own.stops(Harm::WritesStop) == 0 => true,
         Some(internal) => row.failure.probes.iter().any(|probe| probe.internal == internal),
-    })
+    }
 }

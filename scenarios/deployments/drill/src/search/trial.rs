@@ -136,7 +136,7 @@ impl Trial {
     pub(super) fn harms(&self, layout: &Layout, is_long: bool) -> Result<Vec<Harm>, RunError> {
         let ((trial, layout), hold) = (&self.without_idle_brokers(layout), if is_long { LONG_HOLD_S } else { HOLD_S });
         let writing = Writing { trial, layout, topic: "topic", harm: None, hold };
-        let scenario = writing.scenario().map_err(|why| RunError::new(why.to_string()))?;
+        let scenario = writing.scenario().map_err(RunError::new)?;
         let simulator: &dyn World = &tribunal_world::KernelWorld;
         let measured = measure(&Arc::new(scenario), self.seed, simulator, "".as_ref())?;
         let has_lost = |topic| measured.topics.get(topic).is_some_and(|own| own.lost_offsets > 0);
