@@ -45,7 +45,7 @@ pub struct ProgramHunt {
     /// Each single fault and each tried combination: in the order of their results, and then those left out.
     pub attempts: Vec<Attempt>,
     /// The distinct failures.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<ConfirmedFailure>,
     /// Why the hunt could not go on, if it could not.
     pub problem: Option<String>,
     /// The number of runs after those without faults.
@@ -92,9 +92,9 @@ pub struct Attempt {
     pub overhead_s: f64,
 }
 
-/// A confirmed failure.
+/// A failure that a hunt has confirmed, with its faults and reruns. The findings of its run explain it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Finding {
+pub struct ConfirmedFailure {
     /// What its duplicates have in common.
     pub signature: String,
     /// The violated property. `None` if the command failed or hung.
@@ -117,14 +117,14 @@ pub struct Finding {
     pub replay: String,
 }
 
-impl Finding {
+impl ConfirmedFailure {
     /// Whether the violated property is `silent-loss`.
     pub fn is_silent_loss(&self) -> bool {
         self.property.as_deref() == Some("silent-loss")
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for ConfirmedFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// The page and the record have more.
         const OUTPUT_LINES: usize = 12;
@@ -274,7 +274,7 @@ impl ProgramHunt {
     }
 
     /// The other single faults that end in the mistake of a finding, in words.
-    pub fn also_after(&self, found: &Finding) -> Vec<String> {
+    pub fn also_after(&self, found: &ConfirmedFailure) -> Vec<String> {
         let same = self.attempts.iter().filter(|one| one.note.strip_prefix(SAME_AS) == Some(&found.signature));
         let singles =
             same.filter(|one| one.faults.len() == 1 && one.faults != found.faults).flat_map(|one| &one.faults);

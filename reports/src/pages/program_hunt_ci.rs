@@ -1,6 +1,6 @@
 //! The result of a hunt in a user's program, as a table and as test cases for CI.
 
-use crate::files::program_hunt::{Finding, ProgramHunt};
+use crate::files::program_hunt::{ConfirmedFailure, ProgramHunt};
 use crate::pages::cases::{Case, Failure, Suite};
 use crate::pages::overview::{Cell, Grade, Overview, Row};
 
@@ -40,7 +40,7 @@ impl ProgramHunt {
     }
 }
 
-fn finding_row(found: &Finding) -> Row {
+fn finding_row(found: &ConfirmedFailure) -> Row {
     let mut row = Row::new(&found.signature, Cell::new(Grade::Bad, "FAIL"));
     let faults = Vec::from_iter(found.faults.iter().map(|(request, fault)| format!("{fault} at {request}")));
     let reproduced = format!("{} of {}", found.reproduced.0, found.reproduced.1);
@@ -51,7 +51,7 @@ fn finding_row(found: &Finding) -> Row {
     row
 }
 
-fn finding_case(found: &Finding) -> Case {
+fn finding_case(found: &ConfirmedFailure) -> Case {
     let failure = Failure {
         kind: found.property.clone().unwrap_or_else(|| "command".into()),
         message: found.detail.clone(),

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use tribunal_reports::program_hunt::{Finding, ProgramHunt};
+use tribunal_reports::program_hunt::{ConfirmedFailure, ProgramHunt};
 
 use super::Exit;
 use super::args::MessageFormat;
@@ -55,9 +55,9 @@ fn combine(records: Vec<Result<ProgramHunt, ShardError>>) -> (ProgramHunt, Vec<S
 }
 
 /// Copies the report of a finding from beside a shard's record to beside `out`, where the combined page links to it.
-fn copy_report(found: &Finding, shard: &Path, out: &Path) {
+fn copy_report(found: &ConfirmedFailure, shard: &Path, out: &Path) {
     let report_in =
-        |folder: Option<&Path>| Finding::report_in(folder.unwrap_or(Path::new("")), found.scenario.as_ref());
+        |folder: Option<&Path>| ConfirmedFailure::report_in(folder.unwrap_or(Path::new("")), found.scenario.as_ref());
     let from = report_in(if shard.is_dir() { Some(shard) } else { shard.parent() });
     let to = report_in(out.parent());
     // Only the shard that has made the finding has its report, and the page does without it.

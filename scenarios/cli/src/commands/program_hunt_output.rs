@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tribunal_reports::program_hunt::{Finding, Outcome, ProgramHunt};
+use tribunal_reports::program_hunt::{ConfirmedFailure, Outcome, ProgramHunt};
 
 use super::args::{MachineArgs, MessageFormat, OutputArgs};
 use super::output::print_line;
@@ -13,7 +13,7 @@ use super::{Exit, ci, json, print};
 const MOST_LISTED: usize = 8;
 
 /// Prints a finding and its cause, with the escapes of the program's own text removed.
-pub(super) fn print_finding(found: &Finding) {
+pub(super) fn print_finding(found: &ConfirmedFailure) {
     let mut found = found.clone();
     let faults = found.faults.iter_mut().flat_map(|(request, fault)| [request, fault]);
     for text in faults.chain(&mut found.next).chain(&mut found.remedies).chain([&mut found.detail, &mut found.replay]) {
@@ -71,7 +71,7 @@ fn print_summary(record: &ProgramHunt) {
 }
 
 /// Lists the other faults that lead to the same finding.
-fn print_further_faults(record: &ProgramHunt, found: &Finding) {
+fn print_further_faults(record: &ProgramHunt, found: &ConfirmedFailure) {
     let others = record.also_after(found);
     if others.is_empty() {
         return;

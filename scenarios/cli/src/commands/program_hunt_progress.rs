@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use tribunal_program_hunt::Options;
-use tribunal_reports::program_hunt::{Finding, ProgramHunt};
+use tribunal_reports::program_hunt::{ConfirmedFailure, ProgramHunt};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::output::{one_line, print, print_line};
@@ -116,11 +116,11 @@ impl<'p> Progress<'p> {
     }
 
     /// Whether a finding is printed only at the end. A silent loss comes first, and may be found last.
-    fn is_held_back(&self, found: &Finding) -> bool {
+    fn is_held_back(&self, found: &ConfirmedFailure) -> bool {
         self.options.counts_records() && !found.is_silent_loss()
     }
 
-    fn show(&self, found: &Finding) {
+    fn show(&self, found: &ConfirmedFailure) {
         if self.is_human {
             print_finding(found);
         } else {

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use tribunal_reports::program_hunt::{Attempt, Finding, Outcome, ProgramHunt};
+use tribunal_reports::program_hunt::{Attempt, ConfirmedFailure, Outcome, ProgramHunt};
 
 use crate::failures::{Explanation, Failures};
 use crate::fault::{Episode, Fault, attempt, requests_of};
@@ -113,7 +113,7 @@ pub(crate) fn continue_from(
 
 /// Whether the faults of a finding still make the program fail. `None` if a trial does not tell.
 fn retry(
-    found: &Finding,
+    found: &ConfirmedFailure,
     runner: &Runner<'_>,
     queue: &mut Queue<'_>,
     failures: &mut Failures<'_>,
@@ -138,7 +138,7 @@ fn retry(
 }
 
 /// Whether the saved scenario of a service's finding still fails. It may have more input than the user's.
-fn fails_as_saved(found: &Finding, runner: &Runner<'_>, queue: &Queue<'_>) -> Option<bool> {
+fn fails_as_saved(found: &ConfirmedFailure, runner: &Runner<'_>, queue: &Queue<'_>) -> Option<bool> {
     let path = Path::new(&found.scenario);
     // `retry` has decided about a refused send, which always has the user's input and may be excused.
     let is_refusal =

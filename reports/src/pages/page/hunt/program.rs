@@ -8,7 +8,7 @@ use tribunal_contract::StableSort;
 use super::{HuntPage, Section, ShownFinding, none, pre, table};
 use crate::ReportError;
 use crate::files::fault_coverage::Outcome;
-use crate::files::program_hunt::{Attempt, Finding, ProgramHunt};
+use crate::files::program_hunt::{Attempt, ConfirmedFailure, ProgramHunt};
 
 impl ProgramHunt {
     /// Writes the page beside the record, which is given as its file or its folder. Returns the path of the page.
@@ -45,14 +45,14 @@ impl ProgramHunt {
     }
 }
 
-impl Finding {
+impl ConfirmedFailure {
     /// The report of the finding with this saved scenario, in the folder of the hunt's record.
     pub fn report_in(folder: &Path, scenario: &Path) -> PathBuf {
         folder.join(scenario.with_extension("html").file_name().unwrap_or_default())
     }
 }
 
-fn finding<'h>(found: &'h Finding, folder: &Path) -> ShownFinding<'h> {
+fn finding<'h>(found: &'h ConfirmedFailure, folder: &Path) -> ShownFinding<'h> {
     let steps = html! {
         @for (request, fault) in &found.faults { p class="cause" { (fault) " at " (request) } }
         (pre(&found.next.join("\n")))
@@ -64,7 +64,7 @@ fn finding<'h>(found: &'h Finding, folder: &Path) -> ShownFinding<'h> {
         signature: &found.signature,
         frequency: format!("reproduced {} of {}", found.reproduced.0, found.reproduced.1),
         replay: &found.replay,
-        report: Some(Finding::report_in(folder, Path::new(&found.scenario))),
+        report: Some(ConfirmedFailure::report_in(folder, Path::new(&found.scenario))),
         details: html! { @if !found.output.is_empty() { h3 { "Output" } (pre(&found.output)) } },
     }
 }

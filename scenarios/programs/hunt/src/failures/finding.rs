@@ -11,7 +11,7 @@ use tribunal_hosts::process::{Process, Watchdog};
 use tribunal_language::command::CommandLine;
 use tribunal_language::{Action, Circumstance};
 use tribunal_model::Property;
-use tribunal_reports::program_hunt::Finding;
+use tribunal_reports::program_hunt::ConfirmedFailure;
 use tribunal_reports::secrets::Secrets;
 use tribunal_reports::{RecordPath, RunFolder, Stack};
 use tribunal_service::ending::Ending;
@@ -200,7 +200,7 @@ impl<'f> Findings<'f> {
     /// The place of a saved scenario's report beside the hunt's record.
     fn report_of(&self, scenario: &Path) -> Option<PathBuf> {
         let simulated = self.runner.options.template.simulated.as_ref().filter(|own| own.has_report)?;
-        Some(Finding::report_in(simulated.record_folder.as_ref()?, scenario))
+        Some(ConfirmedFailure::report_in(simulated.record_folder.as_ref()?, scenario))
     }
 
     /// Runs such a scenario once, which leaves a run folder with a report.
@@ -237,7 +237,7 @@ impl<'f> Findings<'f> {
         trial: &Trial,
         saved: Saved,
         reproduced: (u32, u32),
-    ) -> Finding {
+    ) -> ConfirmedFailure {
         let (run, (kind, detail), secrets) = (&trial.observed, trial.failure().unwrap_or_default(), &saved.secrets);
         let is_service = !self.runner.options.template.scenario.live().apps.is_empty() && run.ending == Ending::Passed;
         let of_verifier = run.diagnosis.output.clone().unwrap_or_default();
@@ -280,7 +280,7 @@ impl<'f> Findings<'f> {
                 )
             }
         };
-        Finding {
+        ConfirmedFailure {
             signature: mistake.to_string(),
             property: violated_property(trial),
             detail,
