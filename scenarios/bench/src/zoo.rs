@@ -76,6 +76,14 @@ pub fn zoo(
     Ok(zoo)
 }
 
+/// A failure that the hunt has found, and that the shrinker cannot repeat.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: seed {seed:#x} does not fail again", bug.id())]
+struct NotRepeated {
+    bug: Bug,
+    seed: u64,
+}
+
 fn one(bug: Bug, nth: u64, world: &dyn World) -> Result<Option<Find>, RunError> {
     let start = nth * APART;
     let options = HuntOptions {
@@ -92,7 +100,7 @@ fn one(bug: Bug, nth: u64, world: &dyn World) -> Result<Option<Find>, RunError> 
     let hunted = hunt(&[], &options, world, &AtomicBool::new(false), &mut Quiet)?;
     let Some(first) = hunted.failures.first() else { return Ok(None) };
     let Some(shrunk) = shrink(&first.plan, &options.bugs, MAX_RUNS, world)? else {
-        return Err(RunError::new(format!("{}: seed {:#x} does not fail again", bug.id(), first.plan.seed)));
+        return Err(RunError::OfCaller(NotRepeated { bug, seed: first.plan.seed }.into()));
     };
     Ok(Some(Find {
         scenario: first.plan.scenario.clone(),

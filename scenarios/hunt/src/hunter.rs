@@ -21,6 +21,7 @@ use super::engine::{Search, search};
 use super::failure::{Failure, explained};
 use super::pool::{Draft, Pool};
 use super::{HuntOptions, HuntReporter, ROUND, space};
+use crate::error::SeedError;
 
 /// The result of a hunt.
 #[derive(Clone, Debug)]
@@ -84,7 +85,7 @@ fn hunt_in_rounds(
     if files.is_empty() {
         // This may install a library, which the budget is not for.
         let scope = cancellable(&|| stop.load(Ordering::Relaxed), || world.hunt_scope());
-        let mut scope = scope.transpose().map_err(RunError::new)?.flatten();
+        let mut scope = scope.transpose().map_err(RunError::OfCaller)?.flatten();
         hunter.started = Instant::now();
         let library = scope.as_mut().and_then(|scope| scope.library.as_mut());
         hunter.singles = library.map(|own| std::mem::take(&mut own.single_faults)).unwrap_or_default();
@@ -182,10 +183,7 @@ impl<'h> Search for Hunter<'h> {
         let last_failure = round.iter().rposition(|(_, ran)| matches!(ran, Some(Ok(Ran { failure: Some(_), .. }))));
         let keeps_errors = self.world.starts_programs();
         for (index, ((seed, _), ran)) in round.into_iter().enumerate() {
-            let unended = || {
-                (keeps_errors && Some(index) < last_failure)
-                    .then(|| Err(RunError::new("the hunt has ended during its run".to_owned())))
-            };
+            let unended = || (keeps_errors && Some(index) < last_failure).then(|| Err(SeedError::Unfinished.into()));
             match ran.or_else(unended) {
                 None => return Ok(()),
                 Some(Err(error)) if keeps_errors => {
@@ -314,7 +312,7 @@ impl<'h> Hunter<'h> {
             return Ok(self.pool.next_of(self.files, turn, seed));
         }
         let name = format!("hunt-{seed:x}");
-        let invalid = |wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}"));
+        let invalid = |mistakes| RunError::from(SeedError::InvalidScenario { seed, mistakes });
         let mut draft = match self.single(seed) {
             Some(single) => Draft::new(space::roles::with_fault(single, &name).into(), seed),
             None if !self.singles.is_empty() && (seed - self.first_of_singles()) % DENSE_EVERY == 3 => {

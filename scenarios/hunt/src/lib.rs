@@ -26,6 +26,7 @@
 mod budget;
 mod catalog;
 mod engine;
+mod error;
 mod failure;
 mod hunter;
 mod mutate;

@@ -13,7 +13,7 @@ use tribunal_language::files::LoadError;
 use tribunal_language::{Scenario, Seeds};
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_reports::page::write_interrupted_hunt_page;
-use tribunal_reports::{ReportOptions, machine, write_hunt_page};
+use tribunal_reports::{ReportError, ReportOptions, machine, write_hunt_page};
 use tribunal_world::run::{Refined, RunError, World, cancellable, unless_interrupted};
 
 use super::args::{DEFAULT_OUT, MachineArgs, MessageFormat, OutputArgs, distinct};
@@ -71,7 +71,7 @@ fn done(
 ) -> Result<Exit, RunError> {
     let output = args.how.output;
     let options = options(args, folder);
-    std::fs::create_dir_all(folder).map_err(|error| RunError::new(format!("{}: {error}", folder.display())))?;
+    std::fs::create_dir_all(folder).map_err(|source| ReportError::Io { path: folder.to_path_buf(), source })?;
     let mut progress = Progress { task, ..Progress::new(output, &options, !args.how.no_report) };
     let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();

@@ -56,7 +56,7 @@ pub(super) fn with_progress(
 pub(super) fn save(shrunk: &Shrunk, folder: &Path, notes: &[String]) -> Result<PathBuf, RunError> {
     shrunk.save_with_notes(folder, notes).map_err(|error| {
         let (folder, plan) = (folder.display(), without_passwords(&shrunk.plan.to_toml()));
-        RunError::new(format!("cannot save into {folder}: {error}; choose other --regressions. The plan is:\n{plan}"))
+        RunError::new(UnsavedPlan { folder: folder.to_string(), source: error, plan: plan.to_string() })
     })
 }
 
@@ -181,4 +181,13 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     }
     // The shrunk run fails, as the original does.
     Exit::Violation
+}
+
+/// A shrunk plan that cannot be saved. The message has its text, so that the work is not lost.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot save into {folder}: {source}; choose other --regressions. The plan is:\n{plan}")]
+struct UnsavedPlan {
+    folder: String,
+    source: std::io::Error,
+    plan: String,
 }

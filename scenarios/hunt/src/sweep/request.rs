@@ -16,6 +16,7 @@ use tribunal_world::run::{
 };
 
 use super::SweepOutcome;
+use crate::error::SweepError;
 
 /// A request for a sweep.
 #[derive(Clone, Debug)]
@@ -95,17 +96,17 @@ impl SweepRequest {
         let seeds = self.seeds.unwrap_or(self.scenario.seeds).count();
         match seeds.saturating_mul(self.sweep()?.points.len() as u64) {
             runs @ ..=MAX_RUNS => Ok(runs),
-            runs => Err(RunError::new(format!("{runs} runs are more than the limit of {MAX_RUNS}: narrow --seeds"))),
+            runs => Err(SweepError::TooManyRuns { runs, limit: MAX_RUNS }.into()),
         }
     }
 
     fn sweep(&self) -> Result<&Sweep, RunError> {
-        let missing = || RunError::new(format!("{}: there is no [sweep]", self.scenario.path));
+        let missing = || SweepError::NoSweep { scenario: self.scenario.path.clone() }.into();
         self.scenario.sweep.as_ref().ok_or_else(missing)
     }
 
     fn points(&self, sweep: &Sweep) -> Result<Vec<Arc<Scenario>>, RunError> {
-        let wrong = |wrong: Diagnostics| RunError::new(wrong.to_string());
+        let wrong = |wrong: Diagnostics| SweepError::InvalidPoint(wrong).into();
         sweep.points.iter().map(|point| Scenario::parse(point.source.clone()).map(Arc::new).map_err(wrong)).collect()
     }
 
@@ -124,7 +125,7 @@ impl SweepRequest {
         let options = RunOptions::quiet(out.join(format!("{seed:#x}")));
         let mut kept = Kept::default();
         execute(&[request], &options, world, &mut kept).inspect_err(|_| _ = remove(&options.out))?;
-        let mut run = kept.runs.pop().ok_or_else(|| RunError::new("a run was not reported".to_owned()))?;
+        let mut run = kept.runs.pop().ok_or(SweepError::UnreportedRun)?;
         let mut group = Group::new(value.to_owned());
         if let Some(folder) = &run.folder {
             let folder = RunFolder::open(folder)?;
@@ -137,5 +138,5 @@ impl SweepRequest {
 }
 
 fn remove(path: &Path) -> Result<(), RunError> {
-    std::fs::remove_dir_all(path).map_err(|error| RunError::new(format!("{}: {error}", path.display())))
+    std::fs::remove_dir_all(path).map_err(|source| SweepError::FolderStays { path: path.to_owned(), source }.into())
 }

@@ -1,11 +1,11 @@
 //! The file of `--accept`: known findings that do not fail a hunt, each with a reason.
 
-use std::path::Path;
-use tribunal_reports::program_hunt::{FRAGILE_TEST, PASSED_ON};
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use toml::Spanned;
 use tribunal_contract::SortedSet;
+use tribunal_reports::program_hunt::{FRAGILE_TEST, PASSED_ON};
 
 const FORM: &str = "each [[accept]] needs the `cause` that a finding prints, and a `reason`";
 
@@ -28,15 +28,38 @@ struct Entry {
     reason: Spanned<String>,
 }
 
+/// Why the file of `--accept` cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum AcceptError {
+    /// It cannot be read.
+    #[error("cannot read {}: {source}; check --accept", path.display())]
+    Unreadable {
+        /// The file.
+        path: PathBuf,
+        /// The error of the read.
+        source: std::io::Error,
+    },
+    /// It has a mistake.
+    #[error("{}:{line}: {what}; {FORM}", path.display())]
+    Mistake {
+        /// The file.
+        path: PathBuf,
+        /// The line of the mistake, from 1.
+        line: usize,
+        /// What is wrong, as the TOML parser says it.
+        what: String,
+    },
+}
+
 impl Accepted {
     /// # Errors
     /// If the file cannot be read, or has a mistake.
-    pub fn read(path: &Path) -> Result<Accepted, String> {
-        let file = path.display();
-        let text = tribunal_text::read(path).map_err(|error| format!("cannot read {file}: {error}; check --accept"))?;
+    pub fn read(path: &Path) -> Result<Accepted, AcceptError> {
+        let text =
+            tribunal_text::read(path).map_err(|source| AcceptError::Unreadable { path: path.to_owned(), source })?;
         let mistake = |at: usize, what: &str| {
             let line = 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count();
-            format!("{file}:{line}: {what}; {FORM}")
+            AcceptError::Mistake { path: path.to_owned(), line, what: what.to_owned() }
         };
         let accepted: Accepted = toml::from_str(&text)
             .map_err(|error| mistake(error.span().map_or(0, |span| span.start), error.message()))?;

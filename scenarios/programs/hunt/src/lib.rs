@@ -54,7 +54,7 @@ mod template;
 mod test_runners;
 mod trial;
 
-pub use self::accepted::Accepted;
+pub use self::accepted::{AcceptError, Accepted};
 pub use self::library::add_single_faults;
 pub use self::options::{Options, OtherHunt, Problem, Progress};
 pub use self::suites::hunt_program;

@@ -7,14 +7,13 @@ use tribunal_clusters::drivers::request_log::requests_during;
 use tribunal_contract::{SortedMap, Span, StableSort};
 use tribunal_faults::can_throttle;
 use tribunal_hunt::space::roles;
-use tribunal_language::{Plan, RequestFault, Scenario};
+use tribunal_language::{Diagnostics, Plan, RequestFault, Scenario};
 use tribunal_protocol::ErrorCode;
 use tribunal_service::ending::Ending;
 use tribunal_service::run::observed::{Observed, Request};
 use tribunal_world::run::{How, HuntScope, SingleFault, World, cancellable};
 
-use crate::requests::Owners;
-use crate::requests::{Effect, Injection, RequestClass as Class, Scope, Selector, StableNames, suited};
+use crate::requests::{Effect, Injection, Owners, RequestClass as Class, Scope, Selector, StableNames, suited};
 
 /// The real time after which a run without faults is given up.
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
@@ -28,7 +27,11 @@ const FIRST_OF_ROLE: u32 = 6;
 const FEW: usize = 4;
 
 /// Runs each role of the scope's library once, and lists the faults of its requests. No role begins after the time `within`.
-pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World, within: Option<Duration>) -> Result<(), String> {
+pub fn add_single_faults(
+    scope: &mut HuntScope,
+    world: &dyn World,
+    within: Option<Duration>,
+) -> Result<(), Diagnostics> {
     let Some(library) = &mut scope.library else { return Ok(()) };
     let (mut ranked, mut roles_with) = (Vec::new(), SortedMap::new());
     let (all, began) = (roles(library), Instant::now());
@@ -62,9 +65,9 @@ pub fn add_single_faults(scope: &mut HuntScope, world: &dyn World, within: Optio
 }
 
 /// The requests of its first client. If the role fails even without faults, the runs of its faults report that.
-fn classes(role: &Scenario, world: &dyn World) -> Result<Vec<Class>, String> {
+fn classes(role: &Scenario, world: &dyn World) -> Result<Vec<Class>, Diagnostics> {
     let written = tribunal_hunt::space::written(&Scenario { name: "role".to_owned(), ..role.clone() }, &role.name);
-    let (plan, began) = (Plan::generate(&written.map_err(|wrong| wrong.to_string())?, 0), Instant::now());
+    let (plan, began) = (Plan::generate(&written?, 0), Instant::now());
     let log = requests_during(|| cancellable(&|| began.elapsed() > ENDS_WITHIN, || world.run(&plan, &How::default())));
     let mut run = Observed::of(&log, began, Ending::Passed, Vec::new());
     let first = run.requests.first().map(|first| first.client.clone()).unwrap_or_default();

@@ -18,8 +18,8 @@ pub enum RunError {
 
 impl RunError {
     /// Wraps an error of the code that asks for the runs.
-    pub fn new(error: impl Into<Box<dyn Error + Send + Sync>>) -> RunError {
-        RunError::OfCaller(error.into())
+    pub fn new(error: impl Error + Send + Sync + 'static) -> RunError {
+        RunError::OfCaller(Box::new(error))
     }
 }
 

@@ -61,9 +61,7 @@ pub(super) fn show(seed: u64, world: &dyn World, out: &Path) -> Result<Exit, Run
 
 fn saved(text: &str, path: &Path) -> Result<Arc<Scenario>, RunError> {
     save(path, text)?;
-    Scenario::parse(Source::new(path.to_string_lossy(), text))
-        .map(Arc::new)
-        .map_err(|why| RunError::new(why.to_string()))
+    Scenario::parse(Source::new(path.to_string_lossy(), text)).map(Arc::new).map_err(RunError::new)
 }
 
 fn loss(Measured { figures, .. }: &Measured) -> String {
@@ -74,7 +72,7 @@ fn loss(Measured { figures, .. }: &Measured) -> String {
 /// Whether the invariants hold. `None` if the search was interrupted.
 fn model_check() -> Result<Option<bool>, RunError> {
     let (file, text) = SHIPPED.iter().find(|(file, _)| file.starts_with(CONFIGURATION)).expect("it is built in");
-    let config = CheckConfig::parse(file, text).map_err(|wrong| RunError::new(wrong.message))?;
+    let config = CheckConfig::parse(file, text).expect("the demo's own configuration is valid");
     let search = Search { order: Order::Depth, limit: config.limit, time: None };
     let found = Arc::new(tribunal_checker::World::new(config)).search(search);
     if interrupt::has_come() {

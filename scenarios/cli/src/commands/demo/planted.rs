@@ -10,6 +10,7 @@ use tribunal_hunt::shrink::{MAX_RUNS, shrink};
 use tribunal_hunt::{HuntOptions, HuntReporter, hunt};
 use tribunal_language::Seeds;
 use tribunal_language::command::CommandLine;
+use tribunal_reports::ReportError;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_world::run::{How, RunError, World, run_caught};
 
@@ -56,7 +57,7 @@ pub(super) fn show(
         return Ok(Exit::NotReproduced);
     };
     let saved = shrunk.save_with_notes(&out, &shrunk.replacements(&failure.plan));
-    let path = saved.map_err(|error| RunError::new(format!("{}: {error}", out.display())))?;
+    let path = saved.map_err(|source| ReportError::Io { path: out.to_path_buf(), source })?;
     print(&indented(&hunt_text::shrunk(&shrunk.record(&path))));
     print("4. The shrunk plan runs twice more, with the same trace each time\n");
     let mut hashes = Vec::new();

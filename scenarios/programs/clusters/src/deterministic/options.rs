@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tribunal_hosts::differences::Record;
-use tribunal_language::{Client, parse_seed};
+use tribunal_language::{Client, Diagnostics, parse_seed};
 use tribunal_reports::RunFolder;
 use tribunal_service::terms::TrialTerms;
 use tribunal_world::run::{HuntScope, World};
 
 /// Adds the single faults of a library to the scope of its hunt.
-pub type AddSingleFaults = fn(&mut HuntScope, &dyn World, Option<Duration>) -> Result<(), String>;
+pub type AddSingleFaults = fn(&mut HuntScope, &dyn World, Option<Duration>) -> Result<(), Diagnostics>;
 
 /// The default makes plain runs that print nothing.
 #[derive(Clone, Default)]
