@@ -85,7 +85,7 @@ impl Happened {
     }
 
     /// Why this fault found nothing to act on when its time came. `None` if it found something. `action` is what the plan has it do.
-    pub fn without_target(&self, action: &Action) -> Option<String> {
+    pub fn why_it_found_no_target(&self, action: &Action) -> Option<String> {
         let targets = action.targets();
         let is_app_down = self.processes == Some(None);
         if is_app_down {

@@ -34,8 +34,8 @@ impl FinishedRun<'_> {
         if fault.began > scope.to || fault.is_left_out() {
             return false;
         }
-        // A fault with nodes may do harm without a target: the host of an app that is down can lose power.
-        let has_missed = fault.nodes.is_empty() && fault.without_target(self.action(fault)).is_some();
+        // A fault has missed only if it has also hit no machine. An app that is down is no target, but its host can still lose power.
+        let has_missed = fault.nodes.is_empty() && fault.why_it_found_no_target(self.action(fault)).is_some();
         if has_missed || !self.has_effect_on(scope, fault) {
             return false;
         }

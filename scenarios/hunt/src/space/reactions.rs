@@ -51,24 +51,14 @@ pub(crate) struct Reaction {
 }
 
 impl Reaction {
+    /// Draws a fault that begins at a moment of a run, or up to 25 ms later.
     pub(crate) fn draw(scenario: &Scenario, moment: Moment, draws: &mut Draws) -> Reaction {
-        let (trigger, active) = moment.trigger(scenario);
-        let kinds = Vec::from_iter(
-            HuntKind::all().into_iter().flat_map(|kind| std::iter::repeat_n(kind, kind.weight as usize)),
-        );
-        let of_clients = if moment.is_of_client { 4 * OF_CLIENTS } else { OF_CLIENTS };
-        let place = draws.below(kinds.len() as u64 + of_clients + OF_REQUESTS);
-        let (weight, untimed) = match kinds.get(place as usize) {
-            Some(&kind) => (kind.weight, of_cluster(scenario, kind, (!moment.is_of_client).then_some(active), draws)),
-            None if place < kinds.len() as u64 + of_clients
-                && let Some(untimed) = of_client(scenario, moment.is_of_client.then_some(active), draws) =>
-            {
-                (OF_CLIENTS, untimed)
-            }
-            None => (OF_REQUESTS, requests::any(scenario, draws)),
-        };
-        let most = draws.pick(&[1, 1, 3_000, 25_000]);
-        Reaction { moment, weight, fault: Fault { trigger, after: Span::from_micros(draws.below(most)), ..untimed } }
+        let (trigger, active_node) = moment.trigger(scenario);
+        let (weight, untimed) = draw_weighted_fault(scenario, active_node, moment.is_of_client, draws);
+        // Half of the faults have no delay, so that they hit the very moment.
+        let micros_below = draws.pick(&[1, 1, 3_000, 25_000]);
+        let after = Span::from_micros(draws.below(micros_below));
+        Reaction { moment, weight, fault: Fault { trigger, after, ..untimed } }
     }
 
     /// The same, at some time while the cluster recovers from a first fault.
@@ -90,6 +80,27 @@ impl Reaction {
         super::make_right(scenario);
         super::set_duration(scenario, scenario.duration.max(Span::from_millis(least.as_millis())));
     }
+}
+
+/// Draws a fault of the cluster, of a client or of a request, and returns it after its [`Reaction::weight`].
+/// `active_node` is the node at which the moment happens. If that `is_client`, faults of clients are four times as likely.
+fn draw_weighted_fault(scenario: &Scenario, active_node: Target, is_client: bool, draws: &mut Draws) -> (u64, Fault) {
+    let lots_of = |kind: HuntKind| std::iter::repeat_n(kind, kind.weight as usize);
+    let cluster_lots = Vec::from_iter(HuntKind::all().into_iter().flat_map(lots_of));
+    let client_lots = if is_client { 4 * OF_CLIENTS } else { OF_CLIENTS };
+    let first_request_lot = cluster_lots.len() as u64 + client_lots;
+    let lot = draws.below(first_request_lot + OF_REQUESTS);
+    if let Some(&kind) = cluster_lots.get(lot as usize) {
+        let active_broker = (!is_client).then_some(active_node);
+        return (kind.weight, of_cluster(scenario, kind, active_broker, draws));
+    }
+    let active_client = is_client.then_some(active_node);
+    if lot < first_request_lot
+        && let Some(fault) = of_client(scenario, active_client, draws)
+    {
+        return (OF_CLIENTS, fault);
+    }
+    (OF_REQUESTS, requests::any(scenario, draws))
 }
 
 /// A fault of brokers, mostly of the active one or of a coordinator; or an admin operation.

@@ -9,7 +9,7 @@ use tribunal_protocol::messages::describe_configs_request::DescribeConfigsResour
 use tribunal_protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 
 use crate::admin::Admin;
-use crate::kafka_settings::{lacking_settings, takes_effect};
+use crate::kafka_settings::{lacking_settings_or_restart, takes_effect};
 use crate::run::Run;
 
 /// The type of a broker's settings, and the source of those that it has started with.
@@ -38,10 +38,11 @@ pub async fn follow_embedded_clusters(run: Option<&dyn Run>, environment: &Envir
     let set_access = |access| programs.change(|all| programs.hosts.borrow_mut().set_broker_access(access, all));
     while cluster.changed().await.is_ok() {
         set_access(BrokerAccess::Held);
+        // The first call of `empty` below notes the run's own topics.
         let is_first = own_topics.borrow().is_none();
         match settings_of(&programs).await {
             Some(settings) => {
-                let Some(lacking) = lacking_settings(Some(run), settings, is_first).await else { return };
+                let Some(lacking) = lacking_settings_or_restart(Some(run), settings, is_first).await else { return };
                 lacking.iter().for_each(|one| {
                     run.note(format!("an embedded Kafka broker has {one}, which needs --config {one}"))
                 });

@@ -12,7 +12,7 @@ use crate::container::{Backing, Container, State};
 use crate::engine::Engine;
 use crate::error::{ContainerError, KafkaError, PortError, ProcessError};
 use crate::kafka_settings::{
-    broker_settings, cluster_of, is_redpanda, lacking_settings, listeners, named_settings, node_id, node_ids,
+    broker_settings, cluster_of, is_redpanda, lacking_settings_or_restart, listeners, named_settings, node_id, node_ids,
 };
 use crate::{kafka_tools, redpanda};
 
@@ -306,7 +306,7 @@ impl Engine {
     async fn apply_settings(&self, container: &Container) -> Result<(), KafkaError> {
         let [own, _] = broker_settings(container);
         let is_first = self.brokers.settings.replace(Some(own.clone())).is_none();
-        let Some(lacking) = lacking_settings(self.run.as_deref(), own, is_first).await else {
+        let Some(lacking) = lacking_settings_or_restart(self.run.as_deref(), own, is_first).await else {
             self.brokers.need_new_start.set(true);
             return Err(KafkaError::NeedsNewStart);
         };

@@ -53,7 +53,7 @@ pub(crate) fn takes_effect(name: &str, value: &str) -> Option<bool> {
 }
 
 /// Those of the settings that the run's brokers do not have. `None` if the run must end, to begin again with them.
-pub(crate) async fn lacking_settings(
+pub(crate) async fn lacking_settings_or_restart(
     run: Option<&dyn Run>,
     mut lacking: Vec<String>,
     is_first: bool,

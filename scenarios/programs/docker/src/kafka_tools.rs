@@ -115,11 +115,14 @@ impl Engine {
 
 /// Performs a call of one of Kafka's tools, and returns what that tool would print.
 async fn run(admin: &Admin<'_>, call: Call) -> Result<String, AdminError> {
+    // Each broker tells the topics that it knows, and the last one's list stands for all.
     let known = admin.topics().await.pop().unwrap_or_default();
+    // The brokers have just answered, which is all that a health check waits for.
     if call.verb == Some(Verb::Wait) {
         return Ok("Healthy: true".to_owned());
     }
     let mut printed = String::new();
+    // Every verb but `List` refuses a named topic that is missing. For `Describe`, that is all that `change_topic` does.
     if call.verb != Some(Verb::List) {
         for name in &call.names {
             let exists = known.iter().any(|topic| topic.name.as_deref() == Some(name));

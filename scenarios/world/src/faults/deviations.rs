@@ -55,7 +55,7 @@ impl Faults {
             let why_missed = |index: &usize| match happened[*index] {
                 None if armed.contains(index) => Some("no request matched it".to_owned()),
                 None => Some("its trigger did not come true before the faults ended".to_owned()),
-                Some(one) => one.without_target(&plan.faults[*index].action),
+                Some(one) => one.why_it_found_no_target(&plan.faults[*index].action),
             };
             let why_absent = |index: &usize| match happened[*index] {
                 Some(one) if one.is_left_out() => Some("was left out to protect data".to_owned()),

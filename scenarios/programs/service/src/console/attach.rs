@@ -94,16 +94,12 @@ impl Context {
         let (topics, running) = (self.topics_to_attach(run, words)?, self.running());
         let brokers = run.plan().cluster.brokers as usize;
         Ok(async move {
-            for (topic, is_first) in topics {
-                // Leaders and controllers may be moving.
-                let (mut attempts, until) = (running.iter().cycle(), Instant::now() + WITHIN);
-                while let Err(why) =
-                    renew(*attempts.next().ok_or(AttachError::NoBroker)?, &topic, !is_first, brokers).await
-                {
-                    if is_first || Instant::now() >= until {
-                        return Err(why);
-                    }
-                    tokio::time::sleep(Duration::from_millis(100)).await;
+            for (topic, is_first_use) in topics {
+                if is_first_use {
+                    let broker = *running.first().ok_or(AttachError::NoBroker)?;
+                    renew(broker, &topic, false, brokers).await?;
+                } else {
+                    empty_used_topic(&running, &topic, brokers).await?;
                 }
             }
             Ok(())
@@ -134,4 +130,18 @@ async fn delete(broker: SocketAddr, topic: &CreatableTopic) -> Result<(), Attach
         None | Some(ErrorCode::UnknownTopicOrPartition) => Ok(()),
         Some(code) => Err(AttachError::NotDeleted(code)),
     }
+}
+
+/// Deletes a topic that an earlier test has used, and creates it again. That test's faults may have left leaders and controllers
+/// moving, so the running brokers are asked in turn until one succeeds or [`WITHIN`] has passed.
+async fn empty_used_topic(running: &[SocketAddr], topic: &CreatableTopic, brokers: usize) -> Result<(), AttachError> {
+    let until = Instant::now() + WITHIN;
+    for broker in running.iter().cycle() {
+        match renew(*broker, topic, true, brokers).await {
+            Ok(()) => return Ok(()),
+            Err(error) if Instant::now() >= until => return Err(error),
+            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
+    }
+    Err(AttachError::NoBroker)
 }

@@ -134,7 +134,7 @@ impl Run<'_> {
     pub(super) fn why_idle(&self, one: &Happened) -> Option<String> {
         match one.is_left_out() {
             true => Some("the cluster might not keep every record (fault_atlas = false allows it)".to_owned()),
-            false => one.without_target(self.action(one.fault)),
+            false => one.why_it_found_no_target(self.action(one.fault)),
         }
     }
 
