@@ -101,15 +101,19 @@ fn text(path: &Path) -> Result<String, ReportError> {
 
 /// Reads the events of groups. Of a partition's commits in one bin, only the last is kept.
 fn groups(path: &Path, bins: Bins) -> Result<Vec<GroupRecord>, ReportError> {
-    let mut last: HashMap<(String, Vec<String>), usize> = HashMap::new();
-    read_lines(path, |all: &mut Vec<GroupRecord>, record| {
+    // The index among the kept records of the last commit, by group and partitions.
+    let mut last_commits: HashMap<(String, Vec<String>), usize> = HashMap::new();
+    read_lines(path, |kept: &mut Vec<GroupRecord>, record| {
         if record.event == GroupEvent::Committed {
-            let place = last.entry((record.group.clone(), record.partitions.clone())).or_insert(all.len());
-            match all.get_mut(*place) {
-                Some(known) if bins.of_time(known.time_s) == bins.of_time(record.time_s) => return *known = record,
-                _ => *place = all.len(),
+            let key = (record.group.clone(), record.partitions.clone());
+            if let Some(&index) = last_commits.get(&key)
+                && bins.of_time(kept[index].time_s) == bins.of_time(record.time_s)
+            {
+                kept[index] = record;
+                return;
             }
+            last_commits.insert(key, kept.len());
         }
-        all.push(record);
+        kept.push(record);
     })
 }

@@ -151,25 +151,58 @@ impl Replicas {
 
 /// Passes on the time, the partition, the broker and the state of each row. A file that does not exist has none.
 pub(crate) fn read_rows(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState)) -> Result<(), ReportError> {
-    // Earlier releases had no empty cells. For Kafka they gave a follower the high watermark 0, or its last one as leader.
-    let (mut watermarks, mut are_observed) = (SortedMap::new(), false);
-    read_until(path, |_, partition, broker, state| {
-        let before = watermarks.insert((partition.to_owned(), broker), state.high_watermark).unwrap_or(0);
-        are_observed = state.epoch < 0 || state.high_watermark < 0 || !state.leader && state.high_watermark != before;
-        are_observed
-    })?;
-    let mut known = SortedMap::new();
-    read_until(path, |time_s, partition, broker, mut state| {
-        if !are_observed {
-            // Such a high watermark is a real one from its first change while the replica leads.
-            let (last, is_real) = known.entry((partition.to_owned(), broker)).or_insert((0, false));
-            *is_real =
-                state.leader && (std::mem::replace(last, state.high_watermark) != state.high_watermark || *is_real);
-            state.high_watermark = if *is_real { state.high_watermark } else { -1 };
-        }
-        take(time_s, partition, broker, state);
+    if has_only_observed_watermarks(path)? {
+        return read_until(path, |time_s, partition, broker, state| {
+            take(time_s, partition, broker, state);
+            false
+        });
+    }
+    let mut watermarks: SortedMap<(String, u32), LegacyWatermark> = SortedMap::new();
+    read_until(path, |time_s, partition, broker, state| {
+        let watermark = watermarks.entry((partition.to_owned(), broker)).or_default();
+        let high_watermark = watermark.observed(state);
+        take(time_s, partition, broker, ReplicaState { high_watermark, ..state });
         false
     })
+}
+
+/// Whether every high watermark in the file was observed.
+///
+/// Earlier releases had no empty cells. For Kafka they gave a follower the high watermark 0, or its last one as leader. An empty
+/// cell, or a follower whose high watermark changes, shows that the file is not of that kind.
+fn has_only_observed_watermarks(path: &Path) -> Result<bool, ReportError> {
+    let mut last_watermarks = SortedMap::new();
+    let mut is_proven = false;
+    read_until(path, |_, partition, broker, state| {
+        let previous = last_watermarks.insert((partition.to_owned(), broker), state.high_watermark).unwrap_or(0);
+        let has_empty_cell = state.epoch < 0 || state.high_watermark < 0;
+        let changes_on_follower = !state.leader && state.high_watermark != previous;
+        is_proven = has_empty_cell || changes_on_follower;
+        is_proven
+    })?;
+    Ok(is_proven)
+}
+
+/// A replica's high watermark in a file of an earlier release, which has placeholders where nothing was observed.
+#[derive(Default)]
+struct LegacyWatermark {
+    /// The value in the replica's last row as leader.
+    last_as_leader: i64,
+    /// Whether the value has changed since the replica became leader. From then on it is no placeholder.
+    is_real: bool,
+}
+
+impl LegacyWatermark {
+    /// Takes the replica's next row. Returns its high watermark, or -1 if that is a placeholder.
+    fn observed(&mut self, state: ReplicaState) -> i64 {
+        if !state.leader {
+            self.is_real = false;
+        } else if state.high_watermark != self.last_as_leader {
+            self.last_as_leader = state.high_watermark;
+            self.is_real = true;
+        }
+        if self.is_real { state.high_watermark } else { -1 }
+    }
 }
 
 /// Passes on rows as they are written, until `take` returns true.
@@ -191,12 +224,16 @@ fn read_until(path: &Path, mut take: impl FnMut(f64, &str, u32, ReplicaState) ->
     Ok(())
 }
 
-/// The time, the broker and the state of a row. Its partition replaces `partition`.
+/// The time, the broker and the state of a row of `series.csv`, or `None` if the row is malformed. The name of its partition
+/// goes into the buffer `partition`, which saves an allocation for each row.
 fn parse(row: &csv::ByteRecord, partition: &mut String) -> Option<(f64, u32, ReplicaState)> {
-    let field = |n: usize| from_cell(row.get(n).unwrap_or_default());
-    let observed = |n: usize| if row.get(n)?.is_empty() { Some(-1) } else { number::<i64>(field(n)) };
-    partition.clear();
-    write!(partition, "{}/{}", std::str::from_utf8(field(1)).ok()?, number::<u32>(field(2))?).ok()?;
+    let field = |column: usize| from_cell(row.get(column).unwrap_or_default());
+    // An empty cell means that the value was not observed.
+    let observed = |column: usize| if row.get(column)?.is_empty() { Some(-1) } else { number::<i64>(field(column)) };
+    let time_s = number(field(0))?;
+    let topic = std::str::from_utf8(field(1)).ok()?;
+    let partition_index = number::<u32>(field(2))?;
+    let broker = number(field(3))?;
     let state = ReplicaState {
         leader: field(4) == b"true",
         epoch: observed(5)?.try_into().ok()?,
@@ -204,40 +241,54 @@ fn parse(row: &csv::ByteRecord, partition: &mut String) -> Option<(f64, u32, Rep
         high_watermark: observed(7)?,
         isr_size: number(field(8)),
     };
-    Some((number(field(0))?, number(field(3))?, state))
+    partition.clear();
+    write!(partition, "{topic}/{partition_index}").ok()?;
+    Some((time_s, broker, state))
 }
 
 impl Reading {
+    /// Handles a row: ends the bins before its time, and records how the replica differs from its previous row.
     fn take(&mut self, time_s: f64, partition: &str, broker: u32, now: ReplicaState) {
         while self.sampled + 1 < self.bins.count && time_s >= self.bins.start_s(self.sampled + 1) {
             self.sample();
         }
-        let (partition, sampled) = (partition.to_owned(), self.sampled);
-        let (before, _) = self.replicas.entry((partition.clone(), broker)).or_insert_with(|| {
-            let log_end = vec![-1; sampled];
-            let replica = Replica { partition: partition.clone(), broker, high_watermark: log_end.clone(), log_end };
-            (ReplicaState::UNKNOWN, replica)
-        });
-        let was = std::mem::replace(before, now);
-        // A leader that restarts and goes on in the same epoch was not elected again.
-        if now.epoch < 0 && now.log_end >= 0 {
-            (before.leader, before.epoch) = (was.leader, was.epoch);
-        }
-        if (0..was.log_end).contains(&now.log_end) {
+        let was = self.replace_state(partition, broker, now);
+        let partition = partition.to_owned();
+        let is_truncated = now.log_end >= 0 && now.log_end < was.log_end;
+        if is_truncated {
             let (from, to) = (was.log_end, now.log_end);
             self.out.truncations.push(Truncation { time_s, partition: partition.clone(), broker, from, to });
         }
-        if now.epoch >= 0 && (was.epoch, was.leader) != (now.epoch, now.leader) {
-            let (epoch, leads) = (now.epoch, now.leader);
+        let epoch = now.epoch;
+        let has_new_role_or_epoch = was.leader != now.leader || was.epoch != epoch;
+        if has_new_role_or_epoch && epoch >= 0 {
+            let leads = now.leader;
             self.out.epochs.push(EpochChange { time_s, partition: partition.clone(), broker, epoch, leads });
         }
-        if now.leader && !(was.leader && was.epoch == now.epoch) {
-            let epoch = now.epoch;
+        if has_new_role_or_epoch && now.leader {
             self.out.leader_starts.push(LeaderStart { time_s, partition: partition.clone(), broker, epoch });
         }
         if now.leader {
-            self.lead(time_s, partition, Leader { broker, epoch: now.epoch, isr: now.isr_size.unwrap_or(0) });
+            self.lead(time_s, partition, Leader { broker, epoch, isr: now.isr_size.unwrap_or(0) });
         }
+    }
+
+    /// Stores the state of a replica, and returns its previous one. That is all unknown for a new replica.
+    fn replace_state(&mut self, partition: &str, broker: u32, now: ReplicaState) -> ReplicaState {
+        let past_bins = self.sampled;
+        let (stored, _) = self.replicas.entry((partition.to_owned(), broker)).or_insert_with(|| {
+            let unobserved = vec![-1; past_bins];
+            let partition = partition.to_owned();
+            let replica = Replica { partition, broker, log_end: unobserved.clone(), high_watermark: unobserved };
+            (ReplicaState::UNKNOWN, replica)
+        });
+        let was = std::mem::replace(stored, now);
+        // A leader that restarts and goes on in the same epoch was not elected again, so a log without an epoch keeps its role.
+        if now.epoch < 0 && now.log_end >= 0 {
+            stored.leader = was.leader;
+            stored.epoch = was.epoch;
+        }
+        was
     }
 
     /// Handles the row of a leader. Only the newest epoch counts: an old leader may not know its successor yet.

@@ -129,37 +129,56 @@ impl FaultCoverage {
         Some(format!("{injected} of {possible} single faults injected ({percent} %)"))
     }
 
-    /// The headings, a row for each generator and perhaps for each of its kinds, and the totals. Only a column with faults follows `injected`.
+    /// The table: the headings, a row for each generator, with `has_kinds` a row for each of its kinds, and the totals. The
+    /// columns `not injected` and `left out` are there only if they have faults.
     pub(crate) fn rows(&self, has_kinds: bool) -> Vec<Vec<String>> {
         let total = self.total();
-        let shown = [true, true, true, total.not_injected > 0, total.left_out > 0];
-        let is_alone = self.generators().count() == 1;
-        let mut all = Vec::new();
-        for (generator, kinds) in self.generators() {
-            all.extend((!is_alone).then(|| (generator.to_owned(), sum(kinds.values()))));
-            let name = |kind: &String| if is_alone { kind.clone() } else { format!("{generator}: {kind}") };
-            all.extend(kinds.iter().filter(|_| has_kinds || is_alone).map(|(kind, counts)| (name(kind), *counts)));
+        let mut headings = vec!["single faults", "possible", "injected"];
+        if total.not_injected > 0 {
+            headings.push("not injected");
         }
-        let rows = all.into_iter().chain([("all".to_owned(), total)]).map(|(kind, of)| {
-            let numbers = [of.possible(), of.injected, of.not_injected, of.left_out].map(|number| number.to_string());
-            [&[kind][..], &numbers].concat()
-        });
-        let head = ["single faults", "possible", "injected", "not injected", "left out"].map(str::to_owned).to_vec();
-        let cells = |row: Vec<String>| row.into_iter().zip(shown).filter_map(|(cell, is)| is.then_some(cell)).collect();
-        [head].into_iter().chain(rows).map(cells).collect()
+        if total.left_out > 0 {
+            headings.push("left out");
+        }
+        let row = |name: String, counts: Counts| {
+            let mut cells = vec![name, counts.possible().to_string(), counts.injected.to_string()];
+            if total.not_injected > 0 {
+                cells.push(counts.not_injected.to_string());
+            }
+            if total.left_out > 0 {
+                cells.push(counts.left_out.to_string());
+            }
+            cells
+        };
+        let mut rows = vec![Vec::from_iter(headings.into_iter().map(str::to_owned))];
+        let is_only_generator = self.generators().count() == 1;
+        for (generator, kinds) in self.generators() {
+            if is_only_generator {
+                // Its own row would repeat the totals, so its kinds take that place.
+                rows.extend(kinds.iter().map(|(kind, counts)| row(kind.clone(), *counts)));
+                continue;
+            }
+            rows.push(row(generator.to_owned(), sum(kinds.values())));
+            if has_kinds {
+                rows.extend(kinds.iter().map(|(kind, counts)| row(format!("{generator}: {kind}"), *counts)));
+            }
+        }
+        rows.push(row("all".to_owned(), total));
+        rows
     }
 
-    /// What the left-out faults need, if there are any.
+    /// A sentence on what the left-out faults would need. `None` if there are none, or their need is unknown.
     pub(crate) fn rest(&self) -> Option<String> {
-        let (slow, waiting) = (self.too_slow, self.untried());
-        let time = estimate(self.rest_s);
-        let parts = [
-            // No trial has passed that would tell the time.
-            (waiting > 0 && self.rest_s > 0.0).then(|| format!("{waiting} would need about {time} more")),
-            (slow > 0).then(|| format!("{slow} would need a longer --max-delay")),
-        ];
-        let parts = parts.into_iter().flatten().reduce(|all, part| format!("{all}, and {part}"))?;
-        Some(format!("Of those left out, {parts}."))
+        let mut needs = Vec::new();
+        let untried = self.untried();
+        // The time is 0 if no trial has passed that would tell it.
+        if untried > 0 && self.rest_s > 0.0 {
+            needs.push(format!("{untried} would need about {} more", estimate(self.rest_s)));
+        }
+        if self.too_slow > 0 {
+            needs.push(format!("{} would need a longer --max-delay", self.too_slow));
+        }
+        if needs.is_empty() { None } else { Some(format!("Of those left out, {}.", needs.join(", and "))) }
     }
 
     /// The table and what the rest needs, for a terminal.

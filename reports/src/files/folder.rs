@@ -63,17 +63,37 @@ const FILES: [&str; 23] = [
 
 /// Whether a file or folder is one that only some runs have, or that is made from a run.
 fn is_attachment(name: &str) -> bool {
-    let log = [".log", ".properties", ".txt"]
-        .iter()
-        .find_map(|end| name.strip_suffix(end))
-        .and_then(|stem| stem.split_once('-'));
     let exports = [Format::Csv, Format::Edn, Format::Jsonl, Format::Perfetto, Format::Shiviz].map(Format::file);
-    matches!(log, Some(("broker" | "driver", node)) if node.parse::<u32>().is_ok())
-        || exports.contains(&name)
-        || ["broker-files.txt", "charts", "kafka-homes.json", "paths.jsonl", "stacks.txt", "system-calls.txt"]
-            .contains(&name)
-        || name == "trace.part"
-        || name.starts_with('.') && name.ends_with(".part")
+    let others = ["broker-files.txt", "charts", "kafka-homes.json", "paths.jsonl", "stacks.txt", "system-calls.txt"];
+    is_of_node(name) || is_unfinished(name) || exports.contains(&name) || others.contains(&name)
+}
+
+/// Whether a file belongs to one broker or driver, as `broker-1.log` does.
+fn is_of_node(name: &str) -> bool {
+    let stem = [".log", ".properties", ".txt"].iter().find_map(|ending| name.strip_suffix(ending));
+    let Some((role, id)) = stem.and_then(|stem| stem.split_once('-')) else { return false };
+    ["broker", "driver"].contains(&role) && id.parse::<u32>().is_ok()
+}
+
+/// Whether a run has begun to write a file, and has not given it its final name.
+fn is_unfinished(name: &str) -> bool {
+    name == "trace.part" || (name.starts_with('.') && name.ends_with(".part"))
+}
+
+/// Removes the attachments of an earlier run. In a folder that has had no run, files of these names are a user's and stay.
+fn remove_attachments(folder: &Path) -> Result<(), ReportError> {
+    let entries = Vec::from_iter(fs::read_dir(folder).map_err(ReportError::io(folder))?.flatten());
+    let proves_a_run = |name: &str| ["run.json", "verdict.json"].contains(&name) || is_unfinished(name);
+    let has_had_run = entries.iter().any(|entry| entry.file_name().to_str().is_some_and(proves_a_run));
+    if !has_had_run {
+        return Ok(());
+    }
+    for entry in entries.iter().filter(|entry| entry.file_name().to_str().is_some_and(is_attachment)) {
+        let path = entry.path();
+        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+        removed.map_err(ReportError::io(&path))?;
+    }
+    Ok(())
 }
 
 impl RunFolder {
@@ -89,24 +109,14 @@ impl RunFolder {
     /// If it cannot be created.
     pub fn create(path: &Path) -> Result<RunFolder, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
-        // In a folder that has had no run, files of these names are a user's.
-        let entries = Vec::from_iter(fs::read_dir(path).map_err(ReportError::io(path))?.flatten());
-        let is_of_run =
-            |name: &str| ["run.json", "verdict.json"].contains(&name) || is_attachment(name) && name.ends_with(".part");
-        if entries.iter().any(|entry| entry.file_name().to_str().is_some_and(is_of_run)) {
-            for entry in entries.iter().filter(|entry| entry.file_name().to_str().is_some_and(is_attachment)) {
-                let path = entry.path();
-                let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-                removed.map_err(ReportError::io(&path))?;
-            }
-        }
-        let compressed = stored::LARGE.map(|file| stored::compressed(&path.join(file)));
-        for path in FILES.map(|file| path.join(file)).into_iter().chain(compressed) {
-            match fs::remove_file(&path) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(ReportError::io(&path)(error));
-                }
-                _ => (),
+        remove_attachments(path)?;
+        let plain_files = FILES.map(|name| path.join(name));
+        let compressed_files = stored::LARGE.map(|name| stored::compressed(&path.join(name)));
+        for file in plain_files.into_iter().chain(compressed_files) {
+            if let Err(error) = fs::remove_file(&file)
+                && error.kind() != std::io::ErrorKind::NotFound
+            {
+                return Err(ReportError::io(&file)(error));
             }
         }
         Ok(RunFolder { path: path.to_owned(), _lock: None })

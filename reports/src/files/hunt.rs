@@ -184,31 +184,43 @@ pub enum Mismatch {
     ShardsOverlap(String, String),
 }
 
+/// Seeds that no shard covers. The fields mean the same as in [`ShardRecord`].
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Gap {
+    parts: u64,
+    part: u64,
+    from: u64,
+    until: u64,
+}
+
 impl HuntRecord {
     /// Each property's most notable outcome, with the number of runs of every outcome.
     pub fn properties(&self) -> Vec<PropertyRecord> {
-        let mut all: SortedMap<&str, (u64, SortedMap<Outcome, u64>)> = SortedMap::new();
+        #[derive(Default)]
+        struct Totals {
+            cases: u64,
+            runs_by_outcome: SortedMap<Outcome, u64>,
+        }
+        let mut by_property: SortedMap<&str, Totals> = SortedMap::new();
         for (property, outcomes) in self.shards.values().flat_map(|shard| &shard.properties) {
-            let (sum, runs_by_outcome) = all.entry(property).or_default();
+            let totals = by_property.entry(property).or_default();
             for (outcome, [runs, cases]) in outcomes {
-                *sum = sum.saturating_add(*cases);
-                let known = runs_by_outcome.entry(*outcome).or_default();
-                *known = known.saturating_add(*runs);
+                totals.cases = totals.cases.saturating_add(*cases);
+                let total_runs = totals.runs_by_outcome.entry(*outcome).or_default();
+                *total_runs = total_runs.saturating_add(*runs);
             }
         }
-        let records = all.into_iter().filter_map(|(property, (cases, runs))| {
-            let parts: Vec<String> = runs
+        let mut records = Vec::new();
+        for (property, Totals { cases, runs_by_outcome }) in by_property {
+            // Outcomes are ordered with the most notable first.
+            let Some(&most_notable) = runs_by_outcome.keys().next() else { continue };
+            let parts: Vec<String> = runs_by_outcome
                 .iter()
                 .map(|(outcome, runs)| format!("{} in {}", outcome.text(), crate::words::count(*runs, "run")))
                 .collect();
-            Some(PropertyRecord {
-                property: property.to_owned(),
-                outcome: *runs.keys().next()?,
-                cases,
-                detail: format!("{} cases; {}", thousands(cases), parts.join(", ")),
-            })
-        });
-        let mut records: Vec<PropertyRecord> = records.collect();
+            let detail = format!("{} cases; {}", thousands(cases), parts.join(", "));
+            records.push(PropertyRecord { property: property.to_owned(), outcome: most_notable, cases, detail });
+        }
         records.stable_sort_by_key(|record| record.outcome);
         records
     }
@@ -314,26 +326,29 @@ impl HuntRecord {
     /// ended before its last seed misses nothing, because a budget may have ended it. A hunt that continues it begins
     /// where it ended.
     pub fn missing(&self) -> Vec<String> {
-        let mut missing: Vec<(u64, u64, u64, u64)> = Vec::new();
         let mut shards: Vec<&ShardRecord> = self.shards.values().collect();
         shards.stable_sort_by_key(|shard| shard.from);
-        for claimed in &shards {
-            for part in (1..=claimed.parts).filter(|part| *part != claimed.part) {
-                let of_part = shards.iter().filter(|shard| (shard.part, shard.parts) == (part, claimed.parts));
-                let covered = of_part.fold(claimed.from, |covered, shard| match shard.from <= covered {
-                    true => covered.max(shard.until),
-                    false => covered,
-                });
-                if covered < claimed.until {
-                    missing.push((claimed.parts, part, covered, claimed.until));
+        let mut gaps = Vec::new();
+        // Each shard implies that the other parts of its range of seeds should be there too.
+        for shard in &shards {
+            for part in (1..=shard.parts).filter(|part| *part != shard.part) {
+                let mut covered_until = shard.from;
+                for sibling in shards.iter().filter(|other| other.part == part && other.parts == shard.parts) {
+                    if sibling.from <= covered_until {
+                        covered_until = covered_until.max(sibling.until);
+                    }
+                }
+                if covered_until < shard.until {
+                    gaps.push(Gap { parts: shard.parts, part, from: covered_until, until: shard.until });
                 }
             }
         }
-        missing.sort_unstable();
+        gaps.sort_unstable();
         // A hunt and its continuation miss the same parts.
-        missing
-            .dedup_by(|(parts, part, _, until), before| (*parts, *part) == (before.0, before.1) && *until <= before.3);
-        missing.into_iter().map(|(parts, part, from, until)| ShardRecord::name_of(from, until, part, parts)).collect()
+        gaps.dedup_by(|gap, earlier| {
+            gap.parts == earlier.parts && gap.part == earlier.part && gap.until <= earlier.until
+        });
+        gaps.into_iter().map(|gap| ShardRecord::name_of(gap.from, gap.until, gap.part, gap.parts)).collect()
     }
 
     /// The failures, ordered by the smallest seed that showed each.

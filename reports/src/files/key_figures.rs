@@ -179,19 +179,29 @@ impl Figure {
 }
 
 impl KeyFigures {
-    /// The name and the text of each figure that the run has.
+    /// The name and the text of each figure that the run has. Rare figures are left out if they are zero.
     pub(crate) fn named(&self) -> Vec<(&'static str, String)> {
-        let known = FIGURES.iter().filter_map(|figure| match (figure.of)(self) {
-            None if figure.key == "lost" => Some((figure.name, "unknown".to_owned())),
-            value => value
-                .filter(|value| figure.kind != Kind::Rare || *value > 0.0)
-                .map(|value| (figure.name, figure.shown(value))),
-        });
-        let known = known.map(|(name, text)| match &self.blocked_call {
-            Some(BlockedCall { call, .. }) if name == "blocked call" => (name, format!("{text} ({call})")),
-            _ => (name, text),
-        });
-        [("acknowledged", thousands(self.acknowledged))].into_iter().chain(known).collect()
+        let mut named = vec![("acknowledged", thousands(self.acknowledged))];
+        for figure in &FIGURES {
+            let Some(value) = (figure.of)(self) else {
+                // Silence about losses would read as if there were none.
+                if figure.key == "lost" {
+                    named.push((figure.name, "unknown".to_owned()));
+                }
+                continue;
+            };
+            if figure.kind == Kind::Rare && value == 0.0 {
+                continue;
+            }
+            let mut text = figure.shown(value);
+            if figure.key == "blocked_call_s"
+                && let Some(blocked) = &self.blocked_call
+            {
+                text += &format!(" ({})", blocked.call);
+            }
+            named.push((figure.name, text));
+        }
+        named
     }
 
     /// The redelivered records. `None` if the run has followed no reader.
@@ -248,20 +258,26 @@ impl SeedFigures {
             return self.first.iter().map(KeyFigures::line).collect();
         }
         let seeds = count(self.runs.len() as u64, "seed");
-        let mut lines = vec![format!("over {seeds}: acknowledged {}", thousands(self.acknowledged))];
+        let mut totals = format!("over {seeds}: acknowledged {}", thousands(self.acknowledged));
+        let mut spreads = Vec::new();
         for (figure, Spread { median, worst, worst_seed, total }) in self.spreads() {
-            if let Some(total) = total.filter(|total| figure.kind == Kind::Records || *total > 0) {
-                lines[0] += &format!(" · {} {}", figure.name, thousands(total));
+            if let Some(total) = total
+                && (figure.kind == Kind::Records || total > 0)
+            {
+                totals += &format!(" · {} {}", figure.name, thousands(total));
             }
+            // A count that is zero in every run has no spread to show.
             if total != Some(0) {
                 let (median, worst) = (figure.shown(median), figure.shown(worst));
-                lines.push(format!("{:<14}  median {median:>7}  worst {worst:>7}  (seed {worst_seed})", figure.name));
+                spreads.push(format!("{:<14}  median {median:>7}  worst {worst:>7}  (seed {worst_seed})", figure.name));
             }
         }
-        let unknown = self.runs.iter().filter(|(_, [lost, ..])| lost.is_nan()).count() as u64;
-        lines.extend(
-            (unknown > 0).then(|| format!("the losses of {} without final reads are unknown", count(unknown, "run"))),
-        );
+        let mut lines = vec![totals];
+        lines.extend(spreads);
+        let unknown_losses = self.runs.iter().filter(|(_, [lost, ..])| lost.is_nan()).count() as u64;
+        if unknown_losses > 0 {
+            lines.push(format!("the losses of {} without final reads are unknown", count(unknown_losses, "run")));
+        }
         lines
     }
 }

@@ -39,36 +39,14 @@ impl OutputLine {
     pub fn level(&self) -> Option<LogLevel> {
         let head = crate::text::printable(&self.text[..self.text.floor_char_boundary(HEAD)]);
         match head.as_bytes() {
-            [b' ' | b'\t', b' ', ..] | [b'\t', ..] => return None,
+            // An indented line continues an earlier one, as in a stack trace.
+            [b' ' | b'\t', b' ', ..] | [b'\t', ..] => None,
             // librdkafka prints syslog's numbers.
-            [b'%', b'0'..=b'3', b'|', ..] => return Some(LogLevel::Error),
-            [b'%', b'4', b'|', ..] => return Some(LogLevel::Warning),
-            [b'%', b'5'..=b'7', b'|', ..] => return Some(LogLevel::Info),
-            _ => {}
+            [b'%', b'0'..=b'3', b'|', ..] => Some(LogLevel::Error),
+            [b'%', b'4', b'|', ..] => Some(LogLevel::Warning),
+            [b'%', b'5'..=b'7', b'|', ..] => Some(LogLevel::Info),
+            _ => named_level(&head).or_else(|| is_exception(&head).then_some(LogLevel::Error)),
         }
-        let mut is_announced = true;
-        let words = head.split(|one: char| !one.is_ascii_alphanumeric() && one != '_').filter(|word| !word.is_empty());
-        let named = words.into_iter().find_map(|word| {
-            let may_be_lower = std::mem::replace(&mut is_announced, ["level", "lvl", "severity"].contains(&word));
-            let is_numbered = head.starts_with("{\"level\"") && may_be_lower;
-            match &*if may_be_lower || head.contains(&format!("[{word}]")) {
-                word.to_ascii_uppercase()
-            } else {
-                word.to_owned()
-            } {
-                "DBG" | "DEBUG" | "TRACE" => Some(LogLevel::Debug),
-                "INF" | "INFO" | "LOG" | "NOTICE" => Some(LogLevel::Info),
-                "WARN" | "WARNING" | "WRN" => Some(LogLevel::Warning),
-                "CRITICAL" | "ERR" | "ERROR" | "FATAL" | "PANIC" | "SEVERE" => Some(LogLevel::Error),
-                "40" if is_numbered => Some(LogLevel::Warning),
-                "50" | "60" if is_numbered => Some(LogLevel::Error),
-                _ => None,
-            }
-        });
-        let class = head.split_once(':').map(|(class, _)| class).filter(|class| !class.contains(' '));
-        let is_exception = head.starts_with("Exception in thread")
-            || class.is_some_and(|class| ["Error", "Exception", ".errors."].iter().any(|word| class.contains(word)));
-        named.or(is_exception.then_some(LogLevel::Error))
     }
 
     /// Its text without escape sequences and control characters.
@@ -80,4 +58,39 @@ impl OutputLine {
     pub fn new(time_s: f64, process: impl Into<String>, is_error: bool, text: impl Into<String>) -> OutputLine {
         OutputLine { time_s, process: process.into(), is_error, text: text.into() }
     }
+}
+
+/// The first level that a word in the beginning of a line names.
+///
+/// A word in lower case may be ordinary text, so it counts only as the first word, after a key such as `level`, or in brackets.
+fn named_level(head: &str) -> Option<LogLevel> {
+    // JSON loggers such as pino give the level as a number.
+    let has_numeric_levels = head.starts_with("{\"level\"");
+    let words = head.split(|one: char| !one.is_ascii_alphanumeric() && one != '_').filter(|word| !word.is_empty());
+    let mut is_level_expected = true;
+    for word in words {
+        let ignores_case = is_level_expected || head.contains(&format!("[{word}]"));
+        let name = if ignores_case { word.to_ascii_uppercase() } else { word.to_owned() };
+        let may_be_number = has_numeric_levels && is_level_expected;
+        match name.as_str() {
+            "DBG" | "DEBUG" | "TRACE" => return Some(LogLevel::Debug),
+            "INF" | "INFO" | "LOG" | "NOTICE" => return Some(LogLevel::Info),
+            "WARN" | "WARNING" | "WRN" => return Some(LogLevel::Warning),
+            "CRITICAL" | "ERR" | "ERROR" | "FATAL" | "PANIC" | "SEVERE" => return Some(LogLevel::Error),
+            "40" if may_be_number => return Some(LogLevel::Warning),
+            "50" | "60" if may_be_number => return Some(LogLevel::Error),
+            _ => {}
+        }
+        is_level_expected = ["level", "lvl", "severity"].contains(&word);
+    }
+    None
+}
+
+/// Whether a line begins with an exception, such as `ValueError: …`.
+fn is_exception(head: &str) -> bool {
+    if head.starts_with("Exception in thread") {
+        return true;
+    }
+    let Some((class, _)) = head.split_once(':') else { return false };
+    !class.contains(' ') && ["Error", "Exception", ".errors."].iter().any(|word| class.contains(word))
 }

@@ -131,17 +131,24 @@ impl fmt::Display for ConfirmedFailure {
         writeln!(f, "FAIL {}, reproduced {} of {}", self.detail, self.reproduced.0, self.reproduced.1)?;
         self.faults.iter().try_for_each(|(request, fault)| writeln!(f, "  fault:  {fault} at {request}"))?;
         self.next.iter().try_for_each(|step| writeln!(f, "{}", format!("  {step}").trim_end()))?;
-        let skipped = self.output.lines().count().saturating_sub(OUTPUT_LINES);
-        // A stack trace has its message at the top.
-        let is_error = |line: &&str| ["Error", "Exception", "panic"].iter().any(|word| line.contains(word));
-        if !self.output.lines().skip(skipped).any(|line| is_error(&line) && !line.trim().starts_with("at ")) {
-            let message = self.output.lines().filter(is_error).rfind(|line| !line.trim().starts_with("at "));
-            message.iter().try_for_each(|line| writeln!(f, "  | {line}\n  | …"))?;
+        let output = Vec::from_iter(self.output.lines());
+        let (skipped, shown) = output.split_at(output.len().saturating_sub(OUTPUT_LINES));
+        // A stack trace has its message at the top, which may be among the skipped lines.
+        if !shown.iter().any(|line| is_error_message(line))
+            && let Some(message) = skipped.iter().rfind(|line| is_error_message(line))
+        {
+            writeln!(f, "  | {message}\n  | …")?;
         }
-        self.output.lines().skip(skipped).try_for_each(|line| writeln!(f, "  | {line}"))?;
+        shown.iter().try_for_each(|line| writeln!(f, "  | {line}"))?;
         self.remedies.iter().try_for_each(|remedy| writeln!(f, "  remedy: {remedy}"))?;
         writeln!(f, "  replay: {}", self.replay)
     }
+}
+
+/// Whether a line of output names an error, and is no frame of a stack trace.
+fn is_error_message(line: &str) -> bool {
+    let names_error = ["Error", "Exception", "panic"].iter().any(|word| line.contains(word));
+    names_error && !line.trim().starts_with("at ")
 }
 
 impl ProgramHunt {
@@ -238,16 +245,7 @@ impl ProgramHunt {
 
     /// The record of a suite, with that of one more of its tests.
     pub fn with_test(mut self, name: &str, mut of_test: ProgramHunt) -> ProgramHunt {
-        let requests = of_test.attempts.iter_mut().flat_map(|one| one.faults.iter_mut().map(|(request, _)| request));
-        requests
-            .chain(of_test.traffic.iter_mut().map(|(request, _)| request))
-            .for_each(|request| *request += &format!(" in {name}"));
-        of_test
-            .findings
-            .iter_mut()
-            .map(|found| &mut found.detail)
-            .chain(&mut of_test.seen)
-            .for_each(|text| *text = format!("{name}: {text}"));
+        of_test.name_test(name);
         self.healthy_s = self.healthy_s.max(of_test.healthy_s);
         self.traffic.append(&mut of_test.traffic);
 
@@ -255,6 +253,23 @@ impl ProgramHunt {
         self.program_files.append(&mut of_test.program_files);
         self.take_trials(&mut of_test);
         self
+    }
+
+    /// Adds the name of a test to each request and each failure, so that they stay distinct in the record of a suite.
+    fn name_test(&mut self, name: &str) {
+        let faults = self.attempts.iter_mut().flat_map(|attempt| &mut attempt.faults);
+        for (request, _) in faults {
+            *request = format!("{request} in {name}");
+        }
+        for (request, _) in &mut self.traffic {
+            *request = format!("{request} in {name}");
+        }
+        for finding in &mut self.findings {
+            finding.detail = format!("{name}: {}", finding.detail);
+        }
+        for failure in &mut self.seen {
+            *failure = format!("{name}: {failure}");
+        }
     }
 
     fn take_trials(&mut self, other: &mut ProgramHunt) {
@@ -306,29 +321,39 @@ impl ProgramHunt {
             1 => "1 finding".to_owned(),
             n => format!("{n} findings"),
         };
-        let counts = |outcomes: &[Outcome]| -> String {
-            let present = outcomes.iter().filter(|outcome| self.count(**outcome) > 0);
-            present.map(|outcome| format!(" · {} {}", self.count(*outcome), outcome.name())).collect()
-        };
-        let (trials, counts) = match self.coverage.share() {
-            Some(share) => {
-                let combined = self.attempts.iter().filter(|one| one.faults.len() > 1 && one.outcome != NotInjected);
-                let combined = match combined.count() {
-                    _ if self.dense_trials > 0 => {
-                        format!("{} in {}", count(self.dense_faults, "fault"), count(self.dense_trials, "dense trial"))
-                    }
-                    0 => "no combinations".to_owned(),
-                    1 => "1 combination".to_owned(),
-                    n => format!("{n} combinations"),
-                };
-                (self.trials, format!(" · {share} · {combined}{}", counts(&[Failed, Unconfirmed, Waiting])))
-            }
-            None => (
-                self.attempts.len() - self.count(LeftOut),
-                counts(&[Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut]),
-            ),
-        };
-        format!("{found} in {trials} {}{counts}", if trials == 1 { "trial" } else { "trials" })
+        let trials;
+        let mut details = Vec::new();
+        let listed_outcomes: &[Outcome];
+        if let Some(share) = self.coverage.share() {
+            trials = self.trials;
+            details.extend([share, self.describe_combinations()]);
+            // The share stands for the other outcomes.
+            listed_outcomes = &[Failed, Unconfirmed, Waiting];
+        } else {
+            // The record has not counted its single faults, so each attempt that ran counts as a trial.
+            trials = self.attempts.len() - self.count(LeftOut);
+            listed_outcomes = &[Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut];
+        }
+        for &outcome in listed_outcomes.iter().filter(|outcome| self.count(**outcome) > 0) {
+            details.push(format!("{} {}", self.count(outcome), outcome.name()));
+        }
+        let noun = if trials == 1 { "trial" } else { "trials" };
+        let mut parts = vec![format!("{found} in {trials} {noun}")];
+        parts.extend(details);
+        parts.join(" · ")
+    }
+
+    /// The trials with several faults, in words: the dense trials if there are any, or else the injected combinations.
+    fn describe_combinations(&self) -> String {
+        if self.dense_trials > 0 {
+            return format!("{} in {}", count(self.dense_faults, "fault"), count(self.dense_trials, "dense trial"));
+        }
+        let injected = self.attempts.iter().filter(|attempt| attempt.outcome != Outcome::NotInjected);
+        match injected.filter(|attempt| attempt.faults.len() > 1).count() {
+            0 => "no combinations".to_owned(),
+            1 => "1 combination".to_owned(),
+            n => format!("{n} combinations"),
+        }
     }
 }
 

@@ -74,6 +74,7 @@ impl MaskedStream {
 struct Forms(Vec<(String, bool)>);
 
 impl Forms {
+    /// Adds the forms of a secret, and of each of its lines.
     fn add(&mut self, secret: &str) {
         // Each run of a program learns the same secrets again.
         if self.0.iter().any(|(form, _)| form == secret) {
@@ -82,28 +83,9 @@ impl Forms {
         // A logger may put a prefix before each line of a key.
         let lines = secret.lines().map(str::trim).filter(|line| line.len() >= SHORT);
         for value in lines.chain([secret.trim()]).filter(|value| !value.is_empty()) {
-            let plain = [
-                value.to_owned(),
-                value.replace('\\', r"\\"),
-                value.replace('\\', r"\\").replace('\'', r"\'"),
-                value.replace('\'', r"'\''"),
-                value.as_bytes().escape_ascii().to_string(),
-                in_json(value),
-                in_ascii_json(value),
-                in_url(value),
-                in_url(value).replace("%2F", "/"),
-                in_url(value).replace("%20", "+"),
-            ];
-            // Our own files quote those forms once more.
-            self.0.extend(
-                plain
-                    .into_iter()
-                    .flat_map(|form| {
-                        [in_json(&form), in_script(&form), in_markup(&form, "&apos;"), in_markup(&form, "'"), form]
-                    })
-                    .map(|form| (form, is_distinctive(value))),
-            );
+            self.0.extend(spellings(value).map(|form| (form, is_distinctive(value))));
         }
+        // The longest form comes first, so that a shorter one does not mask only a part of it.
         self.0.stable_sort_by(|a, b| (b.0.len(), b).cmp(&(a.0.len(), a)));
         self.0.dedup();
     }
@@ -125,38 +107,71 @@ impl Forms {
         masked
     }
 
-    /// The masked text, and the number of bytes that it stands for. If the text `goes_on`, it stops before an unfinished secret.
+    /// Replaces the secrets in a text with [`HIDDEN`]. Returns the masked text, and the number of bytes of `text` that it stands
+    /// for. If the text `goes_on` in a later write, masking stops before what may be an unfinished secret.
     fn mask(&self, text: &[u8], only_distinctive: bool, goes_on: bool) -> (Vec<u8>, usize) {
-        let forms = self
-            .0
-            .iter()
-            .filter(|(_, is_distinctive)| *is_distinctive || !only_distinctive)
-            .map(|(form, _)| form.as_bytes());
-        let (mut masked, mut at, mut begins) = (Vec::with_capacity(text.len()), 0, [false; 256]);
-        forms.clone().for_each(|form| begins[usize::from(form[0])] = true);
-        while let rest @ [first, ..] = &text[at..] {
-            let may_begin = begins[usize::from(*first)];
-            if may_begin && goes_on && forms.clone().any(|form| form.len() > rest.len() && form.starts_with(rest)) {
-                break;
+        let wanted = self.0.iter().filter(|(_, is_distinctive)| *is_distinctive || !only_distinctive);
+        let forms = Vec::from_iter(wanted.map(|(form, _)| form.as_bytes()));
+        // Most bytes begin no form, and this table saves comparing them with each.
+        let mut begins_a_form = [false; 256];
+        for form in &forms {
+            begins_a_form[usize::from(form[0])] = true;
+        }
+        let mut masked = Vec::with_capacity(text.len());
+        let mut at = 0;
+        while let Some(&byte) = text.get(at) {
+            if begins_a_form[usize::from(byte)] {
+                let rest = &text[at..];
+                if goes_on && forms.iter().any(|form| form.len() > rest.len() && form.starts_with(rest)) {
+                    break;
+                }
+                if let Some(length) = forms.iter().find_map(|form| length_at(text, at, form)) {
+                    masked.extend(HIDDEN.as_bytes());
+                    at += length;
+                    continue;
+                }
             }
-            let found = may_begin.then(|| forms.clone().find_map(|form| length_at(text, at, form))).flatten();
-            masked.extend(found.map_or(&rest[..1], |_| HIDDEN.as_bytes()));
-            at += found.unwrap_or(1);
+            masked.push(byte);
+            at += 1;
         }
         (masked, at)
     }
 }
 
-/// The length of the secret at this place of a text, or of its beginning if a message has cut it short.
+/// The ways in which a value may be written: plain, or escaped by a program, and perhaps quoted once more by our own files.
+fn spellings(value: &str) -> impl Iterator<Item = String> + use<> {
+    let by_programs = [
+        value.to_owned(),
+        value.replace('\\', r"\\"),
+        value.replace('\\', r"\\").replace('\'', r"\'"),
+        value.replace('\'', r"'\''"),
+        value.as_bytes().escape_ascii().to_string(),
+        in_json(value),
+        in_ascii_json(value),
+        in_url(value),
+        in_url(value).replace("%2F", "/"),
+        in_url(value).replace("%20", "+"),
+    ];
+    by_programs
+        .into_iter()
+        .flat_map(|form| [in_json(&form), in_script(&form), in_markup(&form, "&apos;"), in_markup(&form, "'"), form])
+}
+
+/// The length of the secret at this place of a text, or of its beginning if a message has cut it short. `None` if the secret's
+/// `form` is not there.
 fn length_at(text: &[u8], at: usize, form: &[u8]) -> Option<usize> {
-    let same = text[at..].iter().zip(form).take_while(|(a, b)| a == b).count();
-    let (before, after) = (&text[..at], &text[at + same..]);
-    let is_secret = match (same == form.len(), same >= SHORT) {
-        (true, true) => true,
-        (true, false) => !before.last().into_iter().chain(after.first()).any(u8::is_ascii_alphanumeric),
-        (false, is_long) => is_long && ["…", "\"…", "\\\"…", "..."].iter().any(|cut| after.starts_with(cut.as_bytes())),
+    let matched = text[at..].iter().zip(form).take_while(|(a, b)| a == b).count();
+    let (before, after) = (&text[..at], &text[at + matched..]);
+    let is_long = matched >= SHORT;
+    let is_secret = if matched == form.len() {
+        let mut neighbours = before.last().into_iter().chain(after.first());
+        let is_inside_word = neighbours.any(u8::is_ascii_alphanumeric);
+        is_long || !is_inside_word
+    } else {
+        let ellipses = ["…", "\"…", "\\\"…", "..."];
+        is_long && ellipses.iter().any(|ellipsis| after.starts_with(ellipsis.as_bytes()))
     };
-    is_secret.then_some(same)
+    is_secret.then_some(matched)
 }
 
 fn in_json(value: &str) -> String {

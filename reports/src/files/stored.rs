@@ -11,6 +11,9 @@ use crate::files::whole_file::part_beside;
 /// The files that may be compressed.
 pub const LARGE: [&str; 5] = ["groups.jsonl", "history.jsonl", "observations.jsonl", "series.csv", "trace.bin"];
 
+/// The fastest of the ordinary levels of compression.
+const ZSTD_LEVEL: i32 = 1;
+
 /// The path of a file once it is compressed.
 pub fn compressed(path: &Path) -> PathBuf {
     path.with_added_extension("zst")
@@ -51,7 +54,8 @@ pub struct Sink {
     file: File,
     encoder: Option<zstd::Encoder<'static, File>>,
     length: u64,
-    has_failed: bool,
+    /// Whether a write has failed or a change of form is unfinished. Dropping the sink then discards the file.
+    is_damaged: bool,
 }
 
 impl std::fmt::Debug for Sink {
@@ -64,7 +68,7 @@ impl Sink {
     /// Creates a plain file.
     pub fn create(path: &Path) -> io::Result<Sink> {
         let (file, part) = part_beside(path)?.into_parts();
-        Ok(Sink { path: path.to_owned(), part: Some(part), file, encoder: None, length: 0, has_failed: false })
+        Ok(Sink { path: path.to_owned(), part: Some(part), file, encoder: None, length: 0, is_damaged: false })
     }
 
     /// The bytes written so far, before compression.
@@ -74,16 +78,22 @@ impl Sink {
 
     /// Compresses what has been written and all that follows.
     pub fn compress(&mut self) -> io::Result<()> {
-        if let Some(part) = self.part.as_ref().filter(|_| self.encoder.is_none()) {
-            self.has_failed = true;
-            let mut plain = File::open(part)?;
-            let (file, part) = part_beside(&self.path)?.into_parts();
-            (self.file, self.part, self.path) = (file, Some(part), compressed(&self.path));
-            let encoder = self.encoder.insert(zstd::Encoder::new(self.file.try_clone()?, 1)?);
-            encoder.include_checksum(true)?;
-            io::copy(&mut plain, encoder)?;
-            self.has_failed = false;
+        if self.encoder.is_some() {
+            return Ok(());
         }
+        let Some(plain_part) = &self.part else { return Ok(()) };
+        // An early return leaves this set, so that half a file never gets its name.
+        self.is_damaged = true;
+        let mut plain = File::open(plain_part)?;
+        let (compressed_file, compressed_part) = part_beside(&self.path)?.into_parts();
+        self.path = compressed(&self.path);
+        self.file = compressed_file;
+        // This removes the plain file, which stays readable while it is open.
+        self.part = Some(compressed_part);
+        let encoder = self.encoder.insert(zstd::Encoder::new(self.file.try_clone()?, ZSTD_LEVEL)?);
+        encoder.include_checksum(true)?;
+        io::copy(&mut plain, encoder)?;
+        self.is_damaged = false;
         Ok(())
     }
 
@@ -101,15 +111,17 @@ impl Sink {
 
     /// Completes the file and moves it to `path`, behind a header. Frames of zstd may follow each other.
     pub fn finish_as(mut self, path: &Path, header: &[u8]) -> io::Result<()> {
-        self.has_failed = true;
+        // Neither this file nor the new one may get its name by being dropped. Only the last step publishes the new one.
+        self.is_damaged = true;
         self.encoder.as_mut().map_or(Ok(()), zstd::Encoder::do_finish)?;
         let (mut whole, header) = match self.encoder {
-            Some(_) => (Sink::create(&compressed(path))?, zstd::encode_all(header, 1)?),
+            Some(_) => (Sink::create(&compressed(path))?, zstd::encode_all(header, ZSTD_LEVEL)?),
             None => (Sink::create(path)?, header.to_vec()),
         };
-        whole.has_failed = true;
+        whole.is_damaged = true;
         let body = match self.part.take() {
             Some(part) => part,
+            // The file has its name already. A `TempPath` removes it after the copy.
             None => TempPath::try_from_path(&self.path)?,
         };
         io::copy(&mut header.chain(File::open(&body)?), &mut whole.file)?;
@@ -119,7 +131,7 @@ impl Sink {
 
 impl Drop for Sink {
     fn drop(&mut self) {
-        if !self.has_failed {
+        if !self.is_damaged {
             _ = self.finish();
         }
     }
@@ -128,7 +140,7 @@ impl Drop for Sink {
 impl Write for Sink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.encoder.as_mut().map_or_else(|| self.file.write(bytes), |encoder| encoder.write(bytes));
-        let written = written.inspect_err(|_| self.has_failed = true)?;
+        let written = written.inspect_err(|_| self.is_damaged = true)?;
         self.length += written as u64;
         Ok(written)
     }

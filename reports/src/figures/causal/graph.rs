@@ -122,6 +122,7 @@ pub(super) fn index_of(trace: &Trace, seq: u64) -> Option<usize> {
 /// The earlier events that may be causes of later ones.
 #[derive(Default)]
 struct Open {
+    /// The latest event of each node.
     last: SortedMap<NodeId, NodeIndex>,
     /// The sendings of messages in flight, by connection and sender.
     sent: SortedMap<(ConnId, NodeId), VecDeque<NodeIndex>>,
@@ -134,7 +135,8 @@ struct Open {
 }
 
 impl Open {
-    /// The cause of an event other than the previous event of its node.
+    /// Returns the cause of an event other than the previous event of its node, and remembers the event if it may cause a later
+    /// one. `here` is the event in the graph.
     fn other_cause(&mut self, event: &TraceEvent, here: NodeIndex) -> Option<(NodeIndex, Cause)> {
         let node = event.node;
         match event.kind {
@@ -152,15 +154,20 @@ impl Open {
             }
             TraceKind::Up { conn, inbound } => {
                 self.up.insert((conn, node), here);
-                let acceptor = self.up.get(&(conn, conn.acceptor)).filter(|_| !inbound)?;
-                Some((*acceptor, Cause::Message))
+                if inbound {
+                    return None;
+                }
+                // The initiator's end opens on the acceptor's answer.
+                let accepted = *self.up.get(&(conn, conn.acceptor))?;
+                Some((accepted, Cause::Message))
             }
             TraceKind::Down { conn } => {
                 let opened = self.up.remove(&(conn, node));
-                let ended = *self.ended.get(&other_end(conn, node))?;
+                let peer_ended = *self.ended.get(&other_end(conn, node))?;
                 // Each end learns of it once, and only if the process ended while the connection was open.
-                let ours = self.gone.insert((conn, node)) && opened.is_none_or(|opened| opened < ended);
-                ours.then_some((ended, Cause::Ended))
+                let is_first_notice = self.gone.insert((conn, node));
+                let ended_while_open = opened.is_none_or(|opened| opened < peer_ended);
+                (is_first_notice && ended_while_open).then_some((peer_ended, Cause::Ended))
             }
             _ => None,
         }

@@ -44,6 +44,12 @@ const AT_ONCE: f64 = 1e-3;
 /// The number of steps that fit on a line.
 const MAX_STEPS: usize = 8;
 
+/// The number of steps at the beginning of a chain that stay when it is shortened.
+const KEPT_FIRST_STEPS: usize = 2;
+
+/// The most by which rounding to milliseconds changes a time, in seconds.
+const ROUNDING_S: f64 = 5e-4;
+
 impl<'t> Story<'t> {
     /// The story of a run. `observations` are in the order of their events; `zero` is the workload's zero, in
     /// nanoseconds of virtual time.
@@ -93,40 +99,18 @@ impl<'t> Story<'t> {
     /// and last steps.
     pub fn chain(&self, question: &Question<'_>) -> Vec<ChainStep> {
         let mut steps = self.steps(question);
-        if let Some(first) = question
-            .evidence
-            .iter()
-            .chain(&question.anchor)
-            .map(|step| step.event)
-            .min()
-            .filter(|_| !question.evidence.is_empty())
-        {
-            // Where a group is at stake, the steps of all partitions would bury its own.
-            let is_noise = |step: &ChainStep| {
-                step.kind == "acknowledged" || question.partition.is_none() && OF_A_PARTITION.contains(&&*step.kind)
-            };
-            // A single step is the end of the chain, and says nothing about its beginning.
-            let is_bounded = question.evidence.len() > 1 || question.anchor.is_some();
-            steps.retain(|step| (step.event >= first || !is_bounded) && !is_noise(step));
-        }
+        focus_on_evidence(&mut steps, question);
         for given in &question.evidence {
             if !steps.iter().any(|step| tells(step, given)) {
-                steps.insert(
-                    steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s),
-                    given.clone(),
-                );
+                let index = steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s);
+                steps.insert(index, given.clone());
             }
         }
         if let Some(anchor) = &question.anchor {
-            steps.insert(steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE), anchor.clone());
+            let index = steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE);
+            steps.insert(index, anchor.clone());
         }
-        let (mut surplus, mut seen) = (steps.len().saturating_sub(MAX_STEPS), 0);
-        steps.retain(|step| {
-            seen += 1;
-            let goes = seen > 2 && surplus > 0 && !question.evidence.iter().any(|given| tells(step, given));
-            surplus -= usize::from(goes);
-            !goes
-        });
+        let mut steps = shortened(steps, &question.evidence);
         self.connect(&mut steps);
         steps
     }
@@ -181,35 +165,36 @@ impl<'t> Story<'t> {
         kinds
     }
 
-    /// Every step of the chain, before it is shortened.
+    /// Every step of the chain, before it is shortened: the notable events between the question's anchor and its end that happen
+    /// before its event. A question without an event gets all notable events of that time.
     fn steps(&self, question: &Question<'_>) -> Vec<ChainStep> {
         let target = question.event.and_then(|event| self.index_of(event));
         let cone = target.map(|target| self.graph.cone(target));
         let in_cone = |index: usize| cone.as_ref().is_none_or(|cone| cone.binary_search(&index).is_ok());
-        // The anchor's time may be rounded, so the chain begins a little earlier.
-        let since = question.anchor.as_ref().map_or(0.0, |anchor| anchor.time_s) - 5e-4;
-        let until = question.until_s + 5e-4;
+        // The question's times may be rounded, so the chain begins a little earlier and ends a little later.
+        let since_s = question.anchor.as_ref().map_or(0.0, |anchor| anchor.time_s) - ROUNDING_S;
+        let until_s = question.until_s + ROUNDING_S;
         let mut steps: Vec<ChainStep> = Vec::new();
-        let mut observed = self.observations.iter().peekable();
+        let mut records = self.observations.iter().peekable();
         for (index, event) in self.trace.events.iter().enumerate() {
             if !event.kind.is_event() {
                 continue;
             }
-            let time_s = self.seconds(event.at.0);
-            let told = match event.kind {
+            let description = match event.kind {
                 TraceKind::Observed { .. } => {
-                    while observed.next_if(|record| record.event < event.seq).is_some() {}
-                    let record = observed.next_if(|record| record.event == event.seq);
-                    // The chain ends with the act that broke the promise, whatever its kind.
-                    let act = record.filter(|_| question.event == Some(event.seq));
-                    let told = record.filter(|record| about(record, question.partition)).and_then(told_by_observation);
-                    told.or_else(|| Some(("act", act?.text.clone())))
+                    // The records are in the order of events, so those of earlier events are no longer needed.
+                    while records.next_if(|record| record.event < event.seq).is_some() {}
+                    let record = records.next_if(|record| record.event == event.seq);
+                    record.and_then(|record| told_for_question(record, question))
                 }
                 kind => told_by_trace(kind, self.trace),
             };
-            let Some((kind, text)) = told.filter(|_| since <= time_s && time_s <= until && in_cone(index)) else {
+            let Some((kind, text)) = description else { continue };
+            let time_s = self.seconds(event.at.0);
+            let is_in_time = since_s <= time_s && time_s <= until_s;
+            if !is_in_time || !in_cone(index) {
                 continue;
-            };
+            }
             // One acknowledgement is enough: the last one before the first fault.
             if kind == "acknowledged" {
                 if steps.iter().any(|step| step.kind != kind) || question.anchor.is_some() {
@@ -241,6 +226,39 @@ impl<'t> Story<'t> {
     }
 }
 
+/// Removes the steps that would distract from a question's evidence. Without evidence, all steps stay.
+fn focus_on_evidence(steps: &mut Vec<ChainStep>, question: &Question<'_>) {
+    if question.evidence.is_empty() {
+        return;
+    }
+    steps.retain(|step| step.kind != "acknowledged");
+    if question.partition.is_none() {
+        // Where a group is at stake, the steps of all partitions would bury its own.
+        steps.retain(|step| !OF_A_PARTITION.contains(&step.kind.as_str()));
+    }
+    // A single step is the end of the chain, and says nothing about its beginning.
+    let has_beginning = question.evidence.len() > 1 || question.anchor.is_some();
+    let given_events = question.evidence.iter().chain(&question.anchor).map(|step| step.event);
+    if has_beginning && let Some(first_event) = given_events.min() {
+        steps.retain(|step| step.event >= first_event);
+    }
+}
+
+/// Shortens a chain towards [`MAX_STEPS`] by dropping its earliest steps. The first steps and the evidence always stay.
+fn shortened(steps: Vec<ChainStep>, evidence: &[ChainStep]) -> Vec<ChainStep> {
+    let mut surplus = steps.len().saturating_sub(MAX_STEPS);
+    let mut kept = Vec::new();
+    for (index, step) in steps.into_iter().enumerate() {
+        let must_stay = index < KEPT_FIRST_STEPS || evidence.iter().any(|given| tells(&step, given));
+        if must_stay || surplus == 0 {
+            kept.push(step);
+        } else {
+            surplus -= 1;
+        }
+    }
+    kept
+}
+
 /// Whether `step` says the same as `given`, perhaps at greater length.
 fn tells(step: &ChainStep, given: &ChainStep) -> bool {
     (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
@@ -259,6 +277,18 @@ fn about(record: &ObservationRecord, partition: Option<&str>) -> bool {
         (Some(of), Some(asked)) => of == asked,
         (Some(_), None) | (None, _) => true,
     }
+}
+
+/// The kind and text of an observation as a step of a question's chain. `None` if the observation does not belong there.
+fn told_for_question(record: &ObservationRecord, question: &Question<'_>) -> Option<(&'static str, String)> {
+    if about(record, question.partition)
+        && let Some(told) = told_by_observation(record)
+    {
+        return Some(told);
+    }
+    // The chain ends with the act that broke the promise, whatever its kind.
+    let is_violating_act = question.event == Some(record.event);
+    is_violating_act.then(|| ("act", record.text.clone()))
 }
 
 fn told_by_observation(record: &ObservationRecord) -> Option<(&'static str, String)> {

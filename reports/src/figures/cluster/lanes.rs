@@ -64,23 +64,34 @@ impl Span {
     }
 }
 
+/// The state that a process enters.
+#[derive(Clone, Copy)]
+enum Activity {
+    Running,
+    /// It is down or paused, which a span of this kind and label shows.
+    Inactive(Kind, &'static str),
+}
+
 impl Lane {
     /// Ends the state of the process, and begins the next unless the process runs.
-    fn enter(&mut self, at: Millis, state: Option<(Kind, &str)>) {
+    fn enter(&mut self, at: Millis, activity: Activity) {
         self.is_observed = true;
         if let Some(last) = self.spans.last_mut().filter(|last| last.to.is_none()) {
             last.to = Some(at);
         }
-        self.spans.extend(state.map(|(kind, label)| Span::open(at, kind, label)));
+        if let Activity::Inactive(kind, label) = activity {
+            self.spans.push(Span::open(at, kind, label));
+        }
     }
 
     /// The first state of a process that starts at this time. Most start before the workload does.
     fn await_start(&mut self, at: Millis) {
         if !self.is_observed && at > 0 {
-            self.enter(0, Some((Kind::Down, "not started")));
+            self.enter(0, Activity::Inactive(Kind::Down, "not started"));
         }
     }
 
+    /// The kind of the span that has not ended. `None` while the process runs.
     fn state(&self) -> Option<Kind> {
         self.spans.last().filter(|last| last.to.is_none()).map(|last| last.kind)
     }
@@ -109,26 +120,26 @@ impl Lanes<'_> {
         self.all.entry(name.to_owned()).or_default()
     }
 
+    /// Adds the states of the apps' processes, with a lane for each instance.
     fn add_apps(&mut self, records: &[ClusterRecord]) {
         for record in records {
             let ClusterChange::Process { instance, state } = &record.change else { continue };
-            // The only instance of an app has the app's own node.
-            let is_node = |name: &&str| self.data.role(name).is_some();
-            let app = instance.strip_suffix("/0").filter(|app| is_node(app) && !is_node(&instance.as_str()));
-            let (lane, at) = (self.lane(app.unwrap_or(instance)), millis(record.time_s));
-            let state = match state {
-                ProcessState::Down if !lane.is_observed => Some((Kind::Down, "not started")),
-                ProcessState::Down => Some((Kind::Down, "down")),
-                ProcessState::Paused => Some((Kind::Paused, "paused")),
-                ProcessState::Running => None,
-                ProcessState::Stopping => Some((Kind::Paused, "stopping")),
+            let at = millis(record.time_s);
+            let lane = self.lane(lane_of_instance(instance, self.data));
+            let activity = match state {
+                ProcessState::Down if !lane.is_observed => Activity::Inactive(Kind::Down, "not started"),
+                ProcessState::Down => Activity::Inactive(Kind::Down, "down"),
+                ProcessState::Paused => Activity::Inactive(Kind::Paused, "paused"),
+                ProcessState::Running => Activity::Running,
+                ProcessState::Stopping => Activity::Inactive(Kind::Paused, "stopping"),
             };
             lane.await_start(at);
-            lane.enter(at, state);
+            lane.enter(at, activity);
             lane.is_app = true;
         }
     }
 
+    /// Adds the starts, stops and pauses of processes that the trace shows. The lanes of apps must be there already.
     fn add_processes(&mut self, trace: &[u8]) -> Result<(), TraceError> {
         let (reader, run) = (TraceReader::new(trace)?, &self.data.run);
         let label_of = |name: &str| reader.labels.iter().position(|label| label == name).map(|place| place as u16);
@@ -137,15 +148,15 @@ impl Lanes<'_> {
         let brokers = Vec::from_iter(self.data.brokers().map(|node| node.id));
         for event in reader {
             let event = event?;
-            let state = match event.kind {
-                TraceKind::Crashed => Some((Kind::Down, "down")),
-                TraceKind::Halted => Some((Kind::Down, "stopped")),
+            let activity = match event.kind {
+                TraceKind::Crashed => Activity::Inactive(Kind::Down, "down"),
+                TraceKind::Halted => Activity::Inactive(Kind::Down, "stopped"),
                 // A broker gets no other command.
-                TraceKind::Input if brokers.contains(&event.node.0) => Some((Kind::Paused, "stopping")),
-                TraceKind::PowerLost => Some((Kind::Down, "no power")),
-                TraceKind::Fault { label, .. } if Some(label) == pause => Some((Kind::Paused, "paused")),
-                TraceKind::Fault { label, .. } if Some(label) == resume => None,
-                TraceKind::Started { .. } => None,
+                TraceKind::Input if brokers.contains(&event.node.0) => Activity::Inactive(Kind::Paused, "stopping"),
+                TraceKind::PowerLost => Activity::Inactive(Kind::Down, "no power"),
+                TraceKind::Fault { label, .. } if Some(label) == pause => Activity::Inactive(Kind::Paused, "paused"),
+                TraceKind::Fault { label, .. } if Some(label) == resume => Activity::Running,
+                TraceKind::Started { .. } => Activity::Running,
                 _ => continue,
             };
             let Some(lane) = names.get(&event.node.0).map(|name| self.lane(name)) else { continue };
@@ -153,12 +164,14 @@ impl Lanes<'_> {
             match event.kind {
                 // The node of an app only carries its connections.
                 _ if lane.is_app => continue,
+                // A process that is down can neither pause nor resume.
                 TraceKind::Fault { .. } if lane.state() == Some(Kind::Down) => continue,
+                // Only a running broker begins to stop.
                 TraceKind::Input if lane.state().is_some() => continue,
                 TraceKind::Started { .. } => lane.await_start(at),
                 _ => {}
             }
-            lane.enter(at, state);
+            lane.enter(at, activity);
         }
         Ok(())
     }
@@ -177,39 +190,24 @@ impl Lanes<'_> {
         }
     }
 
+    /// Adds a fault to the lane of each of its nodes, or to that of the whole cluster if it has none.
     fn add_fault(&mut self, fault: &FaultRecord, records: &[ClusterRecord]) {
         let from = millis(fault.began_s);
-        let is_within_run = fault.ended_s.is_none_or(|ended| ended < self.data.run.end_s);
-        let to = is_within_run.then_some(fault.ended_s.map_or(from, millis).max(from + 1));
-        let label = match fault.kind.as_str() {
-            kind @ ("clock" | "disk" | "process" | "request") => format!("{kind} fault"),
-            "input" => "further input".to_owned(),
-            "reset" => "connections reset".to_owned(),
-            kind => kind.replace('_', " "),
-        };
+        let ends_within_run = fault.ended_s.is_none_or(|ended_s| ended_s < self.data.run.end_s);
+        // A fault without a length still covers one millisecond.
+        let end = fault.ended_s.map_or(from, millis).max(from + 1);
+        let to = ends_within_run.then_some(end);
+        let label = fault_label(&fault.kind);
         let span = || Span { to, ..Span::open(from, Kind::Fault, &label) };
         if fault.nodes.is_empty() {
             self.lane(WHOLE_CLUSTER).spans.push(span());
         }
         for node in &fault.nodes {
-            let is_broker = self.data.role(node) == Some(Role::Broker);
-            let has_instances = self.all.get(&format!("{node}/0")).is_some_and(|first| first.is_app);
-            let lane = self.lane(node);
-            let is_its_effect = |own: &Span| {
-                matches!(own.kind, Kind::Down | Kind::Paused)
-                    && to.is_none_or(|to| own.from <= to)
-                    && own.to.is_none_or(|end| end >= from)
-            };
-            lane.spans.push(match fault.kind.as_str() {
-                kind if OF_PROCESSES.contains(&kind) => {
-                    let is_known = lane.is_app || has_instances || is_broker && lane.is_observed;
-                    if is_known || lane.spans.iter().any(is_its_effect) {
-                        continue;
-                    }
-                    // The fault had an effect that was not observed, so nothing says that the process was up.
-                    lane.is_observed = false;
-                    span()
-                }
+            if OF_PROCESSES.contains(&fault.kind.as_str()) {
+                self.add_process_fault(node, span());
+                continue;
+            }
+            let span_of_node = match fault.kind.as_str() {
                 "partition" => {
                     let (label, detail) = cut(fault, node, records);
                     Span { to, detail, ..Span::open(from, Kind::Cut, label) }
@@ -222,10 +220,32 @@ impl Lanes<'_> {
                     Span { detail: format!("among {}", spelled(&fault.nodes)), ..span() }
                 }
                 _ => span(),
-            });
+            };
+            self.lane(node).spans.push(span_of_node);
         }
     }
 
+    /// Adds the span of a fault that stops or pauses a node's process, unless the observed states already show its effect.
+    fn add_process_fault(&mut self, node: &str, fault: Span) {
+        let is_broker = self.data.role(node) == Some(Role::Broker);
+        let has_instances = self.all.get(&format!("{node}/0")).is_some_and(|first| first.is_app);
+        let lane = self.lane(node);
+        let are_all_states_known = lane.is_app || has_instances || (is_broker && lane.is_observed);
+        let is_effect = |span: &Span| {
+            let begins_in_time = fault.to.is_none_or(|fault_end| span.from <= fault_end);
+            let lasts_into_fault = span.to.is_none_or(|span_end| span_end >= fault.from);
+            matches!(span.kind, Kind::Down | Kind::Paused) && begins_in_time && lasts_into_fault
+        };
+        if are_all_states_known || lane.spans.iter().any(is_effect) {
+            return;
+        }
+        // The fault had an effect that was not observed, so nothing says that the process was up.
+        lane.is_observed = false;
+        lane.spans.push(fault);
+    }
+
+    /// The lanes to show: those of brokers, then of apps, then the rest. A node that the scenario does not name has a lane only
+    /// if a fault struck it.
     fn finish(mut self) -> Vec<Lane> {
         let mut lanes = Vec::new();
         for node in &self.data.run.nodes {
@@ -236,15 +256,17 @@ impl Lanes<'_> {
                 Role::Admin | Role::Auditor | Role::Prober => false,
             };
             // An app with several instances has a node besides theirs.
-            let is_instance = |other: &crate::NodeRecord| other.name.strip_suffix("/0") == Some(&node.name);
+            let is_first_instance = |other: &crate::NodeRecord| other.name.strip_suffix("/0") == Some(&node.name);
+            let has_instances = self.data.run.nodes.iter().any(is_first_instance);
             let is_struck = lane.spans.iter().any(|span| matches!(span.kind, Kind::Cut | Kind::Fault));
-            if is_struck || is_of_scenario && !self.data.run.nodes.iter().any(is_instance) {
+            if is_struck || (is_of_scenario && !has_instances) {
                 let broker = (node.role == Role::Broker).then_some(node.id);
                 let is_spelled = matches!(node.role, Role::Broker | Role::Zombie);
                 let name = if is_spelled { spell_brokers(&node.name, &[]) } else { node.name.clone() };
                 lanes.push(Lane { name, broker, ..lane });
             }
         }
+        // The remaining lanes have no node, such as that of the whole cluster.
         lanes.extend(self.all.into_iter().map(|(name, lane)| Lane { name, ..lane }));
         lanes.iter_mut().for_each(|lane| lane.spans.stable_sort_by_key(|span| span.from));
         lanes.stable_sort_by_key(|lane| (lane.broker.is_none(), !lane.is_app));
@@ -252,29 +274,49 @@ impl Lanes<'_> {
     }
 }
 
-/// The label and the detail of a network partition at one of its nodes. The detail is empty if no record has its links.
-fn cut(fault: &FaultRecord, node: &str, records: &[ClusterRecord]) -> (&'static str, String) {
-    let at = records.partition_point(|record| record.time_s < fault.began_s);
-    let links = records[at..].iter().find_map(|record| match &record.change {
-        ClusterChange::Cut { fault: index, node: own, cannot_send_to, cannot_receive_from, flaps }
-            if *index == fault.fault && own == node =>
-        {
-            Some((cannot_send_to, cannot_receive_from, if *flaps { ", on and off" } else { "" }))
-        }
-        _ => None,
-    });
-    match links {
-        Some((to, from, flaps)) if from.is_empty() && !to.is_empty() => {
-            ("cannot send", format!("to {}{flaps}", spelled(to)))
-        }
-        Some((to, from, flaps)) if !from.is_empty() => {
-            (if to.is_empty() { "cannot receive" } else { "cut off" }, format!("from {}{flaps}", spelled(from)))
-        }
-        _ => ("cut off", String::new()),
+/// The name of the lane of an app's instance, such as `billing/0`. The only instance of an app has the app's own node.
+fn lane_of_instance<'n>(instance: &'n str, data: &Data) -> &'n str {
+    let is_node = |name: &str| data.role(name).is_some();
+    match instance.strip_suffix("/0") {
+        Some(app) if is_node(app) && !is_node(instance) => app,
+        _ => instance,
     }
 }
 
-/// `brokers 1 and 3`, or `broker 1 and db`.
+/// A fault's kind in a word or two.
+fn fault_label(kind: &str) -> String {
+    match kind {
+        "clock" | "disk" | "process" | "request" => format!("{kind} fault"),
+        "input" => "further input".to_owned(),
+        "reset" => "connections reset".to_owned(),
+        _ => kind.replace('_', " "),
+    }
+}
+
+/// The label and the detail of a network partition at one of its nodes. The detail is empty if no record has its links.
+fn cut(fault: &FaultRecord, node: &str, records: &[ClusterRecord]) -> (&'static str, String) {
+    let since_fault = &records[records.partition_point(|record| record.time_s < fault.began_s)..];
+    let links = since_fault.iter().find_map(|record| match &record.change {
+        ClusterChange::Cut { fault: index, node: cut_node, cannot_send_to, cannot_receive_from, flaps }
+            if *index == fault.fault && cut_node == node =>
+        {
+            Some((cannot_send_to, cannot_receive_from, *flaps))
+        }
+        _ => None,
+    });
+    let Some((cannot_send_to, cannot_receive_from, flaps)) = links else { return ("cut off", String::new()) };
+    let suffix = if flaps { ", on and off" } else { "" };
+    if !cannot_receive_from.is_empty() {
+        let label = if cannot_send_to.is_empty() { "cannot receive" } else { "cut off" };
+        (label, format!("from {}{suffix}", spelled(cannot_receive_from)))
+    } else if !cannot_send_to.is_empty() {
+        ("cannot send", format!("to {}{suffix}", spelled(cannot_send_to)))
+    } else {
+        ("cut off", String::new())
+    }
+}
+
+/// Lists nodes in words, brokers first: `brokers 1 and 3`, or `broker 1 and db`.
 fn spelled<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
     let (mut brokers, mut others) = (Vec::new(), Vec::new());
     for name in names.into_iter().map(|name| spell_brokers(name, &[])) {
@@ -283,9 +325,13 @@ fn spelled<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
             None => others.push(name),
         }
     }
-    // That node stands for programs that may not exist, so it is named only if it is the only one.
+    // `OTHER_CLIENTS` stands for programs that may not exist, so it is named only if it is the only one.
     let is_alone = brokers.len() + others.len() == 1;
     others.retain(|name| is_alone || name != OTHER_CLIENTS);
-    let noun = ["", "broker ", "brokers "][brokers.len().min(2)];
+    let noun = match brokers.len() {
+        0 => "",
+        1 => "broker ",
+        _ => "brokers ",
+    };
     format!("{noun}{}", list(brokers.into_iter().chain(others)))
 }

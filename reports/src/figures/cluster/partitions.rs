@@ -16,6 +16,7 @@ use crate::figures::replicas::{ReplicaState, read_rows};
 
 /// The samples that the replicas of the main partition may have together, and those of all other partitions.
 const MOST_SAMPLES: usize = 30_000;
+/// The samples that a replica may have, however many replicas share [`MOST_SAMPLES`].
 const LEAST_OF_A_REPLICA: usize = 32;
 
 /// Where the thinning must leave the most.
@@ -41,6 +42,7 @@ pub(super) struct Replica {
     resolution: Millis,
     #[serde(serialize_with = "compact")]
     pub(super) samples: Vec<Sample>,
+    /// The number of samples above which they are thinned.
     #[serde(skip)]
     most_samples: usize,
 }
@@ -55,29 +57,52 @@ pub(super) struct Sample {
     is_growth: bool,
 }
 
+impl Partition {
+    /// The replica on a broker. A missing one is inserted in the order of brokers, with the limit `most_samples`.
+    fn replica_or_insert(&mut self, broker: u32, most_samples: impl FnOnce() -> usize) -> &mut Replica {
+        let index = self.replicas.partition_point(|replica| replica.broker < broker);
+        let exists = self.replicas.get(index).is_some_and(|replica| replica.broker == broker);
+        if !exists {
+            let replica = Replica { broker, resolution: 1, samples: Vec::new(), most_samples: most_samples() };
+            self.replicas.insert(index, replica);
+        }
+        &mut self.replicas[index]
+    }
+}
+
 impl Replica {
-    fn add(&mut self, at: Millis, state: ReplicaState, times: &[Millis]) {
-        let is_growth = self.samples.last().is_some_and(|last| {
-            let (log_end, high_watermark) = (last.state.log_end, last.state.high_watermark);
-            state != last.state
-                && ReplicaState { log_end, high_watermark, ..state } == last.state
-                && [(log_end, state.log_end), (high_watermark, state.high_watermark)]
-                    .iter()
-                    .all(|&(old, new)| old == new || (0..new).contains(&old))
-        });
-        self.push(Sample { at, since: at, state, is_growth }, times);
+    /// Adds the replica's next state, and thins the samples if they are too many. Offsets stay exact at `exact_times`.
+    fn add(&mut self, at: Millis, state: ReplicaState, exact_times: &[Millis]) {
+        let is_growth = self.samples.last().is_some_and(|last| is_mere_growth(last.state, state));
+        self.push(Sample { at, since: at, state, is_growth }, exact_times);
         if self.samples.len() > self.most_samples {
-            self.resolution = self.resolution.saturating_mul(2);
-            std::mem::take(&mut self.samples).into_iter().for_each(|sample| self.push(sample, times));
-            // The other changes may exceed the limit by themselves.
-            let others = self.samples.iter().filter(|sample| !sample.is_growth).count();
-            self.most_samples = self.most_samples.max(4 * (others + times.len()));
+            self.thin(exact_times);
         }
     }
 
-    fn push(&mut self, sample: Sample, times: &[Millis]) {
+    /// Doubles the time within which samples of growth merge, and merges the samples so far accordingly.
+    fn thin(&mut self, exact_times: &[Millis]) {
+        self.resolution = self.resolution.saturating_mul(2);
+        for sample in std::mem::take(&mut self.samples) {
+            self.push(sample, exact_times);
+        }
+        // Other changes and exact times never merge, so they may exceed the limit by themselves. The limit stays well above
+        // their number, or else every further sample would cause another thinning.
+        let other_changes = self.samples.iter().filter(|sample| !sample.is_growth).count();
+        let unmergeable = other_changes + exact_times.len();
+        self.most_samples = self.most_samples.max(4 * unmergeable);
+    }
+
+    /// Appends a sample. It merges with the last one if both are mere growth, and neither a multiple of the resolution nor one
+    /// of `exact_times` separates them.
+    fn push(&mut self, sample: Sample, exact_times: &[Millis]) {
         let resolution = self.resolution;
-        let slot = |at: Millis| ((at - 1).div_euclid(resolution), times.partition_point(|time| *time < at));
+        let slot = |at: Millis| {
+            // A period includes its end, so that the offsets are exact there.
+            let period = (at - 1).div_euclid(resolution);
+            let exact_times_before = exact_times.partition_point(|time| *time < at);
+            (period, exact_times_before)
+        };
         match self.samples.last_mut() {
             Some(last) if last.is_growth && sample.is_growth && slot(last.at) == slot(sample.at) => {
                 *last = Sample { since: last.since, ..sample };
@@ -87,13 +112,28 @@ impl Replica {
     }
 }
 
+/// Whether two states differ only in that the log end offset or the high watermark has grown.
+fn is_mere_growth(old: ReplicaState, new: ReplicaState) -> bool {
+    let only_offsets_differ = ReplicaState { log_end: old.log_end, high_watermark: old.high_watermark, ..new } == old;
+    new != old
+        && only_offsets_differ
+        && stays_or_grows(old.log_end, new.log_end)
+        && stays_or_grows(old.high_watermark, new.high_watermark)
+}
+
+/// Whether an offset stays or grows. An unknown offset (-1) that becomes known does not count as growing.
+fn stays_or_grows(old: i64, new: i64) -> bool {
+    let was_known = old >= 0;
+    old == new || (was_known && old < new)
+}
+
 /// A sample is the time since the one before, the time that it stands for, the log end and the high watermark. Role, epoch and
 /// ISR size follow where it is not mere growth. -1 is unknown.
 fn compact<S: serde::Serializer>(samples: &[Sample], serializer: S) -> Result<S::Ok, S::Error> {
-    let mut before = 0;
+    let mut previous_at = 0;
     serializer.collect_seq(samples.iter().map(|&Sample { at, since, state, is_growth }| {
-        let mut numbers =
-            vec![at - std::mem::replace(&mut before, at), at - since, state.log_end, state.high_watermark];
+        let mut numbers = vec![at - previous_at, at - since, state.log_end, state.high_watermark];
+        previous_at = at;
         if !is_growth {
             numbers.extend([state.leader.into(), state.epoch.into(), state.isr_size.map_or(-1, i64::from)]);
         }
@@ -101,41 +141,46 @@ fn compact<S: serde::Serializer>(samples: &[Sample], serializer: S) -> Result<S:
     }))
 }
 
-/// The partitions, those of internal topics last, and whether any follower's high watermark is known.
+/// Reads the replicas' states from the file `series`, and adds what the controller has committed according to `records`.
+///
+/// Returns the partitions, those of internal topics last, and whether any follower's high watermark is known.
 pub(super) fn read(
     series: &Path,
     data: &Data,
     records: &[ClusterRecord],
     detail: &Detail,
 ) -> Result<(Vec<Partition>, bool), ReportError> {
-    let (mut all, mut has_follower_watermarks) = (SortedMap::<String, Partition>::new(), false);
-    let most_samples = |partition: &str| {
-        let sharing = match detail.main_partition.as_deref() == Some(partition) {
-            true => data.replicas.all.iter().filter(|replica| replica.partition == partition).count(),
-            false => data.replicas.all.len(),
-        };
-        (MOST_SAMPLES / sharing.max(1)).max(LEAST_OF_A_REPLICA)
-    };
+    let mut by_name = SortedMap::<String, Partition>::new();
+    let mut has_follower_watermarks = false;
     read_rows(series, |time_s, name, broker, state| {
-        has_follower_watermarks |= !state.leader && state.high_watermark >= 0;
-        let partition = match all.get_mut(name) {
+        if !state.leader && state.high_watermark >= 0 {
+            has_follower_watermarks = true;
+        }
+        // `entry` alone would copy the name for every row.
+        let partition = match by_name.get_mut(name) {
             Some(known) => known,
-            None => all.entry(name.to_owned()).or_default(),
+            None => by_name.entry(name.to_owned()).or_default(),
         };
-        let place =
-            partition.replicas.binary_search_by_key(&broker, |replica| replica.broker).unwrap_or_else(|place| {
-                let replica = Replica { broker, resolution: 1, samples: Vec::new(), most_samples: most_samples(name) };
-                partition.replicas.insert(place, replica);
-                place
-            });
-        partition.replicas[place].add(millis(time_s), state, &detail.times);
+        let replica = partition.replica_or_insert(broker, || samples_per_replica(name, data, detail));
+        replica.add(millis(time_s), state, &detail.times);
     })?;
     for record in records {
-        if let ClusterChange::Partition { partition, state } = &record.change {
-            all.entry(partition.clone()).or_default().committed.push((millis(record.time_s), state.clone()));
+        if let ClusterChange::Partition { partition: name, state } = &record.change {
+            let partition = by_name.entry(name.clone()).or_default();
+            partition.committed.push((millis(record.time_s), state.clone()));
         }
     }
-    let mut all = Vec::from_iter(all.into_iter().map(|(name, partition)| Partition { name, ..partition }));
-    all.stable_sort_by_key(|partition| (is_internal(&partition.name), partition_order(&partition.name)));
-    Ok((all, has_follower_watermarks))
+    let mut partitions = Vec::from_iter(by_name.into_iter().map(|(name, partition)| Partition { name, ..partition }));
+    partitions.stable_sort_by_key(|partition| (is_internal(&partition.name), partition_order(&partition.name)));
+    Ok((partitions, has_follower_watermarks))
+}
+
+/// A replica's share of [`MOST_SAMPLES`]. The replicas of the main partition share them only with each other.
+fn samples_per_replica(partition: &str, data: &Data, detail: &Detail) -> usize {
+    let sharing_replicas = if detail.main_partition.as_deref() == Some(partition) {
+        data.replicas.all.iter().filter(|replica| replica.partition == partition).count()
+    } else {
+        data.replicas.all.len()
+    };
+    (MOST_SAMPLES / sharing_replicas.max(1)).max(LEAST_OF_A_REPLICA)
 }

@@ -85,39 +85,46 @@ impl ClusterState {
     }
 }
 
+/// The states of a node at a time, in words. That of its process comes first, and is `up` if the process was observed and is
+/// neither down nor paused. Its faults and its role as controller follow.
 fn states(lane: &Lane, at: Millis) -> Vec<String> {
-    let (mut spans, faults): (Vec<_>, Vec<_>) = lane
-        .spans
-        .iter()
-        .filter(|span| span.covers(at))
-        .partition(|span| matches!(span.kind, Kind::Down | Kind::Paused));
-    let is_up = lane.is_observed && spans.is_empty();
-    spans.extend(faults);
-    let text = |span: &&Span| match span.kind {
-        Kind::Controller => span.label.clone(),
-        _ => format!("{} since {:.3} s", [&*span.label, &span.detail].join(" ").trim_end(), span.from as f64 / 1e3),
-    };
-    is_up.then(|| "up".to_owned()).into_iter().chain(spans.iter().map(text)).collect()
+    let current = lane.spans.iter().filter(|span| span.covers(at));
+    let (of_process, others): (Vec<&Span>, Vec<&Span>) =
+        current.partition(|span| matches!(span.kind, Kind::Down | Kind::Paused));
+    let mut states = Vec::new();
+    if lane.is_observed && of_process.is_empty() {
+        states.push("up".to_owned());
+    }
+    states.extend(of_process.into_iter().chain(others).map(describe));
+    states
+}
+
+/// A span in words, such as `cut off from broker 1 since 2.500 s`.
+fn describe(span: &Span) -> String {
+    if span.kind == Kind::Controller {
+        return span.label.clone();
+    }
+    let state = format!("{} {}", span.label, span.detail);
+    format!("{} since {:.3} s", state.trim_end(), span.from as f64 / 1e3)
 }
 
 impl Cluster {
+    /// A partition at a time, with a row for each broker that is assigned to it or is known to hold its log.
     fn partition_at(&self, partition: &Partition, at: Millis) -> PartitionState {
         let committed = partition.committed.iter().rfind(|(since, _)| *since <= at).map(|(_, state)| state);
-        let so_far = |broker: u32| {
-            let replica = partition.replicas.iter().find(|replica| replica.broker == broker);
-            let samples = replica.map_or(&[][..], |replica| &replica.samples);
-            // A deleted log has no end, and what it had before no longer counts.
-            let known = &samples[..samples.partition_point(|sample| sample.at <= at)];
-            known.rsplit(|sample| sample.state.log_end < 0).next().unwrap_or(known)
-        };
-        let holders = partition.replicas.iter().map(|replica| replica.broker);
-        let watermarks = holders.clone().flat_map(so_far).map(|sample| sample.state.high_watermark);
-        let highest = watermarks.max().filter(|_| self.is_exact).unwrap_or(0);
-        // Only Tribunal's brokers report that they delete a log.
-        let holders = holders.filter(|broker| !so_far(*broker).is_empty() && (self.is_exact || committed.is_none()));
+        let samples_of = |broker: u32| samples_of_current_log(partition, broker, at);
+        let observed_brokers = Vec::from_iter(partition.replicas.iter().map(|replica| replica.broker));
+        let samples = observed_brokers.iter().copied().flat_map(samples_of);
+        let watermarks = samples.map(|sample| sample.state.high_watermark);
+        // Unless the offsets of two replicas compare, no offset counts as committed.
+        let highest_watermark = if self.is_exact { watermarks.max().unwrap_or(0) } else { 0 };
         let assigned = committed.iter().flat_map(|state| &state.replicas).map(|id| *id as u32);
-        let brokers: tribunal_contract::SortedSet<u32> = holders.chain(assigned).collect();
-        let row = |broker| self.replica_at(at, broker, so_far(broker).last(), committed, highest);
+        let mut brokers: tribunal_contract::SortedSet<u32> = assigned.collect();
+        // Only Tribunal's brokers report that they delete a log. For others, the assignment is more reliable if there is one.
+        if self.is_exact || committed.is_none() {
+            brokers.extend(observed_brokers.into_iter().filter(|broker| !samples_of(*broker).is_empty()));
+        }
+        let row = |broker| self.replica_at(at, broker, samples_of(broker).last(), committed, highest_watermark);
         PartitionState {
             name: partition.name.clone(),
             committed: committed.cloned(),
@@ -125,41 +132,40 @@ impl Cluster {
         }
     }
 
-    /// `highest` is the highest high watermark of the partition so far.
+    /// The row of a broker's replica at a time. `last_sample` is the replica's last one until then, `committed` is the
+    /// controller's view of the partition, and `highest_watermark` is the partition's highest high watermark so far.
     fn replica_at(
         &self,
         at: Millis,
         broker: u32,
-        last: Option<&Sample>,
+        last_sample: Option<&Sample>,
         committed: Option<&Committed>,
-        highest: i64,
+        highest_watermark: i64,
     ) -> ReplicaRow {
+        let id = broker as i32;
         let spans = self.lanes.iter().filter(|lane| lane.broker == Some(broker)).flat_map(|lane| &lane.spans);
-        let stop = spans.rev().find(|span| span.kind == Kind::Down && span.from <= at);
-        let down = stop.filter(|stop| stop.covers(at));
-        // A process that has started again has reported nothing yet.
-        let state = last.filter(|last| down.is_some() || stop.is_none_or(|stop| stop.from < last.at));
-        let (state, id) = (state.map(|sample| sample.state), broker as i32);
-        // On Kafka a fetch shows a follower before a poll shows its epoch.
-        let has_role = |state: &ReplicaState| state.epoch >= 0 || state.high_watermark < 0;
-        let role = down.map(|down| down.label.as_str()).or(state.filter(has_role).map(|state| match committed {
-            _ if !state.leader => "follower",
-            Some(newest) if newest.leader != Some(id) && newest.epoch > state.epoch => "replaced leader",
-            _ => "leader",
-        }));
+        let last_downtime = spans.rev().find(|span| span.kind == Kind::Down && span.from <= at);
+        let current_downtime = last_downtime.filter(|downtime| downtime.covers(at));
+        // A process that has started again has reported nothing yet, so a sample from before its stop does not count.
+        let predates_restart = |sample: &Sample| {
+            current_downtime.is_none() && last_downtime.is_some_and(|downtime| sample.at <= downtime.from)
+        };
+        let state = last_sample.filter(|sample| !predates_restart(sample)).map(|sample| sample.state);
+        let role = match current_downtime {
+            Some(downtime) => Some(downtime.label.as_str()),
+            None => state.and_then(|state| role_name(state, id, committed)),
+        };
         let isr = match committed {
             Some(newest) if newest.isr.contains(&id) => Some("in".to_owned()),
             Some(newest) if newest.elr.contains(&id) => Some("out (ELR)".to_owned()),
             Some(_) => Some("out".to_owned()),
             None => state.and_then(|state| state.isr_size).map(|size| count(size.into(), "replica")),
         };
-        let can_lead = committed.is_some_and(|newest| newest.isr.contains(&id) || newest.elr.contains(&id));
         let known = |value: Option<i64>| value.filter(|value| *value >= 0);
         let log_end = known(state.map(|state| state.log_end));
-        let remark = log_end.filter(|end| can_lead && *end < highest).map(|end| match highest - 1 {
-            last if last == end => format!("lacks committed offset {end}"),
-            last => format!("lacks committed offsets {end} to {last}"),
-        });
+        // Only a replica that may be elected must have all committed offsets.
+        let can_lead = committed.is_some_and(|newest| newest.isr.contains(&id) || newest.elr.contains(&id));
+        let remark = if can_lead { log_end.and_then(|end| lacking_offsets(end, highest_watermark)) } else { None };
         ReplicaRow {
             broker,
             role: role.map(str::to_owned),
@@ -172,25 +178,79 @@ impl Cluster {
     }
 }
 
+/// The samples of a broker's replica up to a time, since its log was last deleted. Empty if the broker has no log then.
+fn samples_of_current_log(partition: &Partition, broker: u32, at: Millis) -> &[Sample] {
+    let Some(replica) = partition.replicas.iter().find(|replica| replica.broker == broker) else { return &[] };
+    let so_far = &replica.samples[..replica.samples.partition_point(|sample| sample.at <= at)];
+    // A deleted log has no end.
+    match so_far.iter().rposition(|sample| sample.state.log_end < 0) {
+        Some(deletion) => &so_far[deletion + 1..],
+        None => so_far,
+    }
+}
+
+/// The role of a replica on a running broker. `None` if it is not known yet.
+fn role_name(state: ReplicaState, broker: i32, committed: Option<&Committed>) -> Option<&'static str> {
+    // On Kafka a fetch shows a follower before a poll shows its epoch.
+    let has_role = state.epoch >= 0 || state.high_watermark < 0;
+    if !has_role {
+        return None;
+    }
+    if !state.leader {
+        return Some("follower");
+    }
+    let is_replaced = committed.is_some_and(|newest| newest.leader != Some(broker) && newest.epoch > state.epoch);
+    Some(if is_replaced { "replaced leader" } else { "leader" })
+}
+
+/// Names the committed offsets that a log lacks. `None` if it reaches the high watermark.
+fn lacking_offsets(log_end: i64, high_watermark: i64) -> Option<String> {
+    if log_end >= high_watermark {
+        return None;
+    }
+    let last_committed = high_watermark - 1;
+    if last_committed == log_end {
+        Some(format!("lacks committed offset {log_end}"))
+    } else {
+        Some(format!("lacks committed offsets {log_end} to {last_committed}"))
+    }
+}
+
 impl PartitionState {
+    /// The partition for a terminal: a heading with the controller's view, and a table of the replicas.
     fn lines(&self) -> Vec<String> {
-        let decided = self.committed.as_ref().map_or(String::new(), |state| match state.leader {
+        let controller_view = self.committed.as_ref().map_or(String::new(), |state| match state.leader {
             Some(leader) => format!(": the controller names broker {leader} as leader in epoch {}", state.epoch),
             None => format!(": the controller names no leader in epoch {}", state.epoch),
         });
         let mut rows = vec![["replica", "role", "epoch", "log end", "high watermark", "ISR", ""].map(str::to_owned)];
-        rows.extend(self.replicas.iter().map(|row| {
-            let [epoch, end, watermark] =
-                [row.epoch, row.log_end, row.high_watermark].map(|n| n.map(|n| n.to_string()).unwrap_or_default());
-            let [role, isr, remark] = [&row.role, &row.isr, &row.remark].map(|text| text.clone().unwrap_or_default());
-            [format!("broker {}", row.broker), role, epoch, end, watermark, isr, remark]
-        }));
-        let [a, b, c, d, e, f] = std::array::from_fn(|n| rows.iter().map(|row| row[n].len()).max().unwrap_or(0));
-        let rows = rows.iter().map(|[replica, role, epoch, end, watermark, isr, remark]| {
-            let line =
-                format!("    {replica:a$}  {role:b$}  {epoch:>c$}  {end:>d$}  {watermark:>e$}  {isr:f$}  {remark}");
-            line.trim_end().to_owned()
-        });
-        [format!("  {}{decided}", self.name)].into_iter().chain(rows).collect()
+        rows.extend(self.replicas.iter().map(ReplicaRow::cells));
+        let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+        let widths: [usize; 6] = std::array::from_fn(width);
+        let mut lines = vec![format!("  {}{controller_view}", self.name)];
+        for [replica, role, epoch, end, watermark, isr, remark] in &rows {
+            let names = format!("{replica:0$}  {role:1$}", widths[0], widths[1]);
+            let numbers = format!("{epoch:>0$}  {end:>1$}  {watermark:>2$}", widths[2], widths[3], widths[4]);
+            let line = format!("    {names}  {numbers}  {isr:0$}  {remark}", widths[5]);
+            lines.push(line.trim_end().to_owned());
+        }
+        lines
+    }
+}
+
+impl ReplicaRow {
+    /// Its cells in the table of replicas. What is unknown is empty.
+    fn cells(&self) -> [String; 7] {
+        let number = |value: Option<i64>| value.map(|value| value.to_string()).unwrap_or_default();
+        let text = |value: &Option<String>| value.clone().unwrap_or_default();
+        [
+            format!("broker {}", self.broker),
+            text(&self.role),
+            number(self.epoch),
+            number(self.log_end),
+            number(self.high_watermark),
+            text(&self.isr),
+            text(&self.remark),
+        ]
     }
 }

@@ -97,24 +97,32 @@ impl Availability {
         prompt
     }
 
-    /// The shares, without outages.
+    /// The shares of writes that were acknowledged within `limit_s` seconds: overall, by partition and by client. The result has
+    /// no outages.
     fn within(data: &Data, limit_s: f64) -> Availability {
         let (ops, bins) = (&data.operations, data.bins);
-        let shares = |names: &[String]| -> Vec<Share> {
+        let empty_shares = |names: &[String]| -> Vec<Share> {
             names.iter().map(|name| Share::new(name.clone(), bins.count)).collect()
         };
         let mut overall = Share::new("all".to_owned(), bins.count);
-        let (mut partitions, mut clients) = (shares(&ops.partitions), shares(&ops.clients));
+        let mut partitions = empty_shares(&ops.partitions);
+        let mut clients = empty_shares(&ops.clients);
         let send = ops.kind("send");
-        // At the end of a run that was cut short, a send may still be acknowledged promptly.
-        for op in
-            ops.writes().filter(|op| op.completed_s.is_finite() || op.took_s(data.run.end_s) > UNAVAILABLE_AFTER_S)
-        {
-            let ok = Some(op.kind) == send && op.outcome == Outcome::Ok && op.took_s(data.run.end_s) <= limit_s;
+        for op in ops.writes() {
+            let took_s = op.took_s(data.run.end_s);
+            // At the end of a run that was cut short, a send may still be acknowledged promptly.
+            let is_decided = op.completed_s.is_finite() || took_s > UNAVAILABLE_AFTER_S;
+            if !is_decided {
+                continue;
+            }
+            // The other writes, a record that was never sent and a slow commit, are always failures.
+            let is_success = Some(op.kind) == send && op.outcome == Outcome::Ok && took_s <= limit_s;
             let bin = bins.of_time(op.invoked_s);
-            overall.add(bin, ok);
-            clients[usize::from(op.client)].add(bin, ok);
-            partitions.get_mut(usize::from(op.partition)).into_iter().for_each(|partition| partition.add(bin, ok));
+            overall.add(bin, is_success);
+            clients[usize::from(op.client)].add(bin, is_success);
+            if let Some(partition) = partitions.get_mut(usize::from(op.partition)) {
+                partition.add(bin, is_success);
+            }
         }
         let used = |share: &Share| share.sends.iter().any(|sends| *sends > 0);
         partitions.retain(used);
@@ -150,18 +158,24 @@ fn without_overlaps(outages: &[Outage]) -> Vec<Window> {
     let mut by_partition: SortedMap<(&str, i32), Vec<Window>> = SortedMap::new();
     for outage in longest_first {
         let kept = by_partition.entry((outage.topic.as_str(), outage.partition)).or_default();
-        let (mut start_s, mut end_s) = (outage.start_s, outage.start_s + outage.length_s);
-        let mut at = kept.partition_point(|other| other.end_s <= start_s);
-        while let Some(earlier) = kept.get(at).filter(|other| other.start_s <= start_s) {
-            (start_s, at) = (earlier.end_s, at + 1);
+        // The kept windows are in the order of time. The outage shrinks to the first gap that they leave in it.
+        let mut start_s = outage.start_s;
+        let mut index = kept.partition_point(|other| other.end_s <= start_s);
+        while let Some(covering) = kept.get(index)
+            && covering.start_s <= start_s
+        {
+            start_s = covering.end_s;
+            index += 1;
         }
-        end_s = kept.get(at).map_or(end_s, |later| later.start_s.min(end_s));
+        let measured_end_s = outage.start_s + outage.length_s;
+        let end_s = kept.get(index).map_or(measured_end_s, |next| next.start_s.min(measured_end_s));
         if start_s < end_s {
-            let partition = match outage.partition {
-                ..0 => format!("{}, no partition", outage.topic),
-                index => format!("{}/{index}", outage.topic),
+            let partition = if outage.partition < 0 {
+                format!("{}, no partition", outage.topic)
+            } else {
+                format!("{}/{}", outage.topic, outage.partition)
             };
-            kept.insert(at, Window { partition, start_s, end_s });
+            kept.insert(index, Window { partition, start_s, end_s });
         }
     }
     by_partition.into_values().flatten().collect()
@@ -172,37 +186,45 @@ fn outages_of_sends(data: &Data) -> Vec<Window> {
     let ops = &data.operations;
     let mut by_partition: Vec<Vec<&Operation>> = vec![Vec::new(); ops.partitions.len()];
     for op in ops.of_kind("send") {
-        by_partition.get_mut(usize::from(op.partition)).into_iter().for_each(|sends| sends.push(op));
+        if let Some(sends) = by_partition.get_mut(usize::from(op.partition)) {
+            sends.push(op);
+        }
     }
     let named = by_partition.into_iter().zip(&ops.partitions);
     named.flat_map(|(sends, partition)| windows(sends, partition, data.run.end_s)).collect()
 }
 
-/// The windows of one partition, and its longest wait however short. A window lies between two acknowledgements and begins
+/// The windows of one partition, or else its longest wait however short. A window lies between two acknowledgements and begins
 /// when the first record waits.
-fn windows(mut sends: Vec<&Operation>, partition: &str, end_s: f64) -> Vec<Window> {
-    let acknowledged = |op: &Operation| if op.outcome == Outcome::Ok { op.completed_s } else { f64::INFINITY };
-    let mut acks: Vec<f64> = sends.iter().map(|op| acknowledged(op)).filter(|at| at.is_finite()).collect();
-    acks.stable_sort_by(f64::total_cmp);
+fn windows(mut sends: Vec<&Operation>, partition: &str, run_end_s: f64) -> Vec<Window> {
+    let acknowledged = sends.iter().filter(|op| op.outcome == Outcome::Ok && op.completed_s.is_finite());
+    let mut acks_s = Vec::from_iter(acknowledged.map(|op| op.completed_s));
+    acks_s.stable_sort_by(f64::total_cmp);
+    // This entry stands for the time after the last acknowledgement.
+    acks_s.push(f64::INFINITY);
     sends.stable_sort_by(|a, b| a.invoked_s.total_cmp(&b.invoked_s));
-    let (mut waiting, mut last, mut all) = (0, f64::NEG_INFINITY, Vec::<Window>::new());
     // A record that was never acknowledged waits only until its failure is known.
-    let answered = |op: &Operation| op.completed_s.min(end_s);
-    for ack in acks.into_iter().chain([f64::INFINITY]) {
-        while sends.get(waiting).is_some_and(|op| answered(op) <= last) {
-            waiting += 1;
+    let answered_s = |op: &Operation| op.completed_s.min(run_end_s);
+    let mut windows = Vec::<Window>::new();
+    let mut first_waiting = 0;
+    let mut previous_ack_s = f64::NEG_INFINITY;
+    for ack_s in acks_s {
+        while sends.get(first_waiting).is_some_and(|op| answered_s(op) <= previous_ack_s) {
+            first_waiting += 1;
         }
-        let Some(first) = sends.get(waiting) else { break };
-        let start_s = first.invoked_s.max(last);
-        let waited = || sends[waiting..].iter().map(|op| answered(op)).fold(start_s, f64::max);
-        let end = if ack.is_finite() { ack } else { waited() };
-        all.pop_if(|short| short.length_s() < UNAVAILABLE_AFTER_S.min(end - start_s));
-        if all.is_empty() || end - start_s >= UNAVAILABLE_AFTER_S {
-            all.push(Window { partition: partition.to_owned(), start_s, end_s: end });
+        let Some(oldest) = sends.get(first_waiting) else { break };
+        let start_s = oldest.invoked_s.max(previous_ack_s);
+        let last_answer_s = || sends[first_waiting..].iter().map(|op| answered_s(op)).fold(start_s, f64::max);
+        let end_s = if ack_s.is_finite() { ack_s } else { last_answer_s() };
+        let length_s = end_s - start_s;
+        // A wait that is too short for a window stays only until a longer one comes.
+        windows.pop_if(|last| last.length_s() < UNAVAILABLE_AFTER_S.min(length_s));
+        if windows.is_empty() || length_s >= UNAVAILABLE_AFTER_S {
+            windows.push(Window { partition: partition.to_owned(), start_s, end_s });
         }
-        last = ack;
+        previous_ack_s = ack_s;
     }
-    all
+    windows
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use tribunal_contract::{SortedMap, StableSort};
 
 use crate::figures::data::Data;
 use crate::figures::operations::partition_order;
-use crate::files::groups::GroupEvent;
+use crate::files::groups::{GroupEvent, GroupRecord};
 
 /// The consumer groups of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -65,61 +65,82 @@ type Place = (String, String);
 
 impl GroupSeries {
     pub(super) fn of(data: &Data) -> GroupSeries {
-        let mut open: SortedMap<(Place, String), (i32, f64)> = SortedMap::new();
-        let mut owners = Vec::new();
-        let mut close = |(((group, partition), member), (generation, from_s)): ((Place, String), (i32, f64)), to_s| {
-            owners.push(Owned { group, partition, member, generation, from_s, to_s });
-        };
-        let mut commits: SortedMap<Place, Vec<Option<i64>>> = SortedMap::new();
-        for record in &data.groups {
-            let place = |partition: &String| (record.group.clone(), partition.clone());
-            match record.event {
-                GroupEvent::Assigned => open.extend(
-                    record
-                        .partitions
-                        .iter()
-                        .map(|partition| ((place(partition), record.node.clone()), (record.generation, record.time_s))),
-                ),
-                GroupEvent::Lost | GroupEvent::Revoked => {
-                    for partition in &record.partitions {
-                        let key = (place(partition), record.node.clone());
-                        open.remove_entry(&key).into_iter().for_each(|owned| close(owned, record.time_s));
-                    }
-                }
-                GroupEvent::Stopped => {
-                    let ended: Vec<_> = open.extract_if(.., |(_, member), _| *member == record.node).collect();
-                    ended.into_iter().for_each(|owned| close(owned, record.time_s));
-                }
-                GroupEvent::Committed => {
-                    for partition in &record.partitions {
-                        let bins = commits.entry(place(partition)).or_insert_with(|| vec![None; data.bins.count]);
-                        bins[data.bins.of_time(record.time_s)] = record.offset;
-                    }
-                }
-                GroupEvent::Started => {}
-            }
-        }
-        open.into_iter().for_each(|owned| close(owned, data.run.end_s));
-        owners.stable_sort_by(|a, b| {
-            let key = |owned: &Owned| (owned.group.clone(), partition_order(&owned.partition));
-            key(a).cmp(&key(b)).then(a.from_s.total_cmp(&b.from_s))
-        });
-        GroupSeries { owners, rebalances: rebalances(data), lag: lag(data, commits) }
+        GroupSeries { owners: owners(data), rebalances: rebalances(data), lag: lag(data) }
     }
 }
 
-fn lag(data: &Data, commits: SortedMap<Place, Vec<Option<i64>>>) -> Vec<CommitLag> {
-    let of = |((group, partition), bins): (Place, Vec<Option<i64>>)| {
-        let ends = data.replicas.leader_end.get(&partition)?;
-        let mut committed = None;
-        let behind = |(at, end): (&Option<i64>, &i64)| {
-            committed = at.or(committed);
-            committed.map(|committed| (end - committed).max(0))
-        };
-        let records = bins.iter().zip(ends).map(behind).collect();
-        Some(CommitLag { group, partition, records })
-    };
-    let mut all: Vec<CommitLag> = commits.into_iter().filter_map(of).collect();
+/// The times during which members owned partitions, by group, partition and time. An ownership ends when the member gives the
+/// partition up or stops, or else with the run.
+fn owners(data: &Data) -> Vec<Owned> {
+    // The ownerships that have not ended, by partition and member.
+    let mut open: SortedMap<(Place, String), Owned> = SortedMap::new();
+    let mut all = Vec::new();
+    for record in &data.groups {
+        let key = |partition: &String| ((record.group.clone(), partition.clone()), record.node.clone());
+        let ended_now = |owned: Owned| Owned { to_s: record.time_s, ..owned };
+        match record.event {
+            GroupEvent::Assigned => {
+                for partition in &record.partitions {
+                    let until_end_of_run = Owned {
+                        group: record.group.clone(),
+                        partition: partition.clone(),
+                        member: record.node.clone(),
+                        generation: record.generation,
+                        from_s: record.time_s,
+                        to_s: data.run.end_s,
+                    };
+                    open.insert(key(partition), until_end_of_run);
+                }
+            }
+            GroupEvent::Lost | GroupEvent::Revoked => {
+                for partition in &record.partitions {
+                    if let Some(owned) = open.remove(&key(partition)) {
+                        all.push(ended_now(owned));
+                    }
+                }
+            }
+            GroupEvent::Stopped => {
+                for (_, owned) in open.extract_if(.., |(_, member), _| *member == record.node) {
+                    all.push(ended_now(owned));
+                }
+            }
+            GroupEvent::Committed | GroupEvent::Started => {}
+        }
+    }
+    all.extend(open.into_values());
+    all.stable_sort_by(|a, b| {
+        let key = |owned: &Owned| (owned.group.clone(), partition_order(&owned.partition));
+        key(a).cmp(&key(b)).then(a.from_s.total_cmp(&b.from_s))
+    });
+    all
+}
+
+/// The last offset that each group has committed for each partition in each bin. A bin without a commit has `None`.
+fn commits_by_bin(data: &Data) -> SortedMap<Place, Vec<Option<i64>>> {
+    let mut commits: SortedMap<Place, Vec<Option<i64>>> = SortedMap::new();
+    for record in data.groups.iter().filter(|record| record.event == GroupEvent::Committed) {
+        for partition in &record.partitions {
+            let place = (record.group.clone(), partition.clone());
+            let by_bin = commits.entry(place).or_insert_with(|| vec![None; data.bins.count]);
+            by_bin[data.bins.of_time(record.time_s)] = record.offset;
+        }
+    }
+    commits
+}
+
+/// The lag of the committed offsets, by group and partition. A partition whose leader was never observed is left out.
+fn lag(data: &Data) -> Vec<CommitLag> {
+    let mut all = Vec::new();
+    for ((group, partition), commits) in commits_by_bin(data) {
+        let Some(log_ends) = data.replicas.leader_end.get(&partition) else { continue };
+        let mut latest_commit = None;
+        let mut records = Vec::new();
+        for (commit_in_bin, log_end) in commits.into_iter().zip(log_ends) {
+            latest_commit = commit_in_bin.or(latest_commit);
+            records.push(latest_commit.map(|offset: i64| (log_end - offset).max(0)));
+        }
+        all.push(CommitLag { group, partition, records });
+    }
     all.stable_sort_by_key(|lag| (lag.group.clone(), partition_order(&lag.partition)));
     all
 }
@@ -133,46 +154,73 @@ struct Owner<'d> {
     is_awaited: bool,
 }
 
+/// The owners of one group's partitions, by partition.
+type Owners<'d> = SortedMap<&'d str, Owner<'d>>;
+
+/// The rebalances of all groups, one for each generation. A rebalance lasts from the first partition that a member gave up
+/// before the generation started to the last one that moved in that generation.
 fn rebalances(data: &Data) -> Vec<Rebalance> {
     let mut all: Vec<Rebalance> = Vec::new();
-    let mut groups: SortedMap<&str, SortedMap<&str, Owner<'_>>> = SortedMap::new();
+    let mut owners_by_group: SortedMap<&str, Owners<'_>> = SortedMap::new();
     for record in &data.groups {
-        let owners = groups.entry(&record.group).or_default();
-        let current =
-            all.iter_mut().rfind(|last| last.group == record.group).filter(|last| last.generation == record.generation);
+        let owners = owners_by_group.entry(&record.group).or_default();
+        let last_of_group = all.iter_mut().rfind(|rebalance| rebalance.group == record.group);
+        let of_this_generation = last_of_group.filter(|rebalance| rebalance.generation == record.generation);
         match record.event {
             // A generation is reported again when a static member gets another id.
-            GroupEvent::Started if current.is_none() => {
-                owners.values_mut().for_each(|owner| owner.is_awaited = owner.given_up_s.is_some());
-                all.push(Rebalance {
-                    group: record.group.clone(),
-                    generation: record.generation,
-                    members: record.members.unwrap_or(0),
-                    began_s: owners
-                        .values_mut()
-                        .filter_map(|owner| owner.given_up_s.take())
-                        .fold(record.time_s, f64::min),
-                    ended_s: record.time_s,
-                });
-            }
+            GroupEvent::Started if of_this_generation.is_none() => all.push(start_rebalance(owners, record)),
             GroupEvent::Assigned => {
-                // A static member that returns to its own partitions needs no rebalance.
-                let mut is_moved = false;
-                for partition in &record.partitions {
-                    let before =
-                        owners.insert(partition, Owner { member: &record.node, given_up_s: None, is_awaited: false });
-                    is_moved |= before.is_none_or(|before| before.is_awaited || before.member != record.node);
-                }
-                current.filter(|_| is_moved).into_iter().for_each(|current| current.ended_s = record.time_s);
-            }
-            GroupEvent::Lost | GroupEvent::Revoked => {
-                for partition in &record.partitions {
-                    let owner = owners.get_mut(partition.as_str()).filter(|owner| owner.member == record.node);
-                    owner.into_iter().for_each(|owner| _ = owner.given_up_s.get_or_insert(record.time_s));
+                let has_moved = assign(owners, record);
+                if has_moved && let Some(rebalance) = of_this_generation {
+                    rebalance.ended_s = record.time_s;
                 }
             }
+            GroupEvent::Lost | GroupEvent::Revoked => give_up(owners, record),
             GroupEvent::Committed | GroupEvent::Started | GroupEvent::Stopped => {}
         }
     }
     all
+}
+
+/// The rebalance that leads to the generation which `record` starts. It counts the partitions that were given up so far, and
+/// begins with the first of them.
+fn start_rebalance(owners: &mut Owners<'_>, record: &GroupRecord) -> Rebalance {
+    let mut began_s = record.time_s;
+    for owner in owners.values_mut() {
+        owner.is_awaited = owner.given_up_s.is_some();
+        if let Some(given_up_s) = owner.given_up_s.take() {
+            began_s = began_s.min(given_up_s);
+        }
+    }
+    Rebalance {
+        group: record.group.clone(),
+        generation: record.generation,
+        members: record.members.unwrap_or(0),
+        began_s,
+        ended_s: record.time_s,
+    }
+}
+
+/// Makes a record's member the owner of the record's partitions. Returns whether any of them has moved in a rebalance.
+fn assign<'d>(owners: &mut Owners<'d>, record: &'d GroupRecord) -> bool {
+    let mut has_moved = false;
+    for partition in &record.partitions {
+        let previous = owners.insert(partition, Owner { member: &record.node, given_up_s: None, is_awaited: false });
+        // A static member that returns to its own partitions needs no rebalance.
+        let is_return = previous.is_some_and(|previous| previous.member == record.node && !previous.is_awaited);
+        if !is_return {
+            has_moved = true;
+        }
+    }
+    has_moved
+}
+
+/// Notes the time at which a record's member first gave up each of the record's partitions that it still owns.
+fn give_up(owners: &mut Owners<'_>, record: &GroupRecord) {
+    for partition in &record.partitions {
+        let Some(owner) = owners.get_mut(partition.as_str()) else { continue };
+        if owner.member == record.node && owner.given_up_s.is_none() {
+            owner.given_up_s = Some(record.time_s);
+        }
+    }
 }

@@ -163,6 +163,14 @@ impl Thinning {
     }
 }
 
+/// What receives each record once: a group, or a consumer without one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reader<'d> {
+    Group(&'d str),
+    /// The index of the client.
+    Alone(u16),
+}
+
 impl Latency {
     pub(crate) fn of(data: &Data, waits: Option<&WaitsRecord>) -> Latency {
         let mut latency = Latency { kinds: data.operations.kinds.clone(), ..Latency::default() };
@@ -173,6 +181,7 @@ impl Latency {
         latency
     }
 
+    /// Adds the sends: their distribution overall and by client, their quantiles by bin, and a point for each.
     fn sends(&mut self, data: &Data, thinning: &mut Thinning) {
         let (ops, bins) = (&data.operations, data.bins);
         let mut clients: SortedMap<u16, Vec<f64>> = SortedMap::new();
@@ -195,45 +204,61 @@ impl Latency {
             .collect();
     }
 
-    /// Adds the deliveries, as the objective `delivery_latency` measures them.
+    /// Adds the deliveries, as the objective `delivery_latency` measures them: each record counts once for each reader, from
+    /// its due time to the first poll that returns it.
     fn deliveries(&mut self, data: &Data, waits: Option<&WaitsRecord>, thinning: &mut Thinning) {
         let ops = &data.operations;
-        let mut due: Vec<Vec<f64>> = vec![Vec::new(); ops.partitions.len()];
-        for op in ops.of_kind("send").filter(|op| op.outcome == Outcome::Ok && op.offset >= 0) {
-            let Some(due) = due.get_mut(usize::from(op.partition)) else { continue };
-            let place = op.offset as usize;
-            if due.len() <= place {
-                due.resize(place + 1, f64::NAN);
-            }
-            due[place] = op.invoked_s;
-        }
+        let due_by_partition = due_times(data);
         let assigned = data.groups.iter().filter(|record| record.event == GroupEvent::Assigned);
         let groups: SortedMap<&String, &String> = assigned.map(|record| (&record.node, &record.group)).collect();
-        let (kind, [assign, poll]) = (self.kinds.len() as u16, ["assign", "poll"].map(|name| ops.kind(name)));
+        let delivery_kind = self.kinds.len() as u16;
         self.kinds.push("delivery".to_owned());
-        // The furthest position in each partition of each group, and of each consumer without one.
-        let (mut all, mut positions) = (Vec::new(), SortedMap::<(Result<&String, u16>, u16), usize>::new());
+        let [assign, poll] = ["assign", "poll"].map(|name| ops.kind(name));
+        let mut latencies_ms = Vec::new();
+        // The furthest position of each reader in each partition.
+        let mut positions = SortedMap::<(Reader<'_>, u16), usize>::new();
         let reads = ops.all.iter().filter(|op| [assign, poll].contains(&Some(op.kind)));
         for op in reads.filter(|op| ops.in_workload[usize::from(op.client)]) {
-            let Some(due) = due.get(usize::from(op.partition)) else { continue };
-            let group = groups.get(&ops.clients[usize::from(op.client)]).copied();
-            let position = positions.entry((group.ok_or(op.client), op.partition)).or_default();
-            let first = op.offset.max(0) as usize;
+            let Some(due_by_offset) = due_by_partition.get(usize::from(op.partition)) else { continue };
+            let client = &ops.clients[usize::from(op.client)];
+            let group = groups.get(client).copied();
+            let reader = group.map_or(Reader::Alone(op.client), |group| Reader::Group(group));
+            let position = positions.entry((reader, op.partition)).or_default();
+            let first_offset = op.offset.max(0) as usize;
+            let first_unread = first_offset.max(*position);
             if Some(op.kind) == assign {
                 // A consumer without a group starts afresh with its process.
-                *position = if group.is_some() { first.max(*position) } else { first };
+                *position = if group.is_some() { first_unread } else { first_offset };
                 continue;
             }
-            let start_s = group.zip(waits).and_then(|(group, waits)| waits.group_starts_s.get(group));
-            let end = first + op.records as usize;
-            for due_s in due.iter().take(end).skip(first.max(*position)).filter(|due_s| due_s.is_finite()) {
-                let time_s = start_s.map_or(*due_s, |start_s| start_s.max(*due_s));
+            let group_start_s = group.zip(waits).and_then(|(group, waits)| waits.group_starts_s.get(group));
+            let end_offset = first_offset + op.records as usize;
+            let newly_read = due_by_offset.iter().take(end_offset).skip(first_unread);
+            for due_s in newly_read.filter(|due_s| due_s.is_finite()) {
+                // The time before a group starts is no latency.
+                let time_s = group_start_s.map_or(*due_s, |start_s| start_s.max(*due_s));
                 let latency_ms = (op.completed_s - time_s).max(0.0) * 1e3;
-                all.push(latency_ms);
-                thinning.add(RawPoint { time_s, latency_ms, kind, outcome: Outcome::Ok });
+                latencies_ms.push(latency_ms);
+                thinning.add(RawPoint { time_s, latency_ms, kind: delivery_kind, outcome: Outcome::Ok });
             }
-            *position = end.max(*position);
+            *position = end_offset.max(*position);
         }
-        self.delivery = Distribution::exact(all);
+        self.delivery = Distribution::exact(latencies_ms);
     }
+}
+
+/// The due times of acknowledged records in seconds, by the partition's index and then by offset. An offset without an
+/// acknowledged record has NaN.
+fn due_times(data: &Data) -> Vec<Vec<f64>> {
+    let ops = &data.operations;
+    let mut by_partition: Vec<Vec<f64>> = vec![Vec::new(); ops.partitions.len()];
+    for op in ops.of_kind("send").filter(|op| op.outcome == Outcome::Ok && op.offset >= 0) {
+        let Some(by_offset) = by_partition.get_mut(usize::from(op.partition)) else { continue };
+        let offset = op.offset as usize;
+        if by_offset.len() <= offset {
+            by_offset.resize(offset + 1, f64::NAN);
+        }
+        by_offset[offset] = op.invoked_s;
+    }
+    by_partition
 }

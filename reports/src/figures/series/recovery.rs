@@ -1,7 +1,7 @@
 //! The effects of each fault: elections, shrunken ISRs and failures, and the times until the partition had a leader, an
 //! acknowledgement and a full ISR again.
 
-use super::availability::{Availability, Window};
+use super::availability::Availability;
 use super::latency::counted_ms;
 use crate::figures::data::Data;
 use crate::figures::operations::{Operation, Outcome};
@@ -85,19 +85,25 @@ const MOVES: [&str; 2] = ["elect", "reassign"];
 /// Those that stopped the old leader or moved leadership come first, and then the others that struck that leader. Among them,
 /// the one that lasted closest to the election decides, and then the earliest. Without any of them, it is the newest fault.
 fn blamed(faults: &[FaultRecord], start: &LeaderStart, old_leader: Option<&String>) -> Option<usize> {
-    let recent = faults.iter().enumerate().filter(|(_, fault)| {
+    let is_recent = |fault: &FaultRecord| {
         fault.happened() && fault.began_s <= start.time_s && start.time_s <= end_of(fault) + BLAME_S
-    });
-    let struck = |fault: &FaultRecord| old_leader.is_some_and(|name| fault.nodes.contains(name));
-    let is_of = |kinds: &[&str], fault: &FaultRecord| kinds.contains(&fault.kind.as_str());
-    let closest = |is_suspect: &dyn Fn(&FaultRecord) -> bool| {
-        let distance = |fault| (start.time_s - end_of(fault)).max(0.0);
-        recent.clone().filter(|(_, fault)| is_suspect(fault)).min_by(|a, b| distance(a.1).total_cmp(&distance(b.1)))
     };
-    let direct = closest(&|fault| struck(fault) && is_of(&STOPS, fault) || is_of(&MOVES, fault));
-    direct.or_else(|| closest(&struck)).or_else(|| recent.clone().next_back()).map(|(number, _)| number)
+    let recent = Vec::from_iter((0..faults.len()).filter(|&index| is_recent(&faults[index])));
+    let struck_leader = |fault: &FaultRecord| old_leader.is_some_and(|name| fault.nodes.contains(name));
+    let took_leadership = |fault: &FaultRecord| {
+        let kind = fault.kind.as_str();
+        MOVES.contains(&kind) || (STOPS.contains(&kind) && struck_leader(fault))
+    };
+    let since_end_s = |index: usize| (start.time_s - end_of(&faults[index])).max(0.0);
+    let closest = |is_suspect: &dyn Fn(&FaultRecord) -> bool| {
+        let suspects = recent.iter().copied().filter(|&index| is_suspect(&faults[index]));
+        suspects.min_by(|&a, &b| since_end_s(a).total_cmp(&since_end_s(b)))
+    };
+    let newest = recent.last().copied();
+    closest(&took_leadership).or_else(|| closest(&struck_leader)).or(newest)
 }
 
+/// A row for the first election that each fault has caused in each partition. Elections of the warm-up do not count.
 fn rows(data: &Data) -> Vec<RecoveryRow> {
     let mut rows: Vec<RecoveryRow> = Vec::new();
     let starts = &data.replicas.leader_starts;
@@ -145,6 +151,7 @@ fn full_isr(data: &Data, start: &LeaderStart) -> Option<f64> {
     isr.find(|change| change.time_s >= start.time_s && change.size == replication).map(|change| change.time_s)
 }
 
+/// The effects of one fault on ISRs, sends and availability. The caller has counted its `elections`.
 fn effect(
     data: &Data,
     availability: &Availability,
@@ -155,15 +162,13 @@ fn effect(
     let (began_s, ended_s) = (fault.began_s, end_of(fault));
     let during = |time_s: f64| began_s <= time_s && time_s <= ended_s;
     let mut effect = Effect { elections, ..Effect::default() };
-    let isr = &data.replicas.isr;
-    effect.isr_shrinks = isr
-        .iter()
-        .enumerate()
-        .filter(|(n, change)| {
-            let before = isr[..*n].iter().rev().find(|other| other.partition == change.partition);
-            during(change.time_s) && before.is_some_and(|before| before.size > change.size)
-        })
-        .count();
+    let isr_changes = &data.replicas.isr;
+    for (index, change) in isr_changes.iter().enumerate().filter(|(_, change)| during(change.time_s)) {
+        let previous = isr_changes[..index].iter().rfind(|other| other.partition == change.partition);
+        if previous.is_some_and(|previous| previous.size > change.size) {
+            effect.isr_shrinks += 1;
+        }
+    }
     for op in sends.iter().filter(|op| during(op.invoked_s)) {
         match op.outcome {
             Outcome::Fail => effect.failed += 1,
@@ -172,9 +177,10 @@ fn effect(
         }
         effect.slowest_ms = effect.slowest_ms.max(counted_ms(op, data).unwrap_or(0.0));
     }
-    let overlaps = |window: &&Window| window.start_s <= ended_s && window.end_s >= began_s;
-    let lengths = availability.windows.iter().filter(overlaps).map(|window| window.end_s - window.start_s.max(began_s));
-    effect.unavailable_s = lengths.fold(0.0, |sum, length| sum + length);
+    // A window counts from the fault's beginning to its own end, which may be after the fault's.
+    for window in availability.windows.iter().filter(|window| window.start_s <= ended_s && window.end_s >= began_s) {
+        effect.unavailable_s += window.end_s - window.start_s.max(began_s);
+    }
     effect
 }
 

@@ -288,19 +288,17 @@ impl VisitMut for Removal<'_> {
         self.path.pop();
     }
 
+    /// Removes the passwords from a value and from the comment behind it. The keys above the value decide how.
     fn visit_value_mut(&mut self, value: &mut Value) {
         if let Some(comment) = value.decor().suffix().and_then(|raw| raw.as_str()).filter(|text| text.contains('#')) {
             let comment = self.secrets.hide(comment);
             value.decor_mut().set_suffix(comment);
         }
-        let (path, text) = (self.path.clone(), value.as_str().unwrap_or_default().to_owned());
-        match (&Vec::from_iter(path.iter().map(String::as_str))[..], &mut *value) {
-            (["serve", "config"], Value::Array(settings)) => settings.retain(|setting| {
-                let pair = setting.as_str().and_then(|setting| setting.split_once('='));
-                let secret = pair.filter(|(name, value)| self.is_secret_setting(name.trim(), value.trim()));
-                self.secrets.settings.extend(secret.map(|(name, _)| name.to_owned()));
-                secret.is_none()
-            }),
+        let text = value.as_str().unwrap_or_default().to_owned();
+        let owned_path = self.path.clone();
+        let path = Vec::from_iter(owned_path.iter().map(String::as_str));
+        match (path.as_slice(), &mut *value) {
+            (["serve", "config"], Value::Array(settings)) => self.remove_secret_settings(settings),
             (
                 [_, "command" | "from_command" | "ready" | "setup" | "teardown" | "to_command" | "verify"],
                 Value::Array(words),
@@ -322,6 +320,18 @@ impl VisitMut for Removal<'_> {
 }
 
 impl Removal<'_> {
+    /// Removes the secret ones from a list of `name=value` settings, and notes their names.
+    fn remove_secret_settings(&mut self, settings: &mut Array) {
+        settings.retain(|setting| {
+            let Some((name, value)) = setting.as_str().and_then(|text| text.split_once('=')) else { return true };
+            let is_secret = self.is_secret_setting(name.trim(), value.trim());
+            if is_secret {
+                self.secrets.settings.push(name.to_owned());
+            }
+            !is_secret
+        });
+    }
+
     fn is_secret_setting(&self, name: &str, value: &str) -> bool {
         let is_plain = value.is_empty() || value.parse::<f64>().is_ok() || value.parse::<bool>().is_ok();
         IS_NAME.is_match(name) || IN_TEXT.is_match(value) || !is_plain && (self.may_be_secret)(name, value)

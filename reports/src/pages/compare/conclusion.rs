@@ -62,31 +62,48 @@ pub(super) fn violations(first: &Group, group: &Group) -> Vec<String> {
     [(group, first), (first, group)].into_iter().filter_map(only).collect()
 }
 
-/// How a figure differs between two groups, if it does.
+/// How a figure of `group` differs from that of `first`, in words. `None` if the difference is small or may be chance.
 pub(super) fn clause(metric: &Metric, first: &Group, group: &Group) -> Option<String> {
-    let has_seeds = first.runs.len() > 1 && group.runs.len() > 1;
+    let only_with = |observed: &Group| format!("{} is observed only with {}", metric.name, observed.label);
     let (before, after) = match (Mean::of(metric.values(first)), Mean::of(metric.values(group))) {
         (Some(before), Some(after)) => (before, after),
+        (Some(_), None) => return Some(only_with(first)),
+        (None, Some(_)) => return Some(only_with(group)),
         (None, None) => return None,
-        (before, _) => {
-            let only = if before.is_some() { first } else { group };
-            return Some(format!("{} is observed only with {}", metric.name, only.label));
-        }
     };
-    let change = after.mean - before.mean;
+    let has_seeds = first.runs.len() > 1 && group.runs.len() > 1;
+    let change_of_mean = after.mean - before.mean;
+    // A percentage is near 100, so its change is measured against what it lacks to 100.
     let size = |mean: f64| if metric.unit == Unit::Percent { 100.0 - mean } else { mean };
-    let least = size(before.mean).max(size(after.mean)) * if has_seeds { LEAST_SHARE } else { LEAST_SHARE_OF_ONE_RUN };
-    let is_certain = before.half.zip(after.half).map_or(!has_seeds, |(a, b)| change.abs() > a + b);
-    if is_certain && change.abs() > least {
-        let shown = metric.rounded(metric.median(group)?) - metric.rounded(metric.median(first)?);
+    let least_share = if has_seeds { LEAST_SHARE } else { LEAST_SHARE_OF_ONE_RUN };
+    let least_change = size(before.mean).max(size(after.mean)) * least_share;
+    let is_certain = match (before.half, after.half) {
+        (Some(half_before), Some(half_after)) => change_of_mean.abs() > half_before + half_after,
+        // Single runs have no confidence intervals, so only the size of their change counts.
+        _ => !has_seeds,
+    };
+    if is_certain && change_of_mean.abs() > least_change {
+        let change_of_median = metric.rounded(metric.median(group)?) - metric.rounded(metric.median(first)?);
         // A few seeds can move the mean and leave the median where it was.
-        let is_in_table = shown * change.signum() > least / 2.0;
-        return Some(if is_in_table { metric.change(shown) } else { format!("{} on average", metric.change(change)) });
+        let median_agrees = change_of_median * change_of_mean.signum() > least_change / 2.0;
+        if median_agrees {
+            return Some(metric.change(change_of_median));
+        }
+        return Some(format!("{} on average", metric.change(change_of_mean)));
     }
-    // A loss in a few seeds says more than the mean of all.
-    let harmed = [group, first].map(|own| metric.values(own).filter(|value| *value > 0.0).count());
-    (metric.counts_harm() && (harmed[0] == 0) != (harmed[1] == 0)).then(|| {
-        let (runs, others) = (count(group.runs.len() as u64, "run"), first.runs.len());
-        format!("records are {} in {} of {runs} instead of {} of {others}", metric.name, harmed[0], harmed[1])
-    })
+    harm_in_one_group(metric, first, group)
+}
+
+/// A clause if the figure counts harmed records, and only one of two groups has any. A loss in a few seeds says more than the
+/// mean of all.
+fn harm_in_one_group(metric: &Metric, first: &Group, group: &Group) -> Option<String> {
+    let harmed_runs = |of: &Group| metric.values(of).filter(|value| *value > 0.0).count();
+    let (harmed, harmed_in_first) = (harmed_runs(group), harmed_runs(first));
+    let is_only_one_harmed = (harmed > 0) != (harmed_in_first > 0);
+    if !metric.counts_harm() || !is_only_one_harmed {
+        return None;
+    }
+    let runs = count(group.runs.len() as u64, "run");
+    let runs_of_first = first.runs.len();
+    Some(format!("records are {} in {harmed} of {runs} instead of {harmed_in_first} of {runs_of_first}", metric.name))
 }

@@ -14,23 +14,27 @@ pub(super) struct Doubt {
 }
 
 impl Doubt {
+    /// The reason to doubt a run: it reached a limit, crashed, or ended early. `None` for a complete run.
+    ///
     /// `knows_its_end` is false for a run whose answer would not say that it was cut short.
     pub(super) fn of(data: &Data, answer: &Answer, knows_its_end: bool) -> Option<Doubt> {
         let verdict = &data.verdict;
-        let lacks_its_end = !knows_its_end && data.is_simulated() && data.run.healed_s.is_none();
-        let inferred = (lacks_its_end && !verdict.violations.is_empty()).then_some(data.run.end_s);
-        let end_s = answer.cut_short_s.or(inferred);
+        // A simulated run with a violation has ended early if it never healed.
+        let seems_cut_short =
+            !knows_its_end && data.is_simulated() && data.run.healed_s.is_none() && !verdict.violations.is_empty();
+        let cut_short_s = answer.cut_short_s.or(seems_cut_short.then_some(data.run.end_s));
+        if let Some(limit) = &verdict.limit {
+            let is_cut_short = cut_short_s.is_some() || answer.figures.is_none();
+            return Some(Doubt { is_cut_short, why: limit.clone() });
+        }
         let crash = verdict.violations.iter().find(|violation| ["panic", "program"].contains(&&*violation.property));
-        let why = match (&verdict.limit, crash, end_s, verdict.violations.first()) {
-            (Some(limit), ..) => {
-                return Some(Doubt { is_cut_short: end_s.is_some() || answer.figures.is_none(), why: limit.clone() });
-            }
-            (_, Some(crash), ..) => format!("the run ended early: {}", crash.detail),
-            (_, _, Some(end_s), Some(first)) => {
-                format!("a violation of {} ended the run at {end_s:.1} s", first.property)
-            }
-            (_, _, Some(end_s), None) => format!("the run was stopped at {end_s:.1} s"),
-            (_, _, None, _) => return None,
+        if let Some(crash) = crash {
+            return Some(Doubt { is_cut_short: true, why: format!("the run ended early: {}", crash.detail) });
+        }
+        let end_s = cut_short_s?;
+        let why = match verdict.violations.first() {
+            Some(first) => format!("a violation of {} ended the run at {end_s:.1} s", first.property),
+            None => format!("the run was stopped at {end_s:.1} s"),
         };
         Some(Doubt { is_cut_short: true, why })
     }
@@ -99,12 +103,14 @@ impl Comparison {
             }
             let name = self.name_of(group);
             lines.extend(causes.into_iter().map(|(why, seeds)| match seeds[..] {
+                // A run on real brokers may have no seed.
                 [""] => format!("{name}: {why}"),
                 [only] => format!("{name}, seed {only}: {why}"),
                 _ => format!("{name}, seed {}: {why} (also {})", seeds[0], list(&seeds[1..])),
             }));
-            let not_run = count(group.not_run as u64, "run");
-            lines.extend((group.not_run > 0).then(|| format!("{name}: the command ended before {not_run}")));
+            if group.not_run > 0 {
+                lines.push(format!("{name}: the command ended before {}", count(group.not_run as u64, "run")));
+            }
         }
         lines
     }

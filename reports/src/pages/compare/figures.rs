@@ -8,9 +8,9 @@ use tribunal_contract::StableSort;
 use super::doubts::Doubt;
 use super::settings::Settings;
 use crate::figures::data::Data;
-use crate::figures::series::{Distribution, Series, Window, send_histogram};
+use crate::figures::series::{Distribution, Series, Share, Window, send_histogram};
 use crate::figures::statistics::Mean;
-use crate::{KeyFigures, Reading, ReportError, RunFolder};
+use crate::{FaultRecord, KeyFigures, Reading, ReportError, RunFolder};
 
 /// The figures of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +49,43 @@ pub struct Figures {
 }
 
 impl Figures {
+    /// The figures of a run. A key figure wins over its series, which leave out the waits of blocked sends if the folder has no
+    /// `waits.json`.
+    fn of(data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) -> Figures {
+        let key_figure = |figure: fn(&KeyFigures) -> Option<f64>| key.as_ref().and_then(figure);
+        let availability = &series.availability;
+        let [series_p50_ms, _, series_p99_ms, series_max_ms] = series.latency.send.quantiles_ms;
+        let p50_ms = key_figure(|key| key.send_p50_s).map_or(series_p50_ms, |seconds| seconds * 1e3);
+        let p99_ms = key_figure(|key| key.send_p99_s).map_or(series_p99_ms, |seconds| seconds * 1e3);
+        let outage_s = key_figure(|key| Some(key.write_outage.as_ref()?.length_s)).unwrap_or(availability.longest_s);
+        let prompt = availability.prompt(data).overall;
+        let available = key_figure(|key| key.availability).or(prompt.total());
+        // An empty `sum` is a negative zero.
+        let all_windows_s = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
+        let [.., slowest_delivery_ms] = series.latency.delivery.quantiles_ms;
+        let failovers_s = series.recovery.rows.iter().filter_map(|row| row.acknowledged_s);
+        Figures {
+            seed: data.verdict.seed.clone(),
+            broken: violated_properties(data),
+            p50_ms,
+            p99_ms,
+            max_ms: series_max_ms.max(p99_ms),
+            acknowledged: acknowledged_share(data, series),
+            unavailable_s: all_windows_s / availability.partitions.len().max(1) as f64,
+            failover_s: Mean::of(failovers_s).map(|mean| mean.mean),
+            outage_s,
+            delivery_s: (series.latency.delivery.count > 0).then_some(slowest_delivery_ms / 1e3),
+            // The longest wait may be too short for a window.
+            outages_s: outage_s.max(covered_s(&availability.windows)),
+            moments: moments(data, series, &prompt),
+            end_s: data.run.end_s,
+            faults: data.faults.iter().filter(|fault| fault.happened()).map(Fault::of).collect(),
+            available,
+            key,
+            doubt,
+        }
+    }
+
     /// A figure of sends, which means nothing without any.
     pub(crate) fn if_sent(&self, value: f64) -> Option<f64> {
         (!self.moments.is_empty()).then_some(value)
@@ -58,6 +95,52 @@ impl Figures {
     pub(super) fn if_timed(&self, value: f64) -> Option<f64> {
         self.moments.iter().any(|moment| moment.p99_ms.is_some()).then_some(value)
     }
+}
+
+/// The properties that a run has violated, whether that was expected or allowed or not, in alphabetical order.
+fn violated_properties(data: &Data) -> Vec<String> {
+    let verdict = &data.verdict;
+    let violations = verdict.violations.iter().chain(&verdict.expected).chain(&verdict.allowed);
+    let mut properties = Vec::from_iter(violations.map(|violation| violation.property.clone()));
+    properties.stable_sort();
+    properties.dedup();
+    properties
+}
+
+/// The share of the due records that were acknowledged, from 0 to 1. It is 1 if none were due.
+fn acknowledged_share(data: &Data, series: &Series) -> f64 {
+    let due = data.operations.of_kind("send").chain(data.operations.of_kind("unsent")).count();
+    let acknowledged: u64 = series.availability.overall.ok.iter().sum();
+    if due > 0 { acknowledged as f64 / due as f64 } else { 1.0 }
+}
+
+/// The time that at least one of the windows covers, in seconds. They must be ordered by their beginnings.
+fn covered_s(windows: &[Window]) -> f64 {
+    let mut total_s = 0.0;
+    let mut counted_until_s = f64::NEG_INFINITY;
+    for window in windows {
+        total_s += (window.end_s - window.start_s.max(counted_until_s)).max(0.0);
+        counted_until_s = counted_until_s.max(window.end_s);
+    }
+    total_s
+}
+
+/// A moment for each bin with sends. `prompt` counts the sends that were acknowledged promptly.
+fn moments(data: &Data, series: &Series, prompt: &Share) -> Vec<Moment> {
+    /// A logarithmic axis cannot show a latency of zero.
+    const LEAST_MS: f64 = 1e-3;
+    let mut moments = Vec::new();
+    for bin in (0..data.bins.count).filter(|bin| prompt.sends[*bin] > 0) {
+        let latencies = series.latency.by_bin.iter().find(|latencies| latencies.bin == bin);
+        let p99_ms = latencies.map(|latencies| latencies.quantiles_ms).map(|[_, _, p99_ms, _]| p99_ms.max(LEAST_MS));
+        moments.push(Moment {
+            at_s: data.bins.middle_s(bin),
+            sends: prompt.sends[bin],
+            prompt: prompt.ok[bin],
+            p99_ms,
+        });
+    }
+    moments
 }
 
 /// The sends that were due in a bin.
@@ -77,6 +160,17 @@ pub(super) struct Fault {
     pub(super) title: String,
     pub(super) from_s: f64,
     pub(super) to_s: f64,
+}
+
+impl Fault {
+    fn of(record: &FaultRecord) -> Fault {
+        Fault {
+            kind: record.kind.clone(),
+            title: crate::words::spell_brokers(&record.title(), &[]),
+            from_s: record.began_s,
+            to_s: record.ended_s.unwrap_or(record.began_s),
+        }
+    }
 }
 
 /// Runs shown as one: those of a scenario or of one value of a sweep, or a single run.
@@ -107,74 +201,20 @@ impl Group {
         }
     }
 
-    /// A key figure wins over its series, which leave out the waits of blocked sends if the folder has no `waits.json`.
+    /// Adds the figures, the settings and the latencies of a run. The latencies of a run that was cut short are left out.
     fn add_run(&mut self, data: &Data, series: &Series, key: Option<KeyFigures>, doubt: Option<Doubt>) {
-        if !doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short) {
+        let is_cut_short = doubt.as_ref().is_some_and(|doubt| doubt.is_cut_short);
+        if !is_cut_short {
             // Adding cannot fail: both histograms have the same precision and grow on demand.
             let _ = self.sends.add(send_histogram(Some(data)));
         }
-        let of_key = |figure: fn(&KeyFigures) -> Option<f64>| key.as_ref().and_then(figure);
-        let [p50_ms, _, p99_ms, max_ms] = series.latency.send.quantiles_ms;
-        let p50_ms = of_key(|key| key.send_p50_s).map_or(p50_ms, |seconds| seconds * 1e3);
-        let p99_ms = of_key(|key| key.send_p99_s).map_or(p99_ms, |seconds| seconds * 1e3);
-        let outage_s = of_key(|key| Some(key.write_outage.as_ref()?.length_s)).unwrap_or(series.availability.longest_s);
-        let ops = &data.operations;
-        let records = ops.of_kind("send").chain(ops.of_kind("unsent")).count();
-        let availability = &series.availability;
         self.defaults.clone_from(&data.conditions.defaults);
-        // An empty `sum` is a negative zero.
-        let unavailable = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
-        let failovers = series.recovery.rows.iter().filter_map(|row| row.acknowledged_s);
-        let verdict = &data.verdict;
-        let broken = verdict.violations.iter().chain(&verdict.expected).chain(&verdict.allowed);
-        let mut broken: Vec<String> = broken.map(|violation| violation.property.clone()).collect();
-        broken.stable_sort();
-        broken.dedup();
         let mut settings = Settings::of(&data.plan);
-        if !verdict.bugs.is_empty() {
-            settings.set("planted bugs", verdict.bugs.join(", "));
+        if !data.verdict.bugs.is_empty() {
+            settings.set("planted bugs", data.verdict.bugs.join(", "));
         }
         self.add_settings(settings);
-        let prompt = availability.prompt(data).overall;
-        let moments = (0..data.bins.count).filter(|bin| prompt.sends[*bin] > 0).map(|bin| Moment {
-            at_s: data.bins.middle_s(bin),
-            sends: prompt.sends[bin],
-            prompt: prompt.ok[bin],
-            p99_ms: series.latency.by_bin.iter().find(|own| own.bin == bin).map(|own| own.quantiles_ms[2].max(1e-3)),
-        });
-        let faults = data.faults.iter().filter(|fault| fault.happened()).map(|fault| Fault {
-            kind: fault.kind.clone(),
-            title: crate::words::spell_brokers(&fault.title(), &[]),
-            from_s: fault.began_s,
-            to_s: fault.ended_s.unwrap_or(fault.began_s),
-        });
-        let (in_all, _) = availability.windows.iter().fold((0.0, f64::NEG_INFINITY), |(sum, until), window| {
-            (sum + (window.end_s - window.start_s.max(until)).max(0.0), until.max(window.end_s))
-        });
-        self.runs.push(Figures {
-            // The longest wait may be too short for a window.
-            outages_s: outage_s.max(in_all),
-            moments: moments.collect(),
-            end_s: data.run.end_s,
-            faults: faults.collect(),
-            seed: verdict.seed.clone(),
-            broken,
-            available: of_key(|key| key.availability).or(prompt.total()),
-            key,
-            doubt,
-            p50_ms,
-            p99_ms,
-            max_ms: max_ms.max(p99_ms),
-            acknowledged: if records > 0 {
-                availability.overall.ok.iter().sum::<u64>() as f64 / records as f64
-            } else {
-                1.0
-            },
-            unavailable_s: unavailable / availability.partitions.len().max(1) as f64,
-            outage_s,
-            delivery_s: (series.latency.delivery.count > 0).then(|| series.latency.delivery.quantiles_ms[3] / 1e3),
-            failover_s: Mean::of(failovers).map(|mean| mean.mean),
-        });
+        self.runs.push(Figures::of(data, series, key, doubt));
     }
 
     /// Takes the settings of runs that are about to be added.

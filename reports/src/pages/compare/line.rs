@@ -76,40 +76,57 @@ impl Comparison {
     /// Which key figures respond to the knob. `None` without two values whose runs are conclusive.
     pub(super) fn responses(&self) -> Option<String> {
         let groups = Vec::from_iter(self.groups.iter().filter(|group| group.is_conclusive()));
-        groups.get(1)?;
+        if groups.len() < 2 {
+            return None;
+        }
         let responding = self.metrics(true).into_iter().filter(|metric| self.responds(metric));
-        let has_violations = groups.iter().any(|group| !violations(groups[0], group).is_empty());
-        let names = Vec::from_iter(responding.map(|metric| metric.name).chain(has_violations.then_some("violations")));
-        let sentence = match (names.len(), groups.iter().all(|group| group.runs.len() > 1)) {
+        let mut names = Vec::from_iter(responding.map(|metric| metric.name));
+        if groups.iter().any(|group| !violations(groups[0], group).is_empty()) {
+            names.push("violations");
+        }
+        let has_seeds = groups.iter().all(|group| group.runs.len() > 1);
+        let sentence = match (names.len(), has_seeds) {
             (0, true) => "nothing differs beyond chance".to_owned(),
             (0, false) => "no key figure differs by a tenth; one seed says little about others".to_owned(),
             (_, true) => format!("figures that differ beyond chance: {}", names.join(", ")),
             (_, false) => format!("figures that differ: {}; with one seed that may be chance", names.join(", ")),
         };
-        Some(match groups.len() == self.groups.len() {
-            true => format!("{sentence}."),
-            false => format!("among {}: {sentence}.", list(groups.iter().map(|group| &group.label))),
-        })
+        if groups.len() == self.groups.len() {
+            Some(format!("{sentence}."))
+        } else {
+            Some(format!("among {}: {sentence}.", list(groups.iter().map(|group| &group.label))))
+        }
     }
 
-    /// The values as numbers with their common unit, if they are that and all differ.
+    /// The groups' labels as numbers with their common unit. Durations in different units become seconds. `None` unless the
+    /// labels are at least two numbers that all differ.
     pub(super) fn numbers(&self) -> Option<(Vec<f64>, &str)> {
-        let split = |label| {
-            let (number, unit) =
-                str::split_at(label, str::find(label, |c| !"0123456789.".contains(c)).unwrap_or(label.len()));
-            Some((number.parse::<f64>().ok()?, unit))
+        let quantities: Vec<(f64, &str)> =
+            self.groups.iter().map(|group| number_and_unit(&group.label)).collect::<Option<_>>()?;
+        let (_, first_unit) = *quantities.first()?;
+        let (numbers, unit): (Vec<f64>, &str) = if quantities.iter().all(|(_, unit)| *unit == first_unit) {
+            (quantities.iter().map(|(number, _)| *number).collect(), first_unit)
+        } else {
+            (quantities.iter().map(|&(number, unit)| in_seconds(number, unit)).collect::<Option<_>>()?, "s")
         };
-        let all: Vec<(f64, &str)> = self.groups.iter().map(|group| split(&group.label)).collect::<Option<_>>()?;
-        let unit = all.first()?.1;
-        let seconds = |(number, unit): &(f64, &str)| Some(number * DURATIONS.iter().find(|known| known.0 == *unit)?.1);
-        let (numbers, unit): (Vec<f64>, _) = match all.iter().all(|(_, own)| *own == unit) {
-            true => (all.iter().map(|(number, _)| *number).collect(), unit),
-            false => (all.iter().map(seconds).collect::<Option<_>>()?, "s"),
-        };
-        let differ = numbers.iter().enumerate().all(|(at, number)| !numbers[..at].contains(number));
+        let all_differ = numbers.iter().enumerate().all(|(index, number)| !numbers[..index].contains(number));
         // A label such as `3, 2` has the values of two keys, and no unit.
-        (differ && numbers.len() > 1 && !unit.contains([',', '.', ' '])).then_some((numbers, unit))
+        let is_real_unit = !unit.contains([',', '.', ' ']);
+        (all_differ && numbers.len() > 1 && is_real_unit).then_some((numbers, unit))
     }
+}
+
+/// Splits a label such as `250ms` into its number and the rest. `None` if it begins with no number.
+fn number_and_unit(label: &str) -> Option<(f64, &str)> {
+    let number_end = label.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(label.len());
+    let (number, unit) = label.split_at(number_end);
+    Some((number.parse().ok()?, unit))
+}
+
+/// A duration in seconds. `None` if the unit is not one of time.
+fn in_seconds(number: f64, unit: &str) -> Option<f64> {
+    let (_, unit_s) = DURATIONS.iter().find(|(name, _)| *name == unit)?;
+    Some(number * unit_s)
 }
 
 /// The places of the least and the greatest value.

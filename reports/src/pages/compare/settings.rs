@@ -62,17 +62,23 @@ impl Comparison {
     pub fn different_settings(&self) -> Vec<Vec<String>> {
         let keys: SortedSet<&String> = self.groups.iter().flat_map(|group| group.settings.0.keys()).collect();
         // The settings of a group without runs are unknown, and must not count as a difference.
-        let known = || self.groups.iter().filter(|group| !group.runs.is_empty());
-        let values = |key: &String| Vec::from_iter(known().map(|group| group.settings.0.get(key)));
-        // What only some seeds draw, such as a random fault, is no difference between the groups.
-        let is_chosen = |values: &[Option<&Option<String>>]| values.iter().flatten().any(|value| value.is_some());
-        let rows = keys.into_iter().map(|key| (key, values(key)));
-        rows.filter(|(_, values)| is_chosen(values) && values.iter().any(|value| *value != values[0]))
-            .map(|(key, values)| {
-                let shown =
-                    values.into_iter().map(|value| value.map_or("not set", |set| set.as_deref().unwrap_or("varies")));
-                [key.as_str()].into_iter().chain(shown).map(str::to_owned).collect()
-            })
-            .collect()
+        let groups = Vec::from_iter(self.groups.iter().filter(|group| !group.runs.is_empty()));
+        let mut rows = Vec::new();
+        for key in keys {
+            let values = Vec::from_iter(groups.iter().map(|group| group.settings.0.get(key)));
+            // What only some seeds draw, such as a random fault, is no difference between the groups.
+            let is_fixed_in_a_group = values.iter().any(|value| matches!(value, Some(Some(_))));
+            let differs = values.iter().any(|value| *value != values[0]);
+            if is_fixed_in_a_group && differs {
+                let mut row = vec![key.clone()];
+                row.extend(values.into_iter().map(|value| match value {
+                    Some(Some(text)) => text.clone(),
+                    Some(None) => "varies".to_owned(),
+                    None => "not set".to_owned(),
+                }));
+                rows.push(row);
+            }
+        }
+        rows
     }
 }

@@ -31,7 +31,8 @@ struct WrongStep {
 }
 
 impl Cursor {
-    /// `None` for a run without nodes.
+    /// Reads the cluster over time, and opens the cursor at the step that decided the main finding. Without such a step it opens
+    /// at the first violation, else at the first fault, else at the end. `None` for a run without nodes.
     pub(crate) fn read(
         folder: &RunFolder,
         data: &Data,
@@ -39,46 +40,78 @@ impl Cursor {
         trace: &[u8],
     ) -> Result<Option<Cursor>, ReportError> {
         let findings = super::answer::findings(data, answer);
-        let finding = findings.first().or(answer.outage.as_ref());
-        let violations = [&data.verdict.violations, &data.verdict.expected].into_iter().flatten();
-        let wrong_steps = Vec::from_iter(violations.clone().filter_map(|one| WrongStep::of(one, data)));
-        let steps = findings.iter().chain(&answer.outage).flat_map(|one| {
-            let path = one.path.iter().flat_map(|path| &path.rows).filter_map(call_time);
-            one.steps.iter().map(|step| step.time_s).chain(path)
-        });
-        let faults = data.faults.iter().filter(|fault| fault.happened());
-        let edges = faults.clone().take(MOST_FAULTS).flat_map(|fault| fault.ended_s.into_iter().chain([fault.began_s]));
-        let mut times = Vec::from_iter(steps.chain(edges).chain(violations.map(|one| one.time_s)).map(millis));
-        times.sort_unstable();
-        times.dedup();
-        let partition = finding
+        let main_finding = findings.first().or(answer.outage.as_ref());
+        let wrong_steps = Vec::from_iter(violations(data).filter_map(|violation| WrongStep::of(violation, data)));
+        let times = exact_times(findings.iter().chain(&answer.outage), data);
+        let harm = main_finding.map_or("", |finding| &finding.harm);
+        let partition = main_finding
             .and_then(|finding| finding.partition.clone())
-            .or_else(|| super::spacetime::partition_in(finding.map_or("", |finding| &finding.harm), data));
+            .or_else(|| super::spacetime::partition_in(harm, data));
         let detail = Detail { times, main_partition: partition.clone() };
         let cluster = Cluster::read(folder, data, trace, &detail)?;
-        let decided = finding.and_then(|finding| deciding_step(finding, data, &cluster, &wrong_steps));
-        let violated = data.verdict.violations.iter().chain(&data.verdict.expected).map(|one| one.time_s);
-        let first = violated.chain(faults.map(|fault| fault.began_s)).next().map(millis);
-        let at = decided.or(first).unwrap_or(cluster.end).min(cluster.end);
-        Ok((!cluster.lanes.is_empty()).then_some(Cursor { cluster, at, partition, wrong_steps }))
+        if cluster.lanes.is_empty() {
+            return Ok(None);
+        }
+        let decided = main_finding.and_then(|finding| deciding_step(finding, data, &cluster, &wrong_steps));
+        let first_violation = violations(data).next().map(|violation| millis(violation.time_s));
+        let first_fault = data.faults.iter().find(|fault| fault.happened()).map(|fault| millis(fault.began_s));
+        let opens_at = decided.or(first_violation).or(first_fault).unwrap_or(cluster.end);
+        Ok(Some(Cursor { at: opens_at.min(cluster.end), cluster, partition, wrong_steps }))
     }
 }
 
+/// The violations of a run, the expected ones last.
+fn violations(data: &Data) -> impl Iterator<Item = &ViolationRecord> {
+    data.verdict.violations.iter().chain(&data.verdict.expected)
+}
+
+/// The times at which the page shows exact offsets, ascending: the steps and calls of findings, the beginnings and ends of the
+/// first faults, and the violations.
+fn exact_times<'f>(findings: impl Iterator<Item = &'f Finding>, data: &Data) -> Vec<Millis> {
+    let mut times_s: Vec<f64> = Vec::new();
+    for finding in findings {
+        times_s.extend(finding.steps.iter().map(|step| step.time_s));
+        if let Some(path) = &finding.path {
+            times_s.extend(path.rows.iter().filter_map(call_time));
+        }
+    }
+    for fault in data.faults.iter().filter(|fault| fault.happened()).take(MOST_FAULTS) {
+        times_s.push(fault.began_s);
+        times_s.extend(fault.ended_s);
+    }
+    times_s.extend(violations(data).map(|violation| violation.time_s));
+    let mut times = Vec::from_iter(times_s.into_iter().map(millis));
+    times.sort_unstable();
+    times.dedup();
+    times
+}
+
 impl WrongStep {
+    /// The step at which a violation was seen. `None` for a violation without an event, which was seen at the end of the run.
     fn of(violation: &ViolationRecord, data: &Data) -> Option<WrongStep> {
         let event = violation.event?;
-        let step = violation.chain.iter().rfind(|step| step.event == event);
-        let broker = |name: &str| data.brokers().find(|node| node.name == name).map(|node| node.id);
-        let acting = step.and_then(|step| broker(&step.node));
-        let named = Vec::from_iter(violation.detail.split([' ', ',', '\'']).filter_map(broker));
         Some(WrongStep {
             at: millis(violation.time_s),
-            broker: acting.filter(|id| named.contains(id)).or(named.first().copied()).or(acting),
+            broker: wrong_broker(violation, event, data),
             partition: super::spacetime::named_partition(&violation.detail, data).cloned(),
             property: violation.property.clone(),
             detail: crate::words::spell_brokers(&violation.detail, &[]),
         })
     }
+}
+
+/// The id of the broker whose state is wrong, for a violation that was seen at `event`.
+///
+/// One broker's step may reveal the wrong state of another, so the brokers that the violation's text names come first. The
+/// broker that took the step counts if it is among them, or if the text names none.
+fn wrong_broker(violation: &ViolationRecord, event: u64, data: &Data) -> Option<u32> {
+    let broker_id = |name: &str| data.brokers().find(|node| node.name == name).map(|node| node.id);
+    let step = violation.chain.iter().rfind(|step| step.event == event);
+    let acting_broker = step.and_then(|step| broker_id(&step.node));
+    let words = violation.detail.split([' ', ',', '\'']);
+    let named_brokers = Vec::from_iter(words.filter_map(broker_id));
+    let is_acting_named = acting_broker.is_some_and(|id| named_brokers.contains(&id));
+    if is_acting_named || named_brokers.is_empty() { acting_broker } else { Some(named_brokers[0]) }
 }
 
 /// The time of the step that decided a harm. That is the first of these that the finding has:
@@ -89,29 +122,58 @@ impl WrongStep {
 /// 4. for a wait, skipped records or a service, the fault that is closest to the harm
 /// 5. the last step
 fn deciding_step(finding: &Finding, data: &Data, cluster: &Cluster, wrong_steps: &[WrongStep]) -> Option<Millis> {
-    let steps = Vec::from_iter(finding.steps.iter().map(|step| millis(step.time_s)));
-    let wrong = wrong_steps.iter().filter(|wrong| finding.properties.contains(&wrong.property));
-    let wrong = wrong.map(|wrong| wrong.at).filter(|at| steps.contains(at)).min();
-    let difference = finding.path.as_ref().and_then(|path| {
-        // A call that is missing has no time, so the harmed record's next call stands for it.
-        let (before, after) = path.rows.split_at_checked(path.first_difference?)?;
-        after.iter().chain(before.iter().rev()).find_map(|row| call_time(row).map(millis))
+    let step_times = Vec::from_iter(finding.steps.iter().map(|step| millis(step.time_s)));
+    let own_wrong_steps = wrong_steps.iter().filter(|wrong| finding.properties.contains(&wrong.property));
+    let first_wrong_step = own_wrong_steps.map(|wrong| wrong.at).filter(|at| step_times.contains(at)).min();
+    first_wrong_step
+        .or_else(|| first_differing_call(finding))
+        .or_else(|| step_of_loss(finding, &step_times, data, cluster))
+        .or_else(|| closest_fault(finding))
+        .or(step_times.last().copied())
+}
+
+/// The time of the first call in which the harmed record's path differs from another record's.
+fn first_differing_call(finding: &Finding) -> Option<Millis> {
+    let path = finding.path.as_ref()?;
+    let (before, from_difference) = path.rows.split_at_checked(path.first_difference?)?;
+    // A call that is missing has no time, so the harmed record's next call stands for it, or else its last one.
+    from_difference.iter().chain(before.iter().rev()).find_map(call_time).map(millis)
+}
+
+/// For a lost write, the time of the partition's last election among `step_times`, or else of its last truncation among them.
+/// `None` for any other finding.
+fn step_of_loss(finding: &Finding, step_times: &[Millis], data: &Data, cluster: &Cluster) -> Option<Millis> {
+    let name = finding.partition.as_ref()?;
+    if !finding.properties.first()?.ends_with("lost-write") {
+        return None;
+    }
+    let committed = cluster.partitions.iter().filter(|one| one.name == *name).flat_map(|one| &one.committed);
+    let mut elections = Vec::from_iter(committed.filter(|(_, state)| state.leader.is_some()));
+    // Only the first state of a leader epoch is an election.
+    elections.dedup_by_key(|(_, state)| state.epoch);
+    let leader_starts = data.replicas.leader_starts.iter().filter(|start| start.partition == *name);
+    let election_times = elections.iter().map(|(at, _)| *at).chain(leader_starts.map(|start| millis(start.time_s)));
+    let last_election = election_times.filter(|at| step_times.contains(at)).max();
+
+    let truncations = data.replicas.truncations.iter().filter(|truncation| truncation.partition == *name);
+    let truncation_times = truncations.map(|truncation| millis(truncation.time_s));
+    let last_truncation = truncation_times.filter(|at| step_times.contains(at)).max();
+    last_election.or(last_truncation)
+}
+
+/// For a wait, skipped records or a service, the time of the fault that is closest to the harm: the one on the finding's own
+/// line, or else the first. `None` for any other finding.
+fn closest_fault(finding: &Finding) -> Option<Millis> {
+    let is_wait_or_skip = finding.properties.first().is_none_or(|property| {
+        ["-objective", "-missed", "-skipped"].into_iter().any(|suffix| property.ends_with(suffix))
     });
-    let has = |end: &str| finding.properties.first().is_none_or(|property| property.ends_with(end));
-    let lost = finding.partition.as_ref().filter(|_| !finding.properties.is_empty() && has("lost-write"));
-    let loss = lost.and_then(|name| {
-        let committed = cluster.partitions.iter().filter(|one| one.name == *name).flat_map(|one| &one.committed);
-        let mut elections = Vec::from_iter(committed.filter(|(_, state)| state.leader.is_some()));
-        elections.dedup_by_key(|(_, state)| state.epoch);
-        let starts = data.replicas.leader_starts.iter().filter(|start| start.partition == *name);
-        let elections = elections.iter().map(|(at, _)| *at).chain(starts.map(|start| millis(start.time_s)));
-        let cuts = data.replicas.truncations.iter().filter(|cut| cut.partition == *name).map(|cut| millis(cut.time_s));
-        elections.filter(|at| steps.contains(at)).max().or(cuts.filter(|at| steps.contains(at)).max())
-    });
-    let is_of_fault = ["-objective", "-missed", "-skipped"].into_iter().any(has) || finding.partition.is_none();
-    let faults = finding.steps.iter().filter(|step| step.line.is_some() && is_of_fault);
-    let fault = faults.min_by_key(|step| step.line != finding.line).map(|step| millis(step.time_s));
-    wrong.or(difference).or(loss).or(fault).or(steps.last().copied())
+    if !is_wait_or_skip && finding.partition.is_some() {
+        return None;
+    }
+    // The steps that have a line are the faults.
+    let faults = Vec::from_iter(finding.steps.iter().filter(|step| step.line.is_some()));
+    let on_own_line = faults.iter().find(|step| step.line == finding.line);
+    on_own_line.or(faults.first()).map(|step| millis(step.time_s))
 }
 
 /// The time of the harmed record's call, rounded as its path shows it.

@@ -21,6 +21,13 @@ const MOST_MESSAGES: usize = 12_000;
 const MOST_OF_ALL: usize = 30_000;
 /// The largest number of parts.
 const MOST_PARTS: usize = 8;
+/// A message that is sent this shortly before the end of a part, in seconds, may still be in flight and does not count as lost.
+const IN_FLIGHT_S: f64 = 0.05;
+
+/// The weight of an event that happens before the violation. Unrelated events have the weight 0.
+const IN_CONE: u8 = 1;
+/// The weight of an event on the path from one step of the violation's chain to the next.
+const ON_CHAIN: u8 = 2;
 
 /// The diagram.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -220,66 +227,74 @@ impl Maker<'_> {
         micros(seconds(self.data, event))
     }
 
-    /// The weights of events: 1 in the violation's cone, 2 on the path from one step of its chain to the next.
+    /// The weight of each event of `cut`: [`ON_CHAIN`], [`IN_CONE`] or 0. All are 0 unless the part shows a violation.
     fn weights(&self, cut: &Trace, graph: &CausalGraph) -> Vec<u8> {
-        let mut weight = vec![0; cut.events.len()];
+        let mut weights = vec![0; cut.events.len()];
+        if self.subject.word != "violation" {
+            return weights;
+        }
+        let Some(violation) = self.data.verdict.violations.first() else { return weights };
         let index_of = |seq: u64| cut.events.iter().position(|event| event.seq == seq && event.kind.is_event());
-        let violation = self.data.verdict.violations.first().filter(|_| self.subject.word == "violation");
-        let Some(violation) = violation else { return weight };
+        // A step outside the part has no index.
         let steps: Vec<Option<usize>> = self.subject.chain.iter().map(|step| index_of(step.event)).collect();
-        let seen = violation.event.and_then(index_of).or(steps.iter().copied().flatten().last());
-        for index in seen.into_iter().flat_map(|seen| graph.cone(seen)) {
-            weight[index] = 1;
+        let last_step = steps.iter().rev().find_map(|index| *index);
+        if let Some(seen_at) = violation.event.and_then(index_of).or(last_step) {
+            for index in graph.cone(seen_at) {
+                weights[index] = IN_CONE;
+            }
         }
         for pair in steps.windows(2) {
             let [Some(from), Some(to)] = *pair else { continue };
-            for index in graph.path(from, to).into_iter().flatten() {
-                weight[index] = 2;
+            for index in graph.path(from, to).unwrap_or_default() {
+                weights[index] = ON_CHAIN;
             }
         }
         for index in steps.into_iter().flatten() {
-            weight[index] = 2;
+            weights[index] = ON_CHAIN;
         }
-        weight
+        weights
     }
 
-    /// The messages. If there are too many, those of the chain and the newest ones are kept.
+    /// The delivered and the lost messages in the order of sending, as in [`Part::messages`]. If there are more than `most`, those
+    /// of the chain and the newest ones are kept.
     fn messages(
         &self,
         cut: &Trace,
         graph: &CausalGraph,
-        weight: &[u8],
+        weights: &[u8],
         most: usize,
     ) -> Vec<(u32, u32, i64, i64, u16, u8)> {
-        let lost_s = self.subject.to_s - 0.05;
+        const NEVER_RECEIVED: i64 = -1;
         let mut all = Vec::new();
         for (index, event) in cut.events.iter().enumerate() {
             if let TraceKind::Delivered { label, .. } = event.kind
                 && let Some(sent) = graph.sent_at(index)
                 && let (Some(from), Some(to)) = (self.lane(cut.events[sent].node), self.lane(event.node))
             {
-                let weight = weight[index].max(u8::from(weight[sent] == 2) * 2);
+                let weight = if weights[sent] == ON_CHAIN { ON_CHAIN } else { weights[index] };
                 all.push((from, to, self.at(&cut.events[sent]), self.at(event), label, weight));
             }
         }
+        let in_flight_from_s = self.subject.to_s - IN_FLIGHT_S;
         for index in graph.lost(cut) {
             let event = &cut.events[index];
-            // A message sent at the very end may still be in flight.
             let TraceKind::Sent { conn, label, .. } = event.kind else { continue };
-            let to = if conn.initiator == event.node { conn.acceptor } else { conn.initiator };
-            if seconds(self.data, event) < lost_s
-                && let (Some(from), Some(to)) = (self.lane(event.node), self.lane(to))
+            let receiver = if conn.initiator == event.node { conn.acceptor } else { conn.initiator };
+            if seconds(self.data, event) < in_flight_from_s
+                && let (Some(from), Some(to)) = (self.lane(event.node), self.lane(receiver))
             {
-                all.push((from, to, self.at(event), -1, label, weight[index]));
+                all.push((from, to, self.at(event), NEVER_RECEIVED, label, weights[index]));
             }
         }
-        all.stable_sort_by_key(|message| (message.5 == 2, message.2));
+        // The least important messages come first, and are dropped.
+        all.stable_sort_by_key(|&(_, _, sent_at, _, _, weight)| (weight == ON_CHAIN, sent_at));
         let surplus = all.len().saturating_sub(most);
         all.drain(..surplus);
-        all.stable_sort_by_key(|message| message.2);
+        all.stable_sort_by_key(|&(_, _, sent_at, ..)| sent_at);
         all
     }
 
+    /// The marks on the lanes, as in [`Part::marks`]: events of processes, disks and connections, then elections and truncations.
     fn marks(&self, cut: &Trace, weight: &[u8]) -> Vec<(u32, i64, &'static str, String, u8)> {
         let mut marks = Vec::new();
         for (event, weight) in cut.events.iter().zip(weight) {
@@ -304,12 +319,12 @@ impl Maker<'_> {
         for start in self.data.replicas.leader_starts.iter().filter(|start| inside(start.time_s)) {
             let Some(lane) = self.lane(NodeId(start.broker)) else { continue };
             let text = format!("leads {} in epoch {}", start.partition, start.epoch);
-            marks.push((lane, micros(start.time_s), "elected", text, 1));
+            marks.push((lane, micros(start.time_s), "elected", text, IN_CONE));
         }
-        for cut in self.data.replicas.truncations.iter().filter(|cut| inside(cut.time_s)) {
-            let Some(lane) = self.lane(NodeId(cut.broker)) else { continue };
-            let text = format!("cuts {} from {} to {}", cut.partition, cut.from, cut.to);
-            marks.push((lane, micros(cut.time_s), "truncated", text, 1));
+        for truncation in self.data.replicas.truncations.iter().filter(|truncation| inside(truncation.time_s)) {
+            let Some(lane) = self.lane(NodeId(truncation.broker)) else { continue };
+            let text = format!("cuts {} from {} to {}", truncation.partition, truncation.from, truncation.to);
+            marks.push((lane, micros(truncation.time_s), "truncated", text, IN_CONE));
         }
         marks
     }
