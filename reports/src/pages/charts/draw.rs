@@ -26,6 +26,8 @@ const LEFT: i32 = 92;
 const RIGHT: i32 = 18;
 const TOP: i32 = 34;
 const LEGEND_LINE: i32 = 20;
+/// The room for the sign before the text of a legend's entry.
+const SIGN_WIDTH: i32 = 26;
 const FAULT_ROW: i32 = 18;
 /// Further faults at the same time share the last row.
 const MOST_FAULT_ROWS: usize = 8;
@@ -164,16 +166,17 @@ fn keys(panel: &Panel, scene: &Scene) -> Vec<Key> {
 
 /// Breaks the legend into lines that fit the width.
 fn lines_of(keys: Vec<Key>) -> Vec<Vec<(i32, Key)>> {
+    const GAP_AFTER_KEY: i32 = 16;
     let mut lines: Vec<Vec<(i32, Key)>> = Vec::new();
-    let mut x = WIDTH as i32;
+    let mut x = LEFT;
     for key in keys {
-        let width = 26 + width_of(&key.text, 13) + 16;
-        if x + width > WIDTH as i32 - RIGHT {
-            lines.push(Vec::new());
-            x = LEFT;
-        }
-        if let Some(line) = lines.last_mut() {
+        let width = SIGN_WIDTH + width_of(&key.text, 13) + GAP_AFTER_KEY;
+        let fits = x + width <= WIDTH as i32 - RIGHT;
+        if fits && let Some(line) = lines.last_mut() {
             line.push((x, key));
+        } else {
+            x = LEFT;
+            lines.push(vec![(x, key)]);
         }
         x += width;
     }
@@ -281,7 +284,7 @@ where
             root.draw(&PathElement::new(vec![(x + 11, y - 6), (x + 11, y + 6)], key.colour.stroke_width(2)))?;
         }
     }
-    root.draw(&Text::new(key.text.clone(), (x + 26, y), anchored(13, HPos::Left, VPos::Center)))?;
+    root.draw(&Text::new(key.text.clone(), (x + SIGN_WIDTH, y), anchored(13, HPos::Left, VPos::Center)))?;
     Ok(())
 }
 

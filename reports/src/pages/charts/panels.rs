@@ -129,25 +129,28 @@ fn colour_of(outcome: Outcome) -> u8 {
     }
 }
 
+/// The chart with a point for each operation, and a layer for each kind and outcome.
 fn latency(data: &Data, series: &Series) -> Panel {
-    let shapes = [Draw::Circles, Draw::Triangles, Draw::Crosses];
-    let mut layers: SortedMap<(u16, Outcome), Vec<(f64, f64)>> = SortedMap::new();
+    const SHAPES: [Draw; 3] = [Draw::Circles, Draw::Triangles, Draw::Crosses];
+    let kind_names = &series.latency.kinds;
+    let mut points_by_layer: SortedMap<(u16, Outcome), Vec<(f64, f64)>> = SortedMap::new();
     for point in &series.latency.raw {
+        // The logarithmic axis cannot show a latency of zero.
         let at = (point.time_s, point.latency_ms.max(1e-3));
-        layers.entry((point.kind, point.outcome)).or_default().push(at);
+        points_by_layer.entry((point.kind, point.outcome)).or_default().push(at);
     }
-    let mut shape_of: SortedMap<u16, Draw> = SortedMap::new();
-    let mut layers: Vec<Layer> = layers
-        .into_iter()
-        .map(|((kind, outcome), points)| {
-            let next = shapes[shape_of.len() % shapes.len()];
-            let draw = *shape_of.entry(kind).or_insert(next);
-            let name = format!("{} {}", series.latency.kinds[usize::from(kind)], outcome.name());
-            let delivery = kind as usize + 1 == series.latency.kinds.len();
-            let colour = if delivery && outcome == Outcome::Ok { SKY } else { colour_of(outcome) };
-            Layer { name, colour, draw, points }
-        })
-        .collect();
+    // The shape tells the kind of operation, and the colour its outcome.
+    let mut shape_of_kind: SortedMap<u16, Draw> = SortedMap::new();
+    let mut layers = Vec::new();
+    for ((kind, outcome), points) in points_by_layer {
+        let next_shape = SHAPES[shape_of_kind.len() % SHAPES.len()];
+        let draw = *shape_of_kind.entry(kind).or_insert(next_shape);
+        let name = format!("{} {}", kind_names[usize::from(kind)], outcome.name());
+        // Deliveries are the last kind.
+        let is_delivery = usize::from(kind) + 1 == kind_names.len();
+        let colour = if is_delivery && outcome == Outcome::Ok { SKY } else { colour_of(outcome) };
+        layers.push(Layer { name, colour, draw, points });
+    }
     // Problems are drawn in front: deliveries at the back, failures foremost.
     layers.stable_sort_by_key(|layer| (!layer.name.starts_with("delivery"), layer.colour));
     let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| layer.points.iter().map(|(_, y)| *y)));
@@ -326,17 +329,22 @@ pub(crate) fn offsets(data: &Data, partition: &str) -> Panel {
 fn lag(data: &Data, series: &Series) -> Panel {
     let assigned = data.groups.iter().filter(|record| record.event == crate::GroupEvent::Assigned);
     let groups: SortedMap<&str, &str> = assigned.map(|record| (record.node.as_str(), record.group.as_str())).collect();
-    let mut readers: SortedMap<String, Vec<Option<i64>>> = SortedMap::new();
+    let mut sums_by_reader: SortedMap<String, Vec<Option<i64>>> = SortedMap::new();
     for lag in &series.lag.all {
-        let reader =
-            groups.get(lag.consumer.as_str()).map_or_else(|| lag.consumer.clone(), |group| format!("group {group}"));
-        for (sum, records) in
-            readers.entry(reader).or_insert_with(|| vec![None; data.bins.count]).iter_mut().zip(&lag.records)
-        {
-            *sum = records.map(|records| records + sum.unwrap_or(0)).or(*sum);
+        let reader = match groups.get(lag.consumer.as_str()) {
+            Some(group) => format!("group {group}"),
+            None => lag.consumer.clone(),
+        };
+        // A bin stays `None` while the reader has no partition.
+        let sums = sums_by_reader.entry(reader).or_insert_with(|| vec![None; data.bins.count]);
+        for (sum, records) in sums.iter_mut().zip(&lag.records) {
+            if let Some(records) = records {
+                *sum = Some(sum.unwrap_or(0) + records);
+            }
         }
     }
-    let mut readers = Vec::from_iter(readers);
+    // Each colour is used once, so only the readers with the highest peaks get a line.
+    let mut readers = Vec::from_iter(sums_by_reader);
     readers.stable_sort_by_key(|(_, sums)| std::cmp::Reverse(sums.iter().max().copied()));
     let layers = readers.into_iter().zip(SERIES_COLOURS).map(|((name, sums), colour)| {
         let point =

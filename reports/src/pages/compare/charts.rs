@@ -71,7 +71,8 @@ impl Comparison {
         Layer { name: self.name_of(&self.groups[nth]), colour: (nth % COLOURS) as u8, draw, points }
     }
 
-    /// The median of each group as a line, and its range as an area. Both have a gap where no run has a value.
+    /// A chart of a figure over time, which `value` computes from a run's moments in one bin. Each group has its median as a
+    /// line, and its range as an area in `overlay`. Both have a gap where no run has a value. The caller sets the vertical axis.
     fn over_time(&self, id: &str, title: &str, value: fn(&[&Moment]) -> Option<f64>, overlay: &mut Overlay) -> Panel {
         let runs = || self.groups.iter().flat_map(|group| &group.runs);
         let end_s = runs().filter_map(|run| run.moments.last()).map(|last| last.at_s).fold(0.0, f64::max);
@@ -86,18 +87,26 @@ impl Comparison {
         let mut layers = Vec::new();
         for (nth, group) in self.groups.iter().enumerate().take(2 * COLOURS) {
             let values = Vec::from_iter(group.runs.iter().map(of_run));
-            let range =
-                |bin: usize| range_and_median(values.iter().filter_map(|run| run[bin])).unwrap_or([f64::NAN; 3]);
-            let ranges = Vec::from_iter((0..bins.count).map(|bin| (bins.middle_s(bin), range(bin))));
-            let layer = self.layer(nth, ranges.iter().map(|(at, [_, median, _])| (*at, *median)).collect());
-            overlay.areas.extend(ranges.split(|(_, [low, ..])| low.is_nan()).filter(|part| !part.is_empty()).map(
-                |part| Area {
+            let mut medians = Vec::new();
+            let mut ranges = Vec::new();
+            for bin in 0..bins.count {
+                let at_s = bins.middle_s(bin);
+                let values_in_bin = values.iter().filter_map(|run| run.get(bin).copied().flatten());
+                // NaN breaks the line and the area.
+                let [low, median, high] = range_and_median(values_in_bin).unwrap_or([f64::NAN; 3]);
+                medians.push((at_s, median));
+                ranges.push([at_s, low, high]);
+            }
+            let layer = self.layer(nth, medians);
+            for stretch in ranges.split(|[_, low, _]| low.is_nan()).filter(|stretch| !stretch.is_empty()) {
+                let points = stretch.to_vec();
+                overlay.areas.push(Area {
                     panel: id.to_owned(),
                     layer: layer.name.clone(),
                     colour: layer.colour,
-                    points: part.iter().map(|(at, [low, _, high])| [*at, *low, *high]).collect(),
-                },
-            ));
+                    points,
+                });
+            }
             layers.push(layer);
         }
         let has_seeds = self.groups.iter().any(|group| group.runs.len() > 1);
@@ -106,16 +115,22 @@ impl Comparison {
         Panel { timed: true, ..Panel::of_layers(id, &title, x, axis("", 0.0, 1.0), layers) }
     }
 
-    /// A percentile is drawn only if there are enough sends for it to differ from the maximum.
+    /// The chart of each group's latency at the percentiles of [`TAIL`]. A percentile is drawn only if there are enough sends for
+    /// it to differ from the maximum.
     fn tail(&self) -> Panel {
         let points = |group: &Group| {
             let sends = group.sends.len() as f64;
-            let known = (1..)
-                .zip(TAIL)
-                .filter(|(_, (_, share))| sends > 0.0 && (*share == 1.0 || sends * (1.0 - share) > 0.999));
-            Vec::from_iter(
-                known.map(|(x, (_, share))| (f64::from(x), group.sends.value_at_quantile(share) as f64 / 1e3)),
-            )
+            let mut points = Vec::new();
+            for (position, (_, quantile)) in (1..).zip(TAIL) {
+                let is_maximum = quantile == 1.0;
+                // The product may round to a little less than 1.
+                let has_slower_send = sends * (1.0 - quantile) > 0.999;
+                if sends > 0.0 && (is_maximum || has_slower_send) {
+                    let latency_ms = group.sends.value_at_quantile(quantile) as f64 / 1e3;
+                    points.push((f64::from(position), latency_ms));
+                }
+            }
+            points
         };
         let groups = self.groups.iter().enumerate().take(2 * COLOURS);
         let layers = Vec::from_iter(groups.map(|(nth, group)| self.layer(nth, points(group))));
@@ -158,7 +173,8 @@ impl Comparison {
 
     /// The axis of the groups, and each at its place, from the left. Numbers keep their distances, so that a line has its true shape.
     fn axis_of_groups(&self) -> (Axis, Vec<(f64, &Group)>) {
-        let Some((numbers, unit)) = self.numbers().filter(|_| self.is_sweep()) else {
+        let numbers_of_sweep = if self.is_sweep() { self.numbers() } else { None };
+        let Some((numbers, unit)) = numbers_of_sweep else {
             let names = self.groups.iter().map(|group| group.label.clone()).collect();
             return (named_axis(self.first_column(), names), (1..).map(f64::from).zip(&self.groups).collect());
         };
@@ -167,9 +183,11 @@ impl Comparison {
         let (least, most) = (places[0].0, places[places.len() - 1].0);
         let label = if unit.is_empty() { self.knob.clone() } else { format!("{} ({unit})", self.knob) };
         let margin = (most - least) * 0.05;
-        match least > 0.0 && most > least * WIDE {
-            true => (log_axis(&label, [least, most].into_iter()), places),
-            false => (axis(&label, least - margin, most + margin), places),
+        let is_wide = least > 0.0 && most > least * WIDE;
+        if is_wide {
+            (log_axis(&label, [least, most].into_iter()), places)
+        } else {
+            (axis(&label, least - margin, most + margin), places)
         }
     }
 

@@ -103,7 +103,7 @@ impl Comparison {
             }
             let name = self.name_of(group);
             lines.extend(causes.into_iter().map(|(why, seeds)| match seeds[..] {
-                // A run on real brokers may have no seed.
+                // The run has no seed.
                 [""] => format!("{name}: {why}"),
                 [only] => format!("{name}, seed {only}: {why}"),
                 _ => format!("{name}, seed {}: {why} (also {})", seeds[0], list(&seeds[1..])),

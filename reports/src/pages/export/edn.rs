@@ -32,8 +32,32 @@ struct Transaction {
     /// The place of its invocation among the operations.
     invoked: usize,
     polled: SortedMap<String, Vec<(i64, String)>>,
-    /// Record number, partition, value, and offset if it is known.
-    sent: Vec<(u64, String, String, Option<i64>)>,
+    sent: Vec<TransactionalSend>,
+}
+
+/// A send within a transaction.
+struct TransactionalSend {
+    /// The number that its client has given the record.
+    record: u64,
+    partition: String,
+    value: String,
+    /// `None` until an acknowledgement tells it.
+    offset: Option<i64>,
+}
+
+impl TransactionalSend {
+    /// The send in EDN, as it is invoked.
+    fn invoked(&self) -> String {
+        format!("[:send {} {}]", string(&self.partition), string(&self.value))
+    }
+
+    /// The send in EDN, with its offset if that is known.
+    fn completed(&self) -> String {
+        match self.offset {
+            Some(offset) => format!("[:send {} [{offset} {}]]", string(&self.partition), string(&self.value)),
+            None => self.invoked(),
+        }
+    }
 }
 
 #[derive(Default)]
@@ -43,7 +67,9 @@ struct History {
     /// The clients that send in transactions.
     transactional: SortedSet<String>,
     transactions: SortedMap<String, Transaction>,
+    /// The Jepsen processes whose last send has a definite outcome, so that they can take another.
     free: SortedSet<u64>,
+    /// The number of Jepsen processes so far.
     processes: u64,
     consumers: SortedMap<String, u64>,
     assigned: SortedMap<String, SortedSet<String>>,
@@ -102,70 +128,77 @@ impl History {
         }
     }
 
-    /// Takes a line of a client that sends in transactions.
+    /// Takes a line of a client that sends in transactions. Its polls and sends gather in its open transaction.
     fn take_in_transaction(&mut self, line: Line) {
-        let (time_s, record) = (line.time_s, line.record.unwrap_or_default());
-        let ends = match line.event.as_str() {
-            "transaction-committed" => Some(":ok"),
-            "transaction-aborted" => Some(":fail"),
-            // The transaction before has no end that its producer knows.
-            "transaction-begun" if self.transactions.get(&line.client).is_some_and(|open| !open.sent.is_empty()) => {
-                Some(":info")
-            }
-            _ => None,
-        };
-        if let Some(kind) = ends
-            && let Some(transaction) = self.transactions.remove(&line.client)
-        {
-            self.finish_transaction(transaction, time_s, kind);
-        }
-        if !matches!(line.event.as_str(), "transaction-begun" | "polled" | "send" | "acknowledged") {
-            return;
-        }
-        if !self.transactions.contains_key(&line.client) {
-            if line.event == "acknowledged" {
-                return;
-            }
-            let process = self.consumer(&line.client);
-            let invoked = self.out.len();
-            self.out.push(String::new());
-            let open = Transaction { process, time_s, invoked, polled: SortedMap::new(), sent: Vec::new() };
-            self.transactions.insert(line.client.clone(), open);
-        }
-        let Some(open) = self.transactions.get_mut(&line.client) else { return };
+        let record = line.record.unwrap_or_default();
         match line.event.as_str() {
+            "transaction-begun" => {
+                // If the transaction before has sent something, it has no end that its producer knows.
+                if self.transactions.get(&line.client).is_some_and(|open| !open.sent.is_empty()) {
+                    self.end_transaction(&line, ":info");
+                }
+                self.open_transaction(&line);
+            }
+            "transaction-committed" => self.end_transaction(&line, ":ok"),
+            "transaction-aborted" => self.end_transaction(&line, ":fail"),
             "polled" => {
+                let open = self.open_transaction(&line);
                 let polled = (line.offset.unwrap_or(-1), line.value.unwrap_or_default());
                 open.polled.entry(line.partition).or_default().push(polled);
             }
-            "send" => open.sent.push((record, line.partition, line.value.unwrap_or_default(), None)),
-            _ => {
-                if let Some(sent) = open.sent.iter_mut().find(|sent| sent.0 == record) {
-                    sent.3 = line.offset;
+            "send" => {
+                let open = self.open_transaction(&line);
+                let value = line.value.unwrap_or_default();
+                open.sent.push(TransactionalSend { record, partition: line.partition, value, offset: None });
+            }
+            "acknowledged" => {
+                if let Some(open) = self.transactions.get_mut(&line.client)
+                    && let Some(send) = open.sent.iter_mut().find(|send| send.record == record)
+                {
+                    send.offset = line.offset;
                 }
             }
+            _ => {}
         }
     }
 
+    /// The open transaction of a line's client. If there is none, one begins at the line's time.
+    fn open_transaction(&mut self, line: &Line) -> &mut Transaction {
+        if !self.transactions.contains_key(&line.client) {
+            let process = self.consumer(&line.client);
+            // The invocation lists all polls and sends, so its line stays empty until the transaction ends.
+            let invoked = self.out.len();
+            self.out.push(String::new());
+            let open =
+                Transaction { process, time_s: line.time_s, invoked, polled: SortedMap::new(), sent: Vec::new() };
+            self.transactions.insert(line.client.clone(), open);
+        }
+        self.transactions.get_mut(&line.client).expect("the client has an open transaction by now")
+    }
+
+    /// Ends the open transaction of a line's client at the line's time, if there is one.
+    fn end_transaction(&mut self, line: &Line, kind: &str) {
+        if let Some(transaction) = self.transactions.remove(&line.client) {
+            self.finish_transaction(transaction, line.time_s, kind);
+        }
+    }
+
+    /// Fills in the invocation of a transaction, and adds its completion of the `kind` `:ok`, `:fail` or `:info`. Only `:ok`
+    /// shows the polled records and the offsets of the sends.
     fn finish_transaction(&mut self, transaction: Transaction, time_s: f64, kind: &str) {
         let Transaction { process, time_s: begun_s, invoked, polled, sent } = transaction;
-        let polls = !polled.is_empty();
-        let sends = |known: bool| {
-            sent.iter().map(move |(_, partition, value, offset)| match offset.filter(|_| known) {
-                Some(offset) => format!("[:send {} [{offset} {}]]", string(partition), string(value)),
-                None => format!("[:send {} {}]", string(partition), string(value)),
-            })
-        };
-        let joined = |poll: Option<String>, known: bool| {
-            format!("[{}]", poll.into_iter().chain(sends(known)).collect::<Vec<_>>().join(" "))
-        };
-        let asked = joined(polls.then(|| "[:poll]".to_owned()), false);
-        let answered = match kind {
-            ":ok" => joined(polls.then(|| poll_of(&polled)), true),
-            _ => asked.clone(),
-        };
-        self.out[invoked] = line_of(invoked, begun_s, ":invoke", process, ":txn", &asked, None);
-        self.operation(time_s, kind, process, ":txn", &answered, None);
+        let mut requests = Vec::new();
+        let mut results = Vec::new();
+        if !polled.is_empty() {
+            requests.push("[:poll]".to_owned());
+            results.push(poll_of(&polled));
+        }
+        requests.extend(sent.iter().map(TransactionalSend::invoked));
+        results.extend(sent.iter().map(TransactionalSend::completed));
+        let invocation = format!("[{}]", requests.join(" "));
+        let completion = if kind == ":ok" { format!("[{}]", results.join(" ")) } else { invocation.clone() };
+        self.out[invoked] = line_of(invoked, begun_s, ":invoke", process, ":txn", &invocation, None);
+        self.operation(time_s, kind, process, ":txn", &completion, None);
         if kind == ":info" {
             // A Jepsen process ends with an operation of unknown outcome.
             self.consumers.retain(|_, known| *known != process);

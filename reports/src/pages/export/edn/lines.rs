@@ -58,66 +58,93 @@ pub(super) fn read(path: &Path) -> Result<Vec<Line>, ReportError> {
     Ok(lines)
 }
 
+/// The sends of each value, in the order of the history, by partition and value.
+type Sends = SortedMap<(String, String), Vec<Sent>>;
+
+/// Numbers the values that were sent more than once to a partition, in their sends and polls, and the topics that were created
+/// again.
 fn tell_apart(lines: &mut [Line]) {
-    // A record may reach a topic that was created after its send, so sends are compared without the topic's number.
-    let value_of = |line: &Line| (line.partition.clone(), line.value.clone().unwrap_or_default());
-    let (mut sends, mut latest) = (Vec::<Sent>::new(), SortedMap::new());
-    let mut same: SortedMap<(String, String), Vec<usize>> = SortedMap::new();
-    for (n, line) in lines.iter().enumerate() {
-        let record = (line.client.as_str(), line.record);
-        match line.event.as_str() {
-            "send" => {
-                latest.insert(record, sends.len());
-                same.entry(value_of(line)).or_default().push(sends.len());
-                sends.push(Sent { line: n, place: None, failed: false });
-            }
-            "acknowledged" => {
-                if let Some(&sent) = latest.get(&record) {
-                    sends[sent].place = line.offset.filter(|offset| *offset >= 0).map(|offset| (key(line), offset));
-                }
-            }
-            "failed" => {
-                if let Some(&sent) = latest.get(&record) {
-                    sends[sent].failed = line.definite == Some(true);
-                }
-            }
-            _ => {}
-        }
-    }
-    let mut known: SortedMap<(String, i64, String), usize> = SortedMap::new();
-    let mut found = Vec::new();
-    for (n, line) in lines.iter().enumerate().filter(|(_, line)| line.event == "polled") {
-        let value = value_of(line);
-        let Some(same) = same.get(&value) else { continue };
-        let place = (key(line), line.offset.unwrap_or(-1));
-        let sent = *known.entry((place.0.clone(), place.1, value.1)).or_insert_with(|| {
-            let here = same.iter().rposition(|sent| sends[*sent].place.as_ref() == Some(&place));
-            let free = |failed: bool| {
-                same.iter().position(|sent| sends[*sent].place.is_none() && sends[*sent].failed == failed)
-            };
-            here.or_else(|| free(false)).or_else(|| free(true)).unwrap_or(0)
-        });
-        found.push((n, sent, same.len()));
-        // A send that was not acknowledged is in the topic in which its record was seen.
-        let sent = &mut sends[same[sent]];
-        sent.place.get_or_insert(place);
-    }
-    for (n, sent, count) in found {
-        number(&mut lines[n], sent, count);
-    }
-    for same in same.into_values() {
-        for (n, sent) in same.iter().enumerate() {
-            let Sent { line, place, .. } = &sends[*sent];
-            number(&mut lines[*line], n, same.len());
-            if let Some((partition, _)) = place {
-                lines[*line].partition.clone_from(partition);
-                lines[*line].deleted_before = None;
+    let mut sends = sends_by_value(lines);
+    number_polls(lines, &mut sends);
+    for of_one_value in sends.into_values() {
+        for (nth, sent) in of_one_value.iter().enumerate() {
+            let line = &mut lines[sent.line];
+            number(line, nth, of_one_value.len());
+            // A send belongs to the topic that has its record. That name already includes the topic's number.
+            if let Some((partition, _)) = &sent.place {
+                line.partition.clone_from(partition);
+                line.deleted_before = None;
             }
         }
     }
     for line in lines {
         line.partition = key(line);
     }
+}
+
+/// The partition and the value of a line. A record may reach a topic that was created after its send, so sends are compared
+/// without the topic's number.
+fn partition_and_value(line: &Line) -> (String, String) {
+    (line.partition.clone(), line.value.clone().unwrap_or_default())
+}
+
+/// The sends of a history, each with the outcome that its client has learned.
+fn sends_by_value(lines: &[Line]) -> Sends {
+    let mut all = Vec::<Sent>::new();
+    // The index in `all` of the latest send, by client and record number.
+    let mut latest = SortedMap::new();
+    for (index, line) in lines.iter().enumerate() {
+        let record = (line.client.as_str(), line.record);
+        match line.event.as_str() {
+            "send" => {
+                latest.insert(record, all.len());
+                all.push(Sent { line: index, place: None, failed: false });
+            }
+            "acknowledged" => {
+                if let Some(&sent) = latest.get(&record) {
+                    all[sent].place = line.offset.filter(|offset| *offset >= 0).map(|offset| (key(line), offset));
+                }
+            }
+            "failed" => {
+                if let Some(&sent) = latest.get(&record) {
+                    all[sent].failed = line.definite == Some(true);
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut by_value = Sends::new();
+    for sent in all {
+        by_value.entry(partition_and_value(&lines[sent.line])).or_default().push(sent);
+    }
+    by_value
+}
+
+/// Gives each polled value the number of the send that wrote it. A send without a place gets that of its poll.
+fn number_polls(lines: &mut [Line], sends: &mut Sends) {
+    // All polls of one value at one place have the same writer.
+    let mut writers: SortedMap<((String, i64), String), usize> = SortedMap::new();
+    for line in lines.iter_mut().filter(|line| line.event == "polled") {
+        let (partition, value) = partition_and_value(line);
+        let Some(candidates) = sends.get_mut(&(partition, value.clone())) else { continue };
+        let place = (key(line), line.offset.unwrap_or(-1));
+        let writer = *writers.entry((place.clone(), value)).or_insert_with(|| likely_writer(candidates, &place));
+        // A send that was not acknowledged is in the topic in which its record was seen.
+        candidates[writer].place.get_or_insert(place);
+        number(line, writer, candidates.len());
+    }
+}
+
+/// The index of the send, among those of one value, that has written the record at a place.
+///
+/// That is the last one that was acknowledged there. Otherwise it is the first one without a place, preferably one that has not
+/// definitely failed. If there is none, the record is in the log twice, and counts as the first send's.
+fn likely_writer(candidates: &[Sent], place: &(String, i64)) -> usize {
+    let acknowledged_here = candidates.iter().rposition(|sent| sent.place.as_ref() == Some(place));
+    acknowledged_here
+        .or_else(|| candidates.iter().position(|sent| sent.place.is_none() && !sent.failed))
+        .or_else(|| candidates.iter().position(|sent| sent.place.is_none()))
+        .unwrap_or(0)
 }
 
 /// The partition of a line, as Jepsen's checker is to know it.
@@ -128,6 +155,7 @@ fn key(line: &Line) -> String {
     }
 }
 
+/// Appends the number of send `n`, counted from 0, to the value of a line, if that value has more than one send.
 fn number(line: &mut Line, n: usize, count: usize) {
     if count > 1 {
         line.value = Some(format!("{} ({})", line.value.as_deref().unwrap_or_default(), n + 1));
