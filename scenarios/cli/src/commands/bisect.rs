@@ -169,42 +169,58 @@ impl Search<'_> {
         Ok(false)
     }
 
+    /// Searches for the first release that fails, and prints it with the command that shows the failure.
     fn run(&mut self) -> Result<Exit, BisectError> {
-        let BisectArgs { file, releases, world, .. } = self.args;
-        let all = releases.all()?;
-        if !self.fails(all[all.len() - 1], true)? {
+        let releases = &self.args.releases;
+        let versions = releases.all()?;
+        let newest = versions[versions.len() - 1];
+        if !self.fails(newest, true)? {
             print_line("the newest release does not fail: give more --seeds, or a later release");
             return Ok(Exit::Inconclusive);
         }
-        let fails = |at: usize, tries_all| {
-            let tried = (!interrupt::has_come()).then(|| unless_interrupted(self.fails(all[at], tries_all)))?;
-            tried.map_err(|why| print_line(format!("{} is left out: {why}", releases.name(all[at])))).ok()?
-        };
-        let (good, bad) = search(all.len(), fails);
+        let (last_good, first_bad) = search(versions.len(), |at, tries_all| self.try_release(versions[at], tries_all));
+        let failing = releases.name(versions[first_bad]);
         if interrupt::has_come() {
-            print_line(format!("the first release that is known to fail is {}", releases.name(all[bad])));
+            print_line(format!("the first release that is known to fail is {failing}"));
             return Ok(Exit::Inconclusive);
         }
-        let Some(good) = good else {
+        let Some(last_good) = last_good else {
             print_line("no release passes: begin with an earlier one");
             return Ok(Exit::Inconclusive);
         };
-        let (first, doubt) =
-            (releases.name(all[bad]), if good + 1 < bad { "; those between could not be tested" } else { "" });
+        let passing = versions[last_good];
+        let doubt = if last_good + 1 < first_bad { "; those between could not be tested" } else { "" };
         print_line(format!(
-            "the first release that fails is {first}, and the last that does not is {}{doubt}",
-            all[good]
+            "the first release that fails is {failing}, and the last that does not is {passing}{doubt}"
         ));
-        let run = CommandLine::in_any_world("run")
-            .path(file)
-            .word("--deterministic")
-            .option(if releases.library.is_some() { "--client" } else { "--world" }, &first);
+        self.print_next_command(&failing);
+        Ok(Exit::AllHeld)
+    }
+
+    /// Whether a release fails. `None` means that it cannot be tested, or that the search is interrupted.
+    fn try_release(&mut self, version: Version, tries_all: bool) -> Option<bool> {
+        if interrupt::has_come() {
+            return None;
+        }
+        match unless_interrupted(self.fails(version, tries_all)) {
+            Ok(fails) => fails,
+            Err(why) => {
+                print_line(format!("{} is left out: {why}", self.args.releases.name(version)));
+                None
+            }
+        }
+    }
+
+    /// Prints the command that runs the last failed seed on a release of the client library or of the brokers.
+    fn print_next_command(&self, release: &str) {
+        let BisectArgs { file, releases, world, .. } = self.args;
+        let release_flag = if releases.library.is_some() { "--client" } else { "--world" };
+        let run = CommandLine::in_any_world("run").path(file).word("--deterministic").option(release_flag, release);
         let run = world.iter().fold(run, |run, name| run.option("--world", name));
         print_line(match &self.request.subject {
             Subject::Seed(..) => format!("next: {}", run.option("--seed", &format!("{:#x}", self.failed)).finish()),
             Subject::Plan(..) => format!("next, with seed {:#x} in the plan: {}", self.failed, run.finish()),
         });
-        Ok(Exit::AllHeld)
     }
 }
 

@@ -46,6 +46,7 @@ const LOAD_LASTS: Span = Span::from_secs(60);
 /// Simulated brokers need no warm-up, so a shorter run gives their percentiles.
 const SIMULATION_LASTS: Span = Span::from_secs(10);
 
+/// Measures real brokers, and prints the `[cluster]` settings with which the simulator has their times.
 pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
     let human = OutputArgs { message_format: MessageFormat::Human };
     let world = chosen.world();
@@ -56,30 +57,38 @@ pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
         );
         return Exit::Usage;
     }
-    let scenario = match args
-        .scenario
-        .as_deref()
-        .map_or_else(|| Ok(Scenario::parse(Source::new("calibration", DEFAULT))?), Scenario::load)
-    {
+    let loaded = match args.scenario.as_deref() {
+        Some(path) => Scenario::load(path),
+        None => Scenario::parse(Source::new("calibration", DEFAULT)).map_err(Into::into),
+    };
+    let scenario = match loaded {
         Ok(scenario) => scenario,
         Err(wrong) => return complain(&Wrong::File(wrong), human),
     };
-    let done = measure(&healthy(&scenario, LOAD_LASTS), &healthy(&scenario, SIMULATION_LASTS), world).and_then(
-        |(times, start)| {
-            let start = format!("\"{}ms\"", start.as_millis());
-            print(&format!("\n[cluster]\nstart_time = {start}\ncalibration = {}\n", times.to_toml()));
-            args.scenario.iter().filter(|_| args.write).try_for_each(|path| {
-                let mut file: toml_edit::DocumentMut = files::load(path)?.text().parse()?;
-                file.entry("cluster").or_insert(toml_edit::table())["calibration"] = times.to_toml().parse()?;
-                file["cluster"]["start_time"] = start.parse()?;
-                tribunal_reports::whole_file::write(path, file.to_string())
-                    .map_err(|error| format!("{}: {error}", path.display()))?;
-                print_line(format!("wrote {}", path.display()));
-                Ok(())
-            })
-        },
-    );
-    done.map_err(|why| say_error(why, human)).map_or(Exit::Failed, |()| Exit::AllHeld)
+    if let Err(why) = measure_and_print(&scenario, world, args) {
+        say_error(why, human);
+        return Exit::Failed;
+    }
+    Exit::AllHeld
+}
+
+/// Measures the scenario's cluster and prints the settings. With `--write` it also puts them into the scenario's file.
+fn measure_and_print(scenario: &Scenario, world: &dyn World, args: &CalibrateArgs) -> Result<(), Failure> {
+    let (times, start) = measure(&healthy(scenario, LOAD_LASTS), &healthy(scenario, SIMULATION_LASTS), world)?;
+    let start_time = format!("\"{}ms\"", start.as_millis());
+    let calibration = times.to_toml();
+    print(&format!("\n[cluster]\nstart_time = {start_time}\ncalibration = {calibration}\n"));
+    if args.write
+        && let Some(path) = &args.scenario
+    {
+        let mut file: toml_edit::DocumentMut = files::load(path)?.text().parse()?;
+        file.entry("cluster").or_insert(toml_edit::table())["calibration"] = calibration.parse()?;
+        file["cluster"]["start_time"] = start_time.parse()?;
+        tribunal_reports::whole_file::write(path, file.to_string())
+            .map_err(|error| format!("{}: {error}", path.display()))?;
+        print_line(format!("wrote {}", path.display()));
+    }
+    Ok(())
 }
 
 type Failure = Box<dyn std::error::Error>;

@@ -79,62 +79,81 @@ impl Conclusion {
     }
 }
 
+/// Compares scenario files or stored runs, prints the conclusions, and writes the page.
 pub(super) fn compare(request: &Request<'_>) -> Exit {
     let out = request.out.map_or_else(|| Path::new(DEFAULT_OUT).join("compare"), Path::to_owned);
     let mut findings = Findings::default();
-    let comparison = match request.paths.iter().all(|path| is_scenario(path)) {
-        true => of_scenarios(request, &out, &mut findings),
-        false if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) => {
-            Err(complain(&Wrong::usage(ComparisonError::FilesAndRuns), request.output))
-        }
-        false => Result::<Vec<_>, _>::from_iter(request.paths.iter().map(|run| recording::as_run(run, request.output)))
-            .and_then(|runs| Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))),
+    let comparison = match of_paths(request, &out, &mut findings) {
+        Ok(comparison) => comparison,
+        Err(exit) => return exit,
     };
     let notes = merged_notes(&findings.notes);
-    let aside = notes.iter().map(|text| format!("note: {}", shown_note(text)));
-    let written = comparison.and_then(|comparison| {
-        let answer = [doubts(&comparison), comparison.conclusions()].concat();
-        match request.output.message_format {
-            MessageFormat::Json => aside.for_each(note),
-            MessageFormat::Human if request.purpose == Purpose::Page => answer.into_iter().chain(aside).for_each(note),
-            MessageFormat::Human => {
-                let answer = String::from_iter(answer.iter().map(line_of));
-                print(
-                    &(answer
-                        + &settings(&comparison)
-                        + &figures(&comparison)
-                        + &terminal::PrintedNotes::default().fold(&notes)),
-                );
-            }
+    print_conclusions(&comparison, &notes, request);
+    let page = match comparison.write(&out, request.options) {
+        Ok(page) => page,
+        Err(error) => return unreadable(error, request.output),
+    };
+    match request.output.message_format {
+        MessageFormat::Human => print_line(page.display()),
+        MessageFormat::Json => print_json(&comparison, &notes, &page),
+    }
+    if findings.has_violation && request.purpose == Purpose::Verdict {
+        return Exit::Violation;
+    }
+    exit(&comparison)
+}
+
+/// Runs scenario files, or reads stored runs. A mix is refused. An error is the exit code, and its reason has been printed.
+fn of_paths(request: &Request<'_>, out: &Path, findings: &mut Findings) -> Result<Comparison, Exit> {
+    if request.paths.iter().all(|path| is_scenario(path)) {
+        return of_scenarios(request, out, findings);
+    }
+    if request.seeds.is_some() || request.paths.iter().any(|path| is_scenario(path)) {
+        return Err(complain(&Wrong::usage(ComparisonError::FilesAndRuns), request.output));
+    }
+    let mut runs = Vec::new();
+    for path in request.paths {
+        runs.push(recording::as_run(path, request.output)?);
+    }
+    Comparison::of_runs(&runs).map_err(|error| unreadable(error, request.output))
+}
+
+/// Prints the conclusions and the notes. They go to standard error where standard output is for JSON or for the page's path.
+fn print_conclusions(comparison: &Comparison, notes: &[String], request: &Request<'_>) {
+    let conclusions = [doubts(comparison), comparison.conclusions()].concat();
+    let note_lines = notes.iter().map(|text| format!("note: {}", shown_note(text)));
+    match request.output.message_format {
+        MessageFormat::Json => note_lines.for_each(note),
+        MessageFormat::Human if request.purpose == Purpose::Page => {
+            conclusions.into_iter().chain(note_lines).for_each(note);
         }
-        let page = comparison.write(&out, request.options).map_err(|error| unreadable(error, request.output))?;
-        Ok((page, comparison))
-    });
-    written.map_or_else(
-        |exit| exit,
-        |(page, comparison)| {
-            match request.output.message_format {
-                MessageFormat::Human => print_line(page.display()),
-                MessageFormat::Json => {
-                    let side = |group: &Group| {
-                        let (runs, cut_short) = (group.runs.len(), group.cut_short());
-                        serde_json::json!({ "label": group.label, "runs": runs, "cut_short": cut_short, "figures": ranges(group) })
-                    };
-                    let value = Written {
-                        path: &page,
-                        notes: notes.iter().map(|text| shown_note(text)).collect(),
-                        result: Conclusion::of(&comparison),
-                        groups: comparison.groups.iter().map(side).collect(),
-                    };
-                    json::print(&json::Tagged { r#type: "written", value });
-                }
-            }
-            if findings.has_violation && request.purpose == Purpose::Verdict {
-                return Exit::Violation;
-            }
-            exit(&comparison)
-        },
-    )
+        MessageFormat::Human => {
+            let mut text = String::from_iter(conclusions.iter().map(line_of));
+            text += &settings(comparison);
+            text += &figures(comparison);
+            text += &terminal::PrintedNotes::default().fold(notes);
+            print(&text);
+        }
+    }
+}
+
+/// Prints the JSON message about a written page, with the conclusions and the figures of each side.
+fn print_json(comparison: &Comparison, notes: &[String], page: &Path) {
+    let side = |group: &Group| {
+        serde_json::json!({
+            "label": group.label,
+            "runs": group.runs.len(),
+            "cut_short": group.cut_short(),
+            "figures": ranges(group),
+        })
+    };
+    let value = Written {
+        path: page,
+        notes: notes.iter().map(|text| shown_note(text)).collect(),
+        result: Conclusion::of(comparison),
+        groups: comparison.groups.iter().map(side).collect(),
+    };
+    json::print(&json::Tagged { r#type: "written", value });
 }
 
 pub(super) fn exit(comparison: &Comparison) -> Exit {

@@ -15,44 +15,58 @@ use super::wrong::Wrong;
 /// The configurations, and the scenarios.
 type Selection = (Vec<Configuration>, Vec<Subject>);
 
+/// The configurations and scenarios that the arguments name. Without names or `--from`, they are the shipped configurations.
 pub(super) fn selected(args: &CheckArgs) -> Result<Selection, Wrong> {
-    let (mut configs, mut subjects) = (Vec::new(), Vec::new());
+    let mut configs = Vec::new();
+    let mut scenarios = Vec::new();
     if !args.from.is_empty() {
-        subjects.push(Subject::imported(args)?);
+        scenarios.push(Subject::imported(args)?);
     } else if args.configurations.is_empty() {
         configs.extend(Configuration::shipped().filter(|config| args.nightly || !config.is_nightly()));
     }
     for wanted in &args.configurations {
-        let name = wanted.to_string_lossy();
-        let shipped = Configuration::shipped_files()
-            .find(|(file, _)| file.trim_end_matches(".toml") == name.trim_end_matches(".toml"));
-        let (name, text) = match shipped {
-            Some((file, text)) if !wanted.is_file() => (file.to_owned(), text.to_owned()),
-            _ => match tribunal_text::read(wanted) {
-                Ok(_) if super::select::is_of_deployment(wanted) => {
-                    return Err(Wrong::usage(CheckError::Deployment(name.to_string())));
-                }
-                Ok(text) if is_scenario(&text) => {
-                    subjects.push(Subject::of(files::load(wanted)?)?);
-                    continue;
-                }
-                Ok(text) => (name.into_owned(), text),
-                Err(_) if let Some(source) = files::builtin(&name) => {
-                    subjects.push(Subject::of(source)?);
-                    continue;
-                }
-                Err(error) => return Err(unknown(wanted, &error)),
-            },
-        };
-        configs.push(parse(&name, &text)?);
+        match find(wanted)? {
+            Named::Configuration { name, text } => configs.push(parse(&name, &text)?),
+            Named::Scenario(source) => scenarios.push(Subject::of(source)?),
+        }
     }
-    let of_configurations = !args.bugs.is_empty() || args.order.is_some() || args.explore.is_some() || args.fail_fast;
-    if of_configurations && !subjects.is_empty() {
+    let has_configuration_flags =
+        !args.bugs.is_empty() || args.order.is_some() || args.explore.is_some() || args.fail_fast;
+    if has_configuration_flags && !scenarios.is_empty() {
         return Err(Wrong::usage(CheckError::FlagsOfConfiguration));
-    } else if subjects.is_empty() && (args.tolerate.is_some() || args.world.is_given()) {
+    }
+    let has_scenario_flags = args.tolerate.is_some() || args.world.is_given();
+    if has_scenario_flags && scenarios.is_empty() {
         return Err(Wrong::usage(CheckError::FlagsOfScenario));
     }
-    Ok((configs.into_iter().map(|config| config.with_bugs(&args.bugs)).collect(), subjects))
+    Ok((configs.into_iter().map(|config| config.with_bugs(&args.bugs)).collect(), scenarios))
+}
+
+/// The file that an argument names, before it is parsed.
+enum Named {
+    Configuration { name: String, text: String },
+    Scenario(Source),
+}
+
+/// Finds what an argument names: a file, or else a shipped configuration, or else a built-in scenario.
+fn find(wanted: &Path) -> Result<Named, Wrong> {
+    let name = wanted.to_string_lossy();
+    let shipped = Configuration::shipped_files()
+        .find(|(file, _)| file.trim_end_matches(".toml") == name.trim_end_matches(".toml"));
+    if let Some((file, text)) = shipped
+        && !wanted.is_file()
+    {
+        return Ok(Named::Configuration { name: file.to_owned(), text: text.to_owned() });
+    }
+    match tribunal_text::read(wanted) {
+        Ok(_) if super::select::is_of_deployment(wanted) => Err(Wrong::usage(CheckError::Deployment(name.to_string()))),
+        Ok(text) if is_scenario(&text) => Ok(Named::Scenario(files::load(wanted)?)),
+        Ok(text) => Ok(Named::Configuration { name: name.into_owned(), text }),
+        Err(error) => match files::builtin(&name) {
+            Some(source) => Ok(Named::Scenario(source)),
+            None => Err(unknown(wanted, &error)),
+        },
+    }
 }
 
 /// Whether a file has keys of a scenario and none that only a configuration has, even if it has mistakes.

@@ -52,7 +52,7 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
     let (folder, file) = places(args.how.out.as_deref());
     let refined = Refined(world);
     let world: &dyn World = if args.how.check_refinement { &refined } else { world };
-    match done(args, &files, &folder, &file, world, task) {
+    match hunt_and_report(args, &files, &folder, &file, world, task) {
         Ok(exit) => exit,
         Err(error) => {
             say_error(error, output);
@@ -61,11 +61,12 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>, task: Option<&Task>) ->
     }
 }
 
-fn done(
+/// Hunts, saves the record as `record_file`, shrinks the finds, and reports them. Without `files` the scenarios are generated.
+fn hunt_and_report(
     args: &HuntArgs,
     files: &[Arc<Scenario>],
     folder: &Path,
-    file: &Path,
+    record_file: &Path,
     world: &dyn World,
     task: Option<&Task>,
 ) -> Result<Exit, RunError> {
@@ -75,50 +76,89 @@ fn done(
     let mut progress = Progress { task, ..Progress::new(output, &options, !args.how.no_report) };
     let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
-    // No file that cannot be written keeps a find from being reported.
-    let mut unwritten: Vec<Cause> = Vec::from_iter(hunted.unwritten.take().map(Cause::from));
+    // Errors of writing are collected and printed last, so that none keeps a find from being reported.
+    let mut write_errors: Vec<Cause> = Vec::from_iter(hunted.unwritten.take().map(Cause::from));
     // The record is saved before anything else is done with the finds.
-    let mut saved = hunted.record.write(file);
-    for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
-        say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
-    }
-    if hunted.errors.len() > SHOWN_ERRORS {
-        say_error(format!("in all, {} seeds have no verdict", hunted.errors.len()), output);
-    }
+    let mut saved = hunted.record.write(record_file);
+    print_seeds_without_verdict(&hunted, output);
     if !args.no_shrink && !hunted.failures.is_empty() {
-        unwritten.extend(shrink_all(&mut hunted, &options, args, world).err().map(Cause::from));
-        saved = hunted.record.write(file);
-    }
-    unwritten.extend(report(&hunted.record, &args.machines, output).err());
-    let write_page = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
-    let page =
-        saved.and_then(|()| (!args.how.no_report).then(|| write_page(file, ReportOptions::default())).transpose());
-    let page = page.map_err(|error| unwritten.push(Cause::from(error)));
-    if let (Ok(page), MessageFormat::Human) = (page, output.message_format) {
-        print_line(
-            page.map_or(format!("  record: {}", file.display()), |page| format!("  report: {}", page.display())),
-        );
-        if let Some(next) = hunted.go_on_at.filter(|_| interrupt::has_come()) {
-            let spent: f64 = hunted.record.shards.values().map(|shard| shard.wall_s).sum();
-            let (command, next_file) = again(args, file, next, options.seeds.end, Duration::from_secs_f64(spent));
-            print_line(format!("interrupted; to continue: {command}"));
-            let merge = CommandLine::new("merge").path(file).path(&next_file).finish();
-            print_line(format!("then combine both: {merge}"));
+        if let Err(error) = shrink_all(&mut hunted, &options, args, world) {
+            write_errors.push(Cause::from(error));
         }
+        saved = hunted.record.write(record_file);
     }
-    unwritten.iter().for_each(|error| say_error(error, output));
+    if let Err(error) = report(&hunted.record, &args.machines, output) {
+        write_errors.push(error);
+    }
+    match saved.and_then(|()| write_page(record_file, args)) {
+        Ok(page) if output.message_format == MessageFormat::Human => {
+            print_result_path(page.as_deref(), record_file);
+            print_how_to_continue(&hunted, args, record_file, options.seeds.end);
+        }
+        Ok(_) => {}
+        Err(error) => write_errors.push(Cause::from(error)),
+    }
+    for error in &write_errors {
+        say_error(error, output);
+    }
     if files.is_empty() {
         print_unsaved_plans(&hunted);
     }
     for seed in &hunted.not_deterministic {
         say_error(format!("not deterministic: seed {seed:#x} had two traces"), output);
     }
-    Ok(match () {
-        () if !hunted.not_deterministic.is_empty() => Exit::NotDeterministic,
-        () if !hunted.errors.is_empty() && hunted.errors.len() as u64 == hunted.record.runs_done() => Exit::Failed,
-        () if !unwritten.is_empty() && hunted.failures.is_empty() => Exit::Failed,
-        () => exit_of(&hunted.record),
-    })
+    Ok(exit_of_hunt(&hunted, !write_errors.is_empty()))
+}
+
+/// Prints the errors of the first runs that have no verdict, and their number if there are more.
+fn print_seeds_without_verdict(hunted: &Hunted, output: OutputArgs) {
+    for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
+        say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
+    }
+    if hunted.errors.len() > SHOWN_ERRORS {
+        say_error(format!("in all, {} seeds have no verdict", hunted.errors.len()), output);
+    }
+}
+
+/// Writes the page of a saved record, and returns its path. With `--no-report` there is none.
+fn write_page(record_file: &Path, args: &HuntArgs) -> Result<Option<PathBuf>, ReportError> {
+    if args.how.no_report {
+        return Ok(None);
+    }
+    let write = if interrupt::has_come() { write_interrupted_hunt_page } else { write_hunt_page };
+    write(record_file, ReportOptions::default()).map(Some)
+}
+
+fn print_result_path(page: Option<&Path>, record_file: &Path) {
+    match page {
+        Some(page) => print_line(format!("  report: {}", page.display())),
+        None => print_line(format!("  record: {}", record_file.display())),
+    }
+}
+
+/// After an interruption, prints the commands that hunt the remaining seeds and merge both records.
+fn print_how_to_continue(hunted: &Hunted, args: &HuntArgs, record_file: &Path, end_seed: u64) {
+    let Some(next_seed) = hunted.go_on_at else { return };
+    if !interrupt::has_come() {
+        return;
+    }
+    let spent_s: f64 = hunted.record.shards.values().map(|shard| shard.wall_s).sum();
+    let (command, next_file) = again(args, record_file, next_seed, end_seed, Duration::from_secs_f64(spent_s));
+    print_line(format!("interrupted; to continue: {command}"));
+    let merge = CommandLine::new("merge").path(record_file).path(&next_file).finish();
+    print_line(format!("then combine both: {merge}"));
+}
+
+/// The exit code of a hunt that has just run. A find matters more than a file that could not be written.
+fn exit_of_hunt(hunted: &Hunted, has_write_errors: bool) -> Exit {
+    if !hunted.not_deterministic.is_empty() {
+        return Exit::NotDeterministic;
+    }
+    let no_run_has_verdict = !hunted.errors.is_empty() && hunted.errors.len() as u64 == hunted.record.runs_done();
+    if no_run_has_verdict || (has_write_errors && hunted.failures.is_empty()) {
+        return Exit::Failed;
+    }
+    exit_of(&hunted.record)
 }
 
 /// Prints the plan of each failure that no file has. A generated scenario depends on earlier seeds, so its seed is not enough.

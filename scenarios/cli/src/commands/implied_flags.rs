@@ -111,37 +111,48 @@ impl Given<'_> {
         }
     }
 
-    /// `hunt FILE` means `hunt --scenario FILE` if a program can fail in it.
+    /// `hunt FILE` means `hunt --scenario FILE` if a program can fail in it. Otherwise the files are run at many seeds, and the
+    /// flags of a program's hunt are refused.
     fn complete_hunt(&self, args: &mut HuntArgs) -> Result<(), FlagError> {
         if args.paths.is_empty() {
             return Ok(());
         }
-        if let ([file], [_]) = (&self.files[..], &args.paths[..])
+        let has_flag_of_seed_hunt = OF_SEED_HUNTS.into_iter().chain(["brokers", "racks"]).any(|id| self.has(id));
+        if let [file] = &self.files[..]
+            && args.paths.len() == 1
             && (self.has("command") || file.is_hunted_as_program())
             && !file.is_plan()
-            && !OF_SEED_HUNTS.into_iter().chain(["brokers", "racks"]).any(|id| self.has(id))
+            && !has_flag_of_seed_hunt
         {
             args.program.scenario = Some(file.name().into());
             args.paths.clear();
             return Ok(());
         }
-        let of_programs = ProgramArgs::augment_args(clap::Command::new(""));
-        if let Some(typed) = of_programs.get_arguments().find(|one| self.has(one.get_id().as_str())) {
-            let flag = typed.get_long().map_or("a command".to_owned(), |long| format!("--{long}"));
-            return Err(match typed.get_id().as_str() {
-                "brokers" | "racks" => FlagError::SetByFile { flag },
-                _ => FlagError::NeedsProgram { flag },
-            });
-        } else if args.partition.is_some() && !self.has("seeds") {
+        self.refuse_program_flags()?;
+        if args.partition.is_some() && !self.has("seeds") {
             return Err(FlagError::PartitionWithoutSeeds);
         }
         for file in self.files.iter().filter(|file| file.has_programs()) {
-            let (name, flag) = (file.name(), if file.is_hunted_as_program() { "" } else { "--scenario " });
+            let name = file.name();
+            let flag = if file.is_hunted_as_program() { "" } else { "--scenario " };
             note(format!(
                 "note: this runs {name} at many seeds, with only its own faults; `tribunal hunt {flag}{name}` adds faults"
             ));
         }
         Ok(())
+    }
+
+    /// Fails if the user has given a flag, or a command, that only the hunt of a program takes.
+    fn refuse_program_flags(&self) -> Result<(), FlagError> {
+        let program_flags = ProgramArgs::augment_args(clap::Command::new(""));
+        let Some(given) = program_flags.get_arguments().find(|one| self.has(one.get_id().as_str())) else {
+            return Ok(());
+        };
+        let flag = given.get_long().map_or("a command".to_owned(), |long| format!("--{long}"));
+        Err(match given.get_id().as_str() {
+            "brokers" | "racks" => FlagError::SetByFile { flag },
+            _ => FlagError::NeedsProgram { flag },
+        })
     }
 
     /// A hunt in a program takes simulated time, unless something else has chosen its time or needs real time.

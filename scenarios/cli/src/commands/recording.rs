@@ -123,6 +123,16 @@ struct Replayed {
 }
 
 impl Replayed {
+    fn exit(&self) -> Exit {
+        if !self.violations.is_empty() {
+            Exit::Violation
+        } else if self.is_partial() {
+            Exit::NotReproduced
+        } else {
+            Exit::AllHeld
+        }
+    }
+
     /// Whether the replay stopped where this build's effects differ.
     fn is_partial(&self) -> bool {
         self.diverged.as_ref().is_some_and(|diverged| !diverged.stored_outputs)
@@ -184,65 +194,59 @@ struct Violation {
     detail: String,
 }
 
-/// Runs the machines of a recording again. A whole replay must have `hash`, if that is given.
+/// Runs the brokers of the recording in `what` again, and prints the result. `hash` is the trace hash of a run that was made
+/// of this recording, if the user has named such a run.
 pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit {
-    let (how, output) = (&args.how, args.how.output);
-    let changes = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
-    if changes || how.check_determinism || how.check_refinement {
-        return complain(&Wrong::usage(ReplayError::ChangedRecording), output);
+    let how = &args.how;
+    let changes_run = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
+    if changes_run || how.check_determinism || how.check_refinement {
+        return complain(&Wrong::usage(ReplayError::ChangedRecording), how.output);
     }
-    if args.events {
-        return list(what, args).map_or_else(|unseen| unseen.say(output), |()| Exit::AllHeld);
+    let outcome = if args.events { list(what, args).map(|()| Exit::AllHeld) } else { run_and_print(what, hash, args) };
+    outcome.unwrap_or_else(|unseen| unseen.say(how.output))
+}
+
+/// Replays a recording and prints the result. A replay to the end must have `expected_hash`, if that is given.
+fn run_and_print(what: &Path, expected_hash: Option<&str>, args: &ReplayArgs) -> Result<Exit, Unseen> {
+    let output = args.how.output;
+    let stops_early = args.until.is_some();
+    let (replayed, took) = run_with_logs(what, args)?;
+    let is_whole = !stops_early && !replayed.is_partial();
+    if is_whole && expected_hash.is_some_and(|expected| !expected.ends_with(&replayed.hash)) {
+        let (run, recording) = (args.what.display(), what.display());
+        let why = format!("{run} was made of another recording than {recording} is now, or with --until");
+        say_error(format!("{why}; name the recording itself"), output);
+        return Ok(Exit::NotReproduced);
     }
-    // A recording has the contents of messages, so a traced broker's lines come from the replay itself.
-    let in_words = Vec::from_iter(args.logs.iter().copied().filter(|log| !is_traced(&args.logs, log.id as i32)));
+    if stops_early && let Some(folder) = &replayed.folder {
+        super::until::print_state(&RunFolder::open(folder)?, None, output)?;
+    }
+    let exit = replayed.exit();
+    match output.message_format {
+        MessageFormat::Human => print(&text(&replayed, took, stops_early)),
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "replayed", value: replayed }),
+    }
+    Ok(exit)
+}
+
+/// Replays a recording, and prints the logs that `--log` asks for. Returns the result and the seconds that the replay took.
+fn run_with_logs(what: &Path, args: &ReplayArgs) -> Result<(Replayed, f64), Unseen> {
+    let output = args.how.output;
+    let report = !args.how.no_report;
+    // The replay itself prints a traced broker's events. The logs of the other brokers are read from the run's folder.
+    let traced_ids = Vec::from_iter(args.logs.iter().filter(|log| log.is_traced).map(|log| log.id));
+    let untraced = Vec::from_iter(args.logs.iter().copied().filter(|log| !traced_ids.contains(&log.id)));
     // The folder of a long recording is large, so it is written only where it is needed.
-    let out =
-        how.out.clone().or_else(|| (!how.no_report || !in_words.is_empty() || args.until.is_some()).then(usual_out));
-    let ran = run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report, output });
-    let ran = ran.and_then(|(replayed, took)| {
-        if let Some(folder) = &replayed.folder {
-            super::broker_log::print(
-                &RunFolder::open(folder)?,
-                LogSource::Recording,
-                &in_words,
-                f64::INFINITY,
-                output,
-            )?;
-        }
-        Ok((replayed, took))
-    });
-    match ran {
-        Ok((replayed, _))
-            if args.until.is_none()
-                && !replayed.is_partial()
-                && hash.is_some_and(|hash| !hash.ends_with(&replayed.hash)) =>
-        {
-            let (run, recording) = (args.what.display(), what.display());
-            let why = format!("{run} was made of another recording than {recording} is now, or with --until");
-            say_error(format!("{why}; name the recording itself"), output);
-            Exit::NotReproduced
-        }
-        Ok((replayed, took)) => {
-            let exit = match replayed.violations.is_empty() {
-                false => Exit::Violation,
-                true if replayed.is_partial() => Exit::NotReproduced,
-                true => Exit::AllHeld,
-            };
-            if let Some(folder) = replayed.folder.as_ref().filter(|_| args.until.is_some())
-                && let Err(error) =
-                    RunFolder::open(folder).and_then(|folder| super::until::print_state(&folder, None, output))
-            {
-                return Unseen::from(error).say(output);
-            }
-            match output.message_format {
-                MessageFormat::Human => print(&text(&replayed, took, args.until.is_some())),
-                MessageFormat::Json => json::print(&json::Tagged { r#type: "replayed", value: replayed }),
-            }
-            exit
-        }
-        Err(unseen) => unseen.say(output),
+    let needs_folder = report || !untraced.is_empty() || args.until.is_some();
+    let mut out = args.how.out.clone();
+    if out.is_none() && needs_folder {
+        out = Some(usual_out());
     }
+    let (replayed, took) = run(&Asked { what, until: args.until, logs: &args.logs, out, report, output })?;
+    if let Some(folder) = &replayed.folder {
+        super::broker_log::print(&RunFolder::open(folder)?, LogSource::Recording, &untraced, f64::INFINITY, output)?;
+    }
+    Ok((replayed, took))
 }
 
 /// The folder of the run that a recording has, which a replay writes. Any other path stays as it is.

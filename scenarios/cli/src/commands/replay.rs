@@ -7,6 +7,7 @@ use tribunal_clusters::deterministic::{DeterministicWorld, Replayed};
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
+use tribunal_sim::trace::Trace;
 use tribunal_world::LogSource;
 use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
@@ -18,23 +19,11 @@ use super::worlds::Chosen;
 use super::wrong::{Wrong, complain, say_error};
 use super::{Exit, check, other_build, recording, select};
 
+/// Replays a recording, a counterexample of the model checker, or a stored run, whichever the path is.
 pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
-    let (output, world) = (args.how.output, chosen.world());
-    if chosen.brokers().is_some()
-        && (recording::behind(&args.what).is_some() || matches!(select::script(&args.what), Ok(Some(_))))
-    {
-        return complain(&Wrong::usage(ReplayError::OtherBrokers), output);
-    }
-    let of_processes = chosen.deterministic().filter(|world| world.brokers().is_some());
-    if (args.stacks || args.files.is_some()) && chosen.deterministic().is_none() {
-        return complain(&Wrong::usage(ReplayError::InspectionNeedsProcesses), output);
-    }
-    if let Some(folder) = args
-        .files
-        .as_ref()
-        .filter(|folder| folder.is_file() || folder.read_dir().is_ok_and(|mut all| all.next().is_some()))
-    {
-        return complain(&Wrong::usage(ReplayError::FilesNotEmpty(folder.clone())), output);
+    let output = args.how.output;
+    if let Err(error) = check_flags(args, chosen) {
+        return complain(&Wrong::usage(error), output);
     }
     if let Some((folder, hash)) = recording::behind(&args.what) {
         return recording::replay(&folder, hash.as_deref(), args);
@@ -43,60 +32,118 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
         return complain(&Wrong::usage(ReplayError::EventsNeedRecording(args.what.clone())), output);
     }
     match select::script(&args.what) {
-        Ok(Some(_)) if args.until.is_some() => {
-            return complain(&Wrong::usage(ReplayError::UntilInCounterexample), output);
+        Ok(Some(_)) if args.until.is_some() => complain(&Wrong::usage(ReplayError::UntilInCounterexample), output),
+        Ok(Some(counterexample)) => {
+            other_build::note(counterexample.build(), output);
+            check::replay(&counterexample, args)
         }
-        Ok(Some(script)) => {
-            other_build::note(script.build(), output);
-            return check::replay(&script, args);
-        }
-        Ok(None) => {}
-        Err(wrong) => return complain(&wrong, output),
+        Ok(None) => replay_run(args, chosen),
+        Err(wrong) => complain(&wrong, output),
     }
-    let (mut request, bugs) = match select::replay(&args.what, args.seed)
-        .and_then(|(request, bugs)| Ok((select::without(request, &args.drop_faults)?, bugs)))
-        .and_then(|(request, bugs)| chosen.admit(check_logs(args, args.client.applied_to(request))?, bugs, &args.what))
+}
+
+/// Refuses flags that do not fit the world, and a `--files` that is neither a new nor an empty folder.
+fn check_flags(args: &ReplayArgs, chosen: &Chosen<'_>) -> Result<(), ReplayError> {
+    let is_recording = || recording::behind(&args.what).is_some();
+    let is_counterexample = || matches!(select::script(&args.what), Ok(Some(_)));
+    if chosen.brokers().is_some() && (is_recording() || is_counterexample()) {
+        return Err(ReplayError::OtherBrokers);
+    }
+    let inspects = args.stacks || args.files.is_some();
+    if inspects && chosen.deterministic().is_none() {
+        return Err(ReplayError::InspectionNeedsProcesses);
+    }
+    let has_entries = |folder: &Path| folder.read_dir().is_ok_and(|mut entries| entries.next().is_some());
+    if let Some(folder) = &args.files
+        && (folder.is_file() || has_entries(folder))
     {
-        Ok(chosen) => chosen,
+        return Err(ReplayError::FilesNotEmpty(folder.clone()));
+    }
+    Ok(())
+}
+
+/// Replays a stored run. If another build has made it, the replay is also compared with it.
+fn replay_run(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
+    let output = args.how.output;
+    let (mut request, bugs) = match request_of(args, chosen) {
+        Ok(admitted) => admitted,
         Err(wrong) => return complain(&wrong, output),
     };
-    let mut options = options_of(args, bugs);
-    let compared = match other_build::compare(args, &mut request, &options.bugs, world) {
-        Ok(compared) => compared,
+    let options = options_of(args, bugs);
+    let comparison = match other_build::compare(args, &mut request, &options.bugs, chosen.world()) {
+        Ok(comparison) => comparison,
         Err(error) => {
             say_error(error, output);
             return Exit::Failed;
         }
     };
-    let showing = chosen.deterministic().map(|own| {
-        own.with(|options| {
-            options.shown.replayed = Replayed::read(&args.what);
-            options.shown.has_output = output.message_format == MessageFormat::Human;
-            options.shown.logs = of_processes.map(|_| args.logs.iter().map(|log| log.id).collect()).unwrap_or_default();
-        })
-    });
-    let world = showing.as_ref().map_or(world, |own| own as &dyn World);
-    let exit = match args.until.is_some() || !args.logs.is_empty() {
-        // Such a run takes too long to make it twice without need.
-        true if let Some(own) = of_processes.filter(|_| !matches!(args.until, Some(Until::Event(_)))) => {
-            if let Some(Until::After(span)) = args.until {
-                (request.recorded, options.until) = (None, Some(span.max(Span(1))));
-            }
-            inspect(args, &request, &options, own)
-                .unwrap_or_else(|| super::until::replay(args, request, &options, world))
-        }
-        true => match in_part(args, request, options, (world, chosen.deterministic())) {
-            Ok(exit) => exit,
-            Err(Unseen::Wrong(wrong)) => complain(&wrong, output),
-            Err(Unseen::Failed(error)) => {
-                say_error(error, output);
-                Exit::Failed
-            }
-        },
-        false if args.first_try => collect_as_given(&[request], &options, world, output, &mut Default::default()),
-        false => all(&[request], &options, world, output),
+    let showing_world = chosen.deterministic().map(|world| with_shown_output(world, args));
+    let world: &dyn World = match &showing_world {
+        Some(showing) => showing,
+        None => chosen.world(),
     };
-    compared.map_or(exit, |compared| compared.conclude(exit, output))
+    let exit = if args.until.is_some() || !args.logs.is_empty() {
+        with_until_or_logs(args, request, options, world, chosen.deterministic())
+    } else if args.first_try {
+        collect_as_given(&[request], &options, world, output, &mut Default::default())
+    } else {
+        all(&[request], &options, world, output)
+    };
+    match comparison {
+        Some(comparison) => comparison.conclude(exit, output),
+        None => exit,
+    }
+}
+
+/// The stored run as the flags change it, and its planted bugs.
+fn request_of(args: &ReplayArgs, chosen: &Chosen<'_>) -> Result<(RunRequest, Vec<Bug>), Wrong> {
+    let (stored, bugs) = select::replay(&args.what, args.seed)?;
+    let with_fewer_faults = select::without(stored, &args.drop_faults)?;
+    let request = check_logs(args, args.client.applied_to(with_fewer_faults))?;
+    chosen.admit(request, bugs, &args.what)
+}
+
+/// A copy of the world that shows its programs' output, and the logs of `--log` if its brokers are processes.
+fn with_shown_output(world: &DeterministicWorld, args: &ReplayArgs) -> DeterministicWorld {
+    let has_broker_processes = world.brokers().is_some();
+    world.with(|options| {
+        options.shown.replayed = Replayed::read(&args.what);
+        options.shown.has_output = args.how.output.message_format == MessageFormat::Human;
+        options.shown.logs =
+            if has_broker_processes { args.logs.iter().map(|log| log.id).collect() } else { Default::default() };
+    })
+}
+
+/// Replays a run with `--until` or `--log`. That usually takes a first run, which yields the trace.
+fn with_until_or_logs(
+    args: &ReplayArgs,
+    mut request: RunRequest,
+    mut options: RunOptions,
+    world: &dyn World,
+    deterministic: Option<&DeterministicWorld>,
+) -> Exit {
+    // A run of broker processes is slow, so it has a first run only to find the time of an event.
+    let stops_at_event = matches!(args.until, Some(Until::Event(_)));
+    if let Some(deterministic) = deterministic
+        && deterministic.brokers().is_some()
+        && !stops_at_event
+    {
+        if let Some(Until::After(span)) = args.until {
+            // A part of a run has another trace hash than the whole run.
+            request.recorded = None;
+            options.until = Some(span.max(Span(1)));
+        }
+        let failure = inspect(args, &request, &options, deterministic);
+        return failure.unwrap_or_else(|| super::until::replay(args, request, &options, world));
+    }
+    match in_part(args, request, options, world, deterministic) {
+        Ok(exit) => exit,
+        Err(Unseen::Wrong(wrong)) => complain(&wrong, args.how.output),
+        Err(Unseen::Failed(error)) => {
+            say_error(error, args.how.output);
+            Exit::Failed
+        }
+    }
 }
 
 enum Unseen {
@@ -119,12 +166,13 @@ fn check_logs(args: &ReplayArgs, request: RunRequest) -> Result<RunRequest, Wron
     }
 }
 
-/// Replays the beginning of a run, or prints the events of brokers.
+/// Makes a whole run for its trace, prints the brokers' logs from it, and then replays the run up to `--until`.
 fn in_part(
     args: &ReplayArgs,
     mut request: RunRequest,
     mut options: RunOptions,
-    (world, deterministic): (&dyn World, Option<&DeterministicWorld>),
+    world: &dyn World,
+    deterministic: Option<&DeterministicWorld>,
 ) -> Result<Exit, Unseen> {
     let path = Path::new(DEFAULT_OUT).join("replay").join("log");
     let folder = RunFolder::claim(&path)?;
@@ -132,36 +180,45 @@ fn in_part(
     let how = How { bugs: &options.bugs, folder: Some(&folder), is_probe: true, ..How::default() };
     run_caught(world, &plan, &how)?;
     let trace = folder.read_trace()?;
-    let zero = folder.read_run()?.zero_ns;
-    let until = match args.until {
+    let zero_ns = folder.read_run()?.zero_ns;
+    let until_ns = match args.until {
+        Some(until) => time_in_trace(until, &trace, zero_ns).map_err(|error| Unseen::Wrong(Wrong::usage(error)))?,
         None => u64::MAX,
-        Some(Until::After(span)) => {
-            let end = trace.events.last().map_or(zero, |event| event.at.0);
-            if zero.saturating_add(span.0) > end {
-                let end = Span(end.saturating_sub(zero)).as_nanos() as f64 / 1e9;
-                return Err(Unseen::Wrong(Wrong::usage(ReplayError::AfterEnd { span, end_s: end })));
-            }
-            zero.saturating_add(span.0)
-        }
-        Some(Until::Event(number)) => {
-            let event = trace.events.iter().find(|event| event.kind.is_event() && event.seq == number);
-            let last = trace.events.iter().rev().find(|event| event.kind.is_event()).map_or(0, |event| event.seq);
-            let none = || Wrong::usage(ReplayError::NoEvent { number, last });
-            event.ok_or_else(none).map_err(Unseen::Wrong)?.at.0
-        }
     };
-    let of_processes = deterministic.filter(|own| own.brokers().is_some());
-    if of_processes.is_none() {
-        let until_s = (i128::from(until) - i128::from(zero)) as f64 / 1e9;
+    // Broker processes show their own logs while they run.
+    let has_broker_processes = deterministic.is_some_and(|own| own.brokers().is_some());
+    if !has_broker_processes {
+        let until_s = (i128::from(until_ns) - i128::from(zero_ns)) as f64 / 1e9;
         super::broker_log::print(&folder, LogSource::Simulator, &args.logs, until_s, args.how.output)?;
     }
     if args.until.is_some() {
         // A part of a run has another trace hash than the whole run, so there is nothing to compare it with.
         request.recorded = None;
-        options.until = Some(Span(until.saturating_sub(zero).max(1)));
+        options.until = Some(Span(until_ns.saturating_sub(zero_ns).max(1)));
     }
-    let failed = deterministic.and_then(|own| inspect(args, &request, &options, own));
-    Ok(failed.unwrap_or_else(|| super::until::replay(args, request, &options, world)))
+    let failure = deterministic.and_then(|own| inspect(args, &request, &options, own));
+    Ok(failure.unwrap_or_else(|| super::until::replay(args, request, &options, world)))
+}
+
+/// The time that `--until` names, in nanoseconds of the trace's clock. `zero_ns` is the scenario's time zero on that clock.
+fn time_in_trace(until: Until, trace: &Trace, zero_ns: u64) -> Result<u64, ReplayError> {
+    match until {
+        Until::After(span) => {
+            let until_ns = zero_ns.saturating_add(span.0);
+            let end_ns = trace.events.last().map_or(zero_ns, |event| event.at.0);
+            if until_ns > end_ns {
+                let end_s = Span(end_ns.saturating_sub(zero_ns)).as_nanos() as f64 / 1e9;
+                return Err(ReplayError::AfterEnd { span, end_s });
+            }
+            Ok(until_ns)
+        }
+        Until::Event(number) => {
+            let events = || trace.events.iter().filter(|entry| entry.kind.is_event());
+            let last = events().next_back().map_or(0, |event| event.seq);
+            let named = events().find(|event| event.seq == number).ok_or(ReplayError::NoEvent { number, last })?;
+            Ok(named.at.0)
+        }
+    }
 }
 
 /// Serves `--stacks` and `--files` with a run of their own, because programs do not survive the first. Returns the exit code of a failure.

@@ -145,8 +145,12 @@ impl Session<'_> {
         let Session { args, security, .. } = self;
         match start {
             Start::InProcess(config, script) => {
-                let of_child = args.child.as_ref().map(|child| child.dedicated());
-                launch(*config, of_child.unwrap_or(dedicated(script.as_ref())), script.is_some(), security)
+                let dedicated_controllers = match &args.child {
+                    Some(child) => child.dedicated(),
+                    None => dedicated(script.as_ref()),
+                };
+                let is_checked = script.is_some();
+                launch_in_process(*config, dedicated_controllers, is_checked, security)
             }
             Start::Children(brokers, settings, script) => {
                 let access = Access::new(settings, args.listen.port(), security.acceptor.clone());
@@ -305,19 +309,24 @@ fn dedicated(script: Option<&LiveScenario>) -> usize {
     script.map_or(0, |script| script.plan.cluster.dedicated() as usize)
 }
 
-/// Starts our brokers in this process. Those that are `checked` report what they do.
-fn launch(
+/// Starts our brokers in this process. If `is_checked`, they report what they do, and the result has the receiver of those reports.
+fn launch_in_process(
     mut config: ClusterConfig,
-    dedicated: usize,
-    checked: bool,
+    dedicated_controllers: usize,
+    is_checked: bool,
     security: &Security,
 ) -> Result<(Served, Option<Reports>), ServingError> {
-    let (reports, witness) = checked.then(Reports::new).transpose().map_err(ServingError::Thread)?.unzip();
+    let (reports, witness) = if is_checked {
+        let (reports, witness) = Reports::new().map_err(ServingError::Thread)?;
+        (Some(reports), Some(witness))
+    } else {
+        (None, None)
+    };
     config.witness = witness;
-    config.dedicated_controllers = dedicated;
+    config.dedicated_controllers = dedicated_controllers;
     config.security = security.acceptor.clone();
-    let cluster = Cluster::start(config);
-    Ok((Served::Plain(cluster.map_err(ServingError::of_run)?), reports))
+    let cluster = Cluster::start(config).map_err(ServingError::of_run)?;
+    Ok((Served::Plain(cluster), reports))
 }
 
 /// A scenario gets a run folder, unless it is a hunt's trial.
@@ -340,22 +349,27 @@ async fn prepare(
         Served::Run(run) => run.up().await,
         Served::Plain(cluster) => (cluster.addresses().map(|(_, address)| address).collect(), cluster.bootstrap()),
     };
-    addresses.truncate(script.map_or(usize::MAX, |script| script.plan.cluster.brokers as usize));
-    let (first, mut all) = (*addresses.first().ok_or(ServingError::NoBroker)?, addresses.len());
-    let mut ready = Ready { brokers: all, bootstrap, registry: None, console: None };
-    // Its run decides how long it may take, and may have cut it off.
+    // Dedicated controllers come after the brokers, and serve no clients.
+    if let Some(script) = script {
+        addresses.truncate(script.plan.cluster.brokers as usize);
+    }
+    let first_broker = *addresses.first().ok_or(ServingError::NoBroker)?;
+    let mut ready = Ready { brokers: addresses.len(), bootstrap, registry: None, console: None };
+    // A child process does not wait: its parent's run sets the time limit, and may have cut the child off.
     if args.child.is_some() {
         return Ok(ready);
     }
+    let mut cluster_size = addresses.len();
     if let Served::Plain(cluster) = served {
         cluster.ready(READY_WITHIN).await.map_err(ServingError::of_run)?;
-        all = cluster.voters() - dedicated(script);
+        // Other processes may have brokers of this cluster too.
+        cluster_size = cluster.voters() - dedicated(script);
         if let Some(script) = script {
-            create(first, &script.topics(), all, READY_WITHIN).await.map_err(ServingError::Topics)?;
+            create(first_broker, &script.topics(), cluster_size, READY_WITHIN).await.map_err(ServingError::Topics)?;
         }
     }
-    create_topics(first, &args.create, all, READY_WITHIN).await.map_err(ServingError::Topics)?;
-    ready.registry = start_registry(args, security, &addresses, all).await?;
+    create_topics(first_broker, &args.create, cluster_size, READY_WITHIN).await.map_err(ServingError::Topics)?;
+    ready.registry = start_registry(args, security, &addresses, cluster_size).await?;
     if ready.registry.is_some() && script.is_some_and(LiveScenario::counts_events) {
         tokio::time::timeout(READY_WITHIN, registry_elected(&addresses))
             .await

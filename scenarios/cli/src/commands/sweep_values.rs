@@ -22,31 +22,21 @@ const MAX_VALUES: usize = 1_000;
 
 /// The sweep of a valid scenario. `knob` has the keys and `lists` the values, both separated by commas.
 pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Sweep, Wrong> {
-    let keys = Vec::from_iter(knob.split(',').map(|key| key.trim().replace('"', "")));
-    for key in &keys {
-        let is_within = |name: &str| key == name || key.starts_with(&format!("{name}."));
-        if let Some((_, instead)) = NO_KNOBS.iter().find(|(name, _)| is_within(name)) {
-            return Err(Wrong::usage(KnobError::Fixed { key: key.clone(), instead }));
-        } else if key.split('.').any(str::is_empty) {
-            return Err(Wrong::usage(KnobError::NoKey(knob.to_owned())));
-        }
-    }
+    let keys = keys_of(knob)?;
     let texts = Vec::from_iter(lists.iter().flat_map(|list| elements(list)));
     if texts.len() > MAX_VALUES {
         return Err(Wrong::usage(KnobError::TooManyValues(texts.len())));
     }
-    let rows = Result::<Vec<_>, _>::from_iter(texts.iter().map(|text| row(text, keys.len())))?;
+    // A row is one point of the sweep, with a value for each key.
+    let rows = texts.iter().map(|text| row(text, keys.len())).collect::<Result<Vec<_>, _>>()?;
     let mut document: DocumentMut = source.text().parse().expect("a valid scenario is TOML");
     document.remove("sweep");
     let file = File { source, document };
-    let places = Vec::from_iter(keys.iter().enumerate().map(|(nth, key)| file.places(key, &rows, nth)));
-    if let Some((key, _)) = keys.iter().zip(&places).find(|(_, places)| places.is_empty()) {
-        let table = key.rsplit_once('.').map_or("", |(table, _)| table);
-        return Err(Wrong::usage(KnobError::NoTable {
-            key: key.clone(),
-            file: source.name().to_owned(),
-            table: table.to_owned(),
-        }));
+    let places_by_key = Vec::from_iter(keys.iter().enumerate().map(|(nth, key)| file.places(key, &rows, nth)));
+    if let Some(nth) = places_by_key.iter().position(Vec::is_empty) {
+        let key = keys[nth].clone();
+        let table = key.rsplit_once('.').map_or("", |(table, _)| table).to_owned();
+        return Err(Wrong::usage(KnobError::NoTable { key, file: source.name().to_owned(), table }));
     }
     let mut sweep = Sweep { knob: keys.join(", "), points: Vec::new() };
     for row in &rows {
@@ -54,22 +44,41 @@ pub(super) fn sweep(source: &Source, knob: &str, lists: &[String]) -> Result<Swe
         if sweep.points.iter().any(|point| point.value == value) {
             return Err(Wrong::usage(KnobError::Twice(value)));
         }
-        let source =
-            file.with(places.iter().zip(row).flat_map(|(all, text)| all.iter().map(move |place| (place, *text))));
-        if let Err(mistakes) = Scenario::parse(source.clone()) {
-            let first = &mistakes.0[0];
-            let parts = [&first.message, &first.label].into_iter().chain(&first.help).filter(|part| !part.is_empty());
-            let why = Vec::from_iter(parts.map(String::as_str)).join("; ");
-            return Err(Wrong::usage(KnobError::Invalid {
-                file: source.name().to_owned(),
-                knob: sweep.knob,
-                value,
-                why,
-            }));
+        let mut edits = Vec::new();
+        for (places, text) in places_by_key.iter().zip(row) {
+            edits.extend(places.iter().map(|place| (place, *text)));
         }
-        sweep.points.push(SweepPoint { value, source });
+        let edited = file.with(edits);
+        if let Some(why) = first_mistake(&edited) {
+            let file = edited.name().to_owned();
+            return Err(Wrong::usage(KnobError::Invalid { file, knob: sweep.knob, value, why }));
+        }
+        sweep.points.push(SweepPoint { value, source: edited });
     }
     Ok(sweep)
+}
+
+/// Splits `--knob` into its dotted keys. It refuses a key that cannot be swept, and one with an empty part.
+fn keys_of(knob: &str) -> Result<Vec<String>, Wrong> {
+    let keys = Vec::from_iter(knob.split(',').map(|key| key.trim().replace('"', "")));
+    for key in &keys {
+        let is_within = |name: &str| key == name || key.starts_with(&format!("{name}."));
+        if let Some((_, instead)) = NO_KNOBS.iter().find(|(name, _)| is_within(name)) {
+            return Err(Wrong::usage(KnobError::Fixed { key: key.clone(), instead }));
+        }
+        if key.split('.').any(str::is_empty) {
+            return Err(Wrong::usage(KnobError::NoKey(knob.to_owned())));
+        }
+    }
+    Ok(keys)
+}
+
+/// The first mistake of a scenario in one line, or `None` if the scenario is valid.
+fn first_mistake(source: &Source) -> Option<String> {
+    let Err(mistakes) = Scenario::parse(source.clone()) else { return None };
+    let first = &mistakes.0[0];
+    let parts = [&first.message, &first.label].into_iter().chain(&first.help).filter(|part| !part.is_empty());
+    Some(Vec::from_iter(parts.map(String::as_str)).join("; "))
 }
 
 /// The text for each key in one value of the knob.

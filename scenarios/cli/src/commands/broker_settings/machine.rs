@@ -56,13 +56,20 @@ impl ConfigFile {
         }
     }
 
-    /// Takes the addresses of a listener. Without `--allow-remote` it listens on loopback, and another advertised host is left
-    /// out: it would send clients to the cluster that the file was written for.
+    /// Moves the addresses of the listener `name` from the file into the arguments.
     pub(super) fn take_addresses(&mut self, name: &str, args: &mut ServeArgs) -> Result<(), SettingsError> {
-        let wrong = |setting| self.mistake(setting, Mistake::ListenerAddress);
+        self.read_listen_address(name, args)?;
+        self.take_advertised_address(name, args)?;
+        self.entries.remove("listeners");
+        Ok(())
+    }
+
+    /// Sets `args.listen` to the address of the listener `name`. Without `--allow-remote` its host is loopback.
+    fn read_listen_address(&self, name: &str, args: &mut ServeArgs) -> Result<(), SettingsError> {
+        let wrong_address = || self.mistake("listeners", Mistake::ListenerAddress);
         let listeners = self.listeners("listeners")?;
         if let Some((_, address)) = listeners.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)) {
-            let (host, port) = address.rsplit_once(':').ok_or_else(|| wrong("listeners"))?;
+            let (host, port) = address.rsplit_once(':').ok_or_else(wrong_address)?;
             let host = match host {
                 "" if args.allow_remote => "0.0.0.0",
                 "" => "127.0.0.1",
@@ -72,21 +79,29 @@ impl ConfigFile {
                     "127.0.0.1"
                 }
             };
-            args.listen = listen_address(&format!("{host}:{port}")).map_err(|_| wrong("listeners"))?;
+            args.listen = listen_address(&format!("{host}:{port}")).map_err(|_| wrong_address())?;
         }
         if listeners.len() > 1 {
             self.warn("listeners", "only the first listener for clients that fits the security flags is opened");
         }
-        let same = self.listeners(ADVERTISED)?.into_iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
-        let is_whole = |address: &str| !address.starts_with(':') && !address.ends_with(":0") && !address.contains("${");
-        if let Some((_, address)) = same.filter(|(_, address)| args.advertised.is_none() && is_whole(address)) {
-            let address = advertised_address(address).map_err(|_| wrong(ADVERTISED))?;
-            if args.allow_remote || is_loopback(&address.host) {
-                args.advertised = Some(address);
-                self.entries.remove(ADVERTISED);
-            }
+        Ok(())
+    }
+
+    /// Takes the advertised address of the listener `name`, unless a flag gives one. Without `--allow-remote` a host other than
+    /// loopback is left out: it would send clients to the cluster that the file was written for.
+    fn take_advertised_address(&mut self, name: &str, args: &mut ServeArgs) -> Result<(), SettingsError> {
+        let listener = self.listeners(ADVERTISED)?.into_iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+        let Some((_, text)) = listener else { return Ok(()) };
+        // It lacks a host or a port, or has a variable.
+        let is_incomplete = text.starts_with(':') || text.ends_with(":0") || text.contains("${");
+        if args.advertised.is_some() || is_incomplete {
+            return Ok(());
         }
-        self.entries.remove("listeners");
+        let address = advertised_address(text).map_err(|_| self.mistake(ADVERTISED, Mistake::ListenerAddress))?;
+        if args.allow_remote || is_loopback(&address.host) {
+            args.advertised = Some(address);
+            self.entries.remove(ADVERTISED);
+        }
         Ok(())
     }
 

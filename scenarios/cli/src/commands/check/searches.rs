@@ -26,55 +26,100 @@ const SHORT: (u64, u64) = (50_000, 200);
 
 /// Checks the configurations. If none was named, each first gets a short search, so that a shallow mistake shows at once.
 pub(super) fn check_all(configs: &[Configuration], args: &CheckArgs, out: &Path) -> Vec<(Exit, Case, Row)> {
-    let (mut results, mut sound) = (Vec::new(), Vec::new());
-    let mut conclude = |found: &Searched, variants: &[Searched]| {
-        let mut replay = None;
-        let (exit, text) = match found.counterexample.as_ref().map(|one| write_plan(&one.script, out)).transpose() {
-            Ok(plan) => {
-                replay = plan.as_ref().map(|plan| CommandLine::new("replay").path(plan).finish());
-                report(found, variants, plan.as_deref(), args.output)
-            }
-            Err(error) => {
-                say_error(&error, args.output);
-                (Exit::Failed, error.to_string())
-            }
-        };
-        let case = ci::case(found.config.name(), exit, &text);
-        let mut row = crate::commands::ci::row(exit, &case);
-        row.command = replay;
-        results.push((exit, case, row));
-        args.fail_fast && exit == Exit::Violation
-    };
-    let is_all = args.configurations.is_empty();
+    let none_was_named = args.configurations.is_empty();
+    let ends_check = |exit: Exit| args.fail_fast && exit == Exit::Violation;
+    let mut results = Vec::new();
+    // The configurations that still need their full search, each with the short searches of itself and its variants.
+    let mut pending = Vec::new();
     for config in configs.iter().take_while(|_| !interrupt::has_come()) {
-        let all = std::iter::once(config.clone()).chain(config.variants()).filter(|_| is_all);
-        match search_each(all, |one| short(one, args)) {
-            Ok(held) => sound.push((config, held)),
-            Err(failed) if conclude(&failed, &[]) => return results,
-            Err(_) => {}
+        if !none_was_named {
+            pending.push((config, Vec::new()));
+            continue;
+        }
+        let with_variants = std::iter::once(config.clone()).chain(config.variants());
+        match search_each(with_variants, |one| short(one, args)) {
+            Ok(short_searches) => pending.push((config, short_searches)),
+            Err(failed) => {
+                let (exit, case, row) = conclude(&failed, &[], args, out);
+                results.push((exit, case, row));
+                if ends_check(exit) {
+                    return results;
+                }
+            }
         }
     }
-    if is_all && !sound.is_empty() && !interrupt::has_come() && args.output.message_format == MessageFormat::Human {
-        let variants: usize = sound.iter().map(|(_, held)| held.len() - 1).sum();
-        print_line(format!(
-            "a short breadth-first search found nothing in {} configurations and their {variants} variants",
-            sound.len()
-        ));
+    if none_was_named {
+        print_short_searches(&pending, args);
     }
-    for (config, short_searches) in sound.into_iter().take_while(|_| !interrupt::has_come()) {
-        let found = search_fully(config, args);
-        let variants = match args.time {
-            _ if found.counterexample.is_some() => Ok(Vec::new()),
-            Some(_) => search_each(config.variants(), |one| Search { order: Order::Breadth, ..asked(one, args) }),
-            None if is_all => Ok(short_searches.into_iter().skip(1).collect()),
-            None => search_each(config.variants(), |one| short(one, args)),
-        };
-        let (found, variants) = variants.map_or_else(|failed| (*failed, Vec::new()), |held| (found, held));
-        if conclude(&found, &variants) {
+    for (config, short_searches) in pending.into_iter().take_while(|_| !interrupt::has_come()) {
+        let (found, variants) = search_with_variants(config, short_searches, args);
+        let (exit, case, row) = conclude(&found, &variants, args, out);
+        results.push((exit, case, row));
+        if ends_check(exit) {
             break;
         }
     }
     results
+}
+
+/// Says how many configurations have passed. The searches of each begin with its own, and the rest are those of its variants.
+fn print_short_searches(passed: &[(&Configuration, Vec<Searched>)], args: &CheckArgs) {
+    if passed.is_empty() || interrupt::has_come() || args.output.message_format != MessageFormat::Human {
+        return;
+    }
+    let variants: usize = passed.iter().map(|(_, searches)| searches.len() - 1).sum();
+    print_line(format!(
+        "a short breadth-first search found nothing in {} configurations and their {variants} variants",
+        passed.len()
+    ));
+}
+
+/// Searches a configuration fully, and then its variants. Returns the first search with a counterexample and no variants, or else
+/// the full search and those of the variants. `short_searches` are earlier ones, of the configuration and then of its variants.
+fn search_with_variants(
+    config: &Configuration,
+    short_searches: Vec<Searched>,
+    args: &CheckArgs,
+) -> (Searched, Vec<Searched>) {
+    let full_search = search_fully(config, args);
+    if full_search.counterexample.is_some() {
+        return (full_search, Vec::new());
+    }
+    let variants = if args.time.is_some() {
+        search_each(config.variants(), |one| Search { order: Order::Breadth, ..asked(one, args) })
+    } else if args.configurations.is_empty() {
+        // The variants have had their short searches already.
+        Ok(short_searches.into_iter().skip(1).collect())
+    } else {
+        search_each(config.variants(), |one| short(one, args))
+    };
+    match variants {
+        Ok(held) => (full_search, held),
+        Err(failed_variant) => (*failed_variant, Vec::new()),
+    }
+}
+
+/// Writes the plan of a search's counterexample, if it has one, and prints the result. Returns the exit code and the entries for CI.
+fn conclude(found: &Searched, variants: &[Searched], args: &CheckArgs, out: &Path) -> (Exit, Case, Row) {
+    let written_plan = match &found.counterexample {
+        Some(counterexample) => write_plan(&counterexample.script, out).map(Some),
+        None => Ok(None),
+    };
+    let mut replay_command = None;
+    let (exit, text) = match written_plan {
+        Ok(plan) => {
+            replay_command = plan.as_ref().map(|plan| CommandLine::new("replay").path(plan).finish());
+            report(found, variants, plan.as_deref(), args.output)
+        }
+        Err(error) => {
+            say_error(&error, args.output);
+            (Exit::Failed, error.to_string())
+        }
+    };
+    let case = ci::case(found.config.name(), exit, &text);
+    let mut row = ci::row(exit, &case);
+    row.command = replay_command;
+    (exit, case, row)
 }
 
 /// The search that the flags ask for.

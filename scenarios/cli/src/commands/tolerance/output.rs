@@ -177,8 +177,11 @@ impl Checked<'_> {
         }
     }
 
+    /// The verdict on the topics, with their settings, the table of harms, the remedies, and where the worst counterexample is.
+    /// Unless the counterexamples have run in another world, it ends with the command that runs that one on Kafka.
     pub(super) fn text(&self, context: &Context<'_>, has_run_elsewhere: bool) -> String {
-        let (subject, (_, word, verdict)) = (context.subject, self.verdict(context.tolerated));
+        let subject = context.subject;
+        let (_, word, verdict) = self.verdict(context.tolerated);
         let mut lines = vec![
             format!("{word} {}: {verdict}", self.names_in_words()),
             format!("  {}", self.settings(subject).join(", ")),
@@ -186,71 +189,86 @@ impl Checked<'_> {
         ];
         lines.extend(self.table(subject));
         lines.push(String::new());
-        let by_design = Vec::from_iter(
-            self.lines.iter().filter(|line| line.counts && line.by_design.is_some() && line.needs_faults() > 1),
-        );
-        if let Some(witness) = by_design.first().and_then(|line| line.by_design.as_ref()) {
-            lines.push(format!(
-                "  by Kafka's design, and so not counted: {} after 1 fault, because clients stay with a broker that they still reach ({})",
-                list(by_design.iter().map(|line| line.harm.once())),
-                self.example_in_words(subject, &Example::Cluster(witness.clone())),
-            ));
-        }
+        lines.extend(self.by_design_line(subject));
         lines.extend(self.remedy_lines(context.tolerated).iter().map(|line| format!("  {line}")));
-        if self.lines.iter().flat_map(Line::cells).any(|(_, cell)| cell.is_cut_short) {
-            lines.push(match crate::commands::interrupt::has_come() {
-                true => "  note: the search was interrupted".to_owned(),
-                false => "  note: a limit has ended the search; raise --tolerate, --limit or --budget to go further"
-                    .to_owned(),
-            });
+        let is_cut_short = self.lines.iter().flat_map(Line::cells).any(|(_, cell)| cell.is_cut_short);
+        if is_cut_short {
+            let why = if crate::commands::interrupt::has_come() {
+                "the search was interrupted"
+            } else {
+                "a limit has ended the search; raise --tolerate, --limit or --budget to go further"
+            };
+            lines.push(format!("  note: {why}"));
         }
-        if let Some(file) = self.worst().and_then(|line| line.worst()?.1.file.as_ref()) {
-            lines.push(format!(
-                "  steps: {}, with the other pages and scenarios beside it",
-                file.with_extension("html").display()
-            ));
-            let command = CommandLine::in_any_world("run").path(file).option("--world", "kafka:4.1.1");
-            lines.extend(
-                (!has_run_elsewhere).then(|| format!("  on Kafka: {}", command.flag("--deterministic", true).finish())),
-            );
+        if let Some((_, worst_cell)) = self.worst().and_then(Line::worst)
+            && let Some(file) = &worst_cell.file
+        {
+            let page = file.with_extension("html");
+            lines.push(format!("  steps: {}, with the other pages and scenarios beside it", page.display()));
+            if !has_run_elsewhere {
+                let command = CommandLine::in_any_world("run").path(file).option("--world", "kafka:4.1.1");
+                lines.push(format!("  on Kafka: {}", command.flag("--deterministic", true).finish()));
+            }
         }
         lines.iter().map(line_of).collect()
     }
 
-    /// A row for each harm, with its counterexamples below it.
+    /// Names the harms that one fault does by Kafka's design and that otherwise need more, with an example of the first.
+    /// `None` if there are no such harms.
+    fn by_design_line(&self, subject: &Subject) -> Option<String> {
+        let is_excused = |line: &&Line| line.counts && line.by_design.is_some() && line.needs_faults() > 1;
+        let excused = Vec::from_iter(self.lines.iter().filter(is_excused));
+        let witness = excused.first()?.by_design.as_ref()?;
+        Some(format!(
+            "  by Kafka's design, and so not counted: {} after 1 fault, because clients stay with a broker that they still reach ({})",
+            list(excused.iter().map(|line| line.harm.once())),
+            self.example_in_words(subject, &Example::Cluster(witness.clone())),
+        ))
+    }
+
+    /// A row for each harm, with its counterexamples below it. The column for zones is there only if the cluster has zones.
     fn table(&self, subject: &Subject) -> Vec<String> {
         let has_zones = !subject.layout.zone_names().is_empty();
-        let width = HARMS.iter().map(|harm| harm.once().len()).max().unwrap_or(0);
-        let second = self.lines.iter().map(|line| line.brokers.when().len()).max().unwrap_or(0);
+        let harm_width = HARMS.iter().map(|harm| harm.once().len()).max().unwrap_or(0);
+        let brokers_width = self.lines.iter().map(|line| line.brokers.when().len()).max().unwrap_or(0);
         let row = |harm: &str, brokers: &str, zones: &str| {
-            format!("  {harm:width$}  {brokers:second$}  {}", if has_zones { zones } else { "" }).trim_end().to_owned()
+            let zones = if has_zones { zones } else { "" };
+            format!("  {harm:harm_width$}  {brokers:brokers_width$}  {zones}").trim_end().to_owned()
         };
-        let mut rows = Vec::from_iter(has_zones.then(|| row("", "faults of brokers", "faults of zones")));
+        let mut rows = Vec::new();
+        if has_zones {
+            rows.push(row("", "faults of brokers", "faults of zones"));
+        }
         for harm in HARMS {
             let Some(line) = self.lines.iter().find(|line| line.harm == harm) else {
-                let why = self
-                    .topic
-                    .always(harm)
-                    .map_or("not checked: no group reads the topic".to_owned(), |why| format!("always: {why}"));
-                rows.push(row(harm.once(), &why, ""));
+                let why_not_searched = match self.topic.always(harm) {
+                    Some(why) => format!("always: {why}"),
+                    None => "not checked: no group reads the topic".to_owned(),
+                };
+                rows.push(row(harm.once(), &why_not_searched, ""));
                 continue;
             };
-            rows.push(row(
-                harm.once(),
-                &line.brokers.when(),
-                &line.zones.as_ref().map_or("as for brokers".to_owned(), Cell::when),
-            ));
-            let mut below = Vec::from_iter(
-                (!line.counts).then(|| "not counted, because no client of the topic has transactions".to_owned()),
-            );
-            for (_, cell) in line.cells() {
-                below.extend(cell.example.iter().map(|example| self.example_in_words(subject, example)));
-                below.extend(cell.runs.iter().map(run_line));
-            }
-            below.extend(line.defects.iter().map(|defect| format!("listed defect: {}", defect_line(defect))));
-            rows.extend(below.iter().map(|line| format!("      {line}")));
+            let with_zone_faults = line.zones.as_ref().map_or("as for brokers".to_owned(), Cell::when);
+            rows.push(row(harm.once(), &line.brokers.when(), &with_zone_faults));
+            rows.extend(self.details_of(line, subject).iter().map(|detail| format!("      {detail}")));
         }
         rows
+    }
+
+    /// The text below a harm's row: why it is not counted, its counterexamples with their runs, and the listed defects.
+    fn details_of(&self, line: &Line, subject: &Subject) -> Vec<String> {
+        let mut details = Vec::new();
+        if !line.counts {
+            details.push("not counted, because no client of the topic has transactions".to_owned());
+        }
+        for (_, cell) in line.cells() {
+            if let Some(example) = &cell.example {
+                details.push(self.example_in_words(subject, example));
+            }
+            details.extend(cell.runs.iter().map(run_line));
+        }
+        details.extend(line.defects.iter().map(|defect| format!("listed defect: {}", defect_line(defect))));
+        details
     }
 
     pub(super) fn remedy_lines(&self, tolerated: u8) -> Vec<String> {

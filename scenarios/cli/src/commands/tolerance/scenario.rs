@@ -45,12 +45,7 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
         true => String::new(),
         false => format!("features = {{ \"{}\" = 0 }}\n", Features::ELIGIBLE_LEADERS),
     };
-    let start =
-        match way.steps.iter().map(|step| step.action).enumerate().find(|(_, own)| matches!(own, Move::Write(_))) {
-            Some((index, Move::Write(Some(_)))) if way.begins_empty => at(index) + 1,
-            Some((index, _)) if way.begins_empty => at(index) - 2,
-            _ => 5,
-        };
+    let start = producer_start(way);
     let order = Vec::from_iter(1..=replicas);
     let mut text = format!(
         "name = \"{}\"\nabout = \"A counterexample of the model checker: {}.\"\nseeds = \"{seed}..{}\"\nduration = \"{}s\"\n\n\
@@ -69,19 +64,52 @@ pub(super) fn text(topic: &str, settings: &Settings, harm: Harm, way: &Counterex
     if harm == Harm::OffsetChanged {
         text += &format!("\n[[workload]]\nkind = \"consumer\"\ntopic = \"{topic}\"\n");
     }
-    for (index, fault) in moves.iter().enumerate().filter_map(|(index, action)| Some((index, action.fault()?))) {
-        let (action, recovery) = action(fault, replicas);
-        let until =
-            recovery.map(|recovery| (index..moves.len()).find(|later| moves[*later] == recovery).map_or(end, at));
-        let lasts = until.map(|until| Span::from_secs(until - at(index)));
-        let fault = PlanFault { lasts, ..PlanFault::new(action).at(Span::from_secs(at(index))) };
-        text += &format!("\n[[fault]]\n{}", fault.brief_text());
+    text += &fault_tables(&moves, replicas, end);
+    text + &expect_table(harm, settings)
+}
+
+/// The second at which the producer starts. If the counterexample needs an empty log, that is the time of its first write.
+fn producer_start(way: &Counterexample) -> u64 {
+    const BEFORE_FIRST_STEP_S: u64 = 5;
+    if !way.begins_empty {
+        return BEFORE_FIRST_STEP_S;
     }
-    // A run allows these harms where the settings do, unless its file forbids them.
-    let none = |figure: &str| format!("\n[expect]\nat_most = [{{ records = \"{figure}\", count = 0 }}]\n");
-    text + &match harm {
-        Harm::Duplicated => none(harm.name()),
-        Harm::Lost if settings.acks == Acks::None => none(harm.name()),
+    for (index, step) in way.steps.iter().enumerate() {
+        match step.action {
+            // The write must meet its fault, which begins at this step.
+            Move::Write(Some(_)) => return at(index) + 1,
+            // A write without a fault is no step of the scenario, so it comes before the step that takes its index.
+            Move::Write(None) => return at(index) - 2,
+            _ => {}
+        }
+    }
+    BEFORE_FIRST_STEP_S
+}
+
+/// A `[[fault]]` table for each move that begins a fault. One that can end lasts until the move that ends it, or else until `end_s`.
+fn fault_tables(moves: &[Move], replicas: u8, end_s: u64) -> String {
+    let mut text = String::new();
+    for (index, step) in moves.iter().enumerate() {
+        let Some(fault) = step.fault() else { continue };
+        let (action, recovery) = action(fault, replicas);
+        let begin_s = at(index);
+        let lasts = recovery.map(|recovery| {
+            let recovery_index = (index..moves.len()).find(|later| moves[*later] == recovery);
+            let until_s = recovery_index.map_or(end_s, at);
+            Span::from_secs(until_s - begin_s)
+        });
+        let planned = PlanFault { lasts, ..PlanFault::new(action).at(Span::from_secs(begin_s)) };
+        text += &format!("\n[[fault]]\n{}", planned.brief_text());
+    }
+    text
+}
+
+/// The `[expect]` table that forbids a harm which a run would otherwise allow. It is empty for the other harms.
+fn expect_table(harm: Harm, settings: &Settings) -> String {
+    let no_such_records = || format!("\n[expect]\nat_most = [{{ records = \"{}\", count = 0 }}]\n", harm.name());
+    match harm {
+        Harm::Duplicated => no_such_records(),
+        Harm::Lost if settings.acks == Acks::None => no_such_records(),
         Harm::WritesStop => format!("\n[expect]\nlongest_outage = \"{STEP_S}s\"\n"),
         _ => String::new(),
     }

@@ -47,24 +47,24 @@ impl Summary {
         self.entries.is_empty()
     }
 
+    /// Adds the verdict on topics of a scenario, with its reason and its remedies. The entries stay sorted by rank.
     pub(super) fn add(&mut self, scenario: &str, checked: &Checked<'_>, context: &Context<'_>) {
         let (exit, word, mut answer) = checked.verdict(context.tolerated);
         let mut details = Vec::new();
         if let Some((_, why)) = checked.always {
             details.push(why.to_owned());
-        } else if let Some((line, (unit, cell))) = checked.worst().and_then(|line| Some((line, line.worst()?))) {
-            let mut first =
-                Vec::from_iter(checked.counted().filter(|other| other.faults() == line.faults()).map(|line| line.harm));
-            first.stable_sort_by_key(|harm| Reverse(*harm));
-            let of_zones = if unit == Unit::Zones { " of zones" } else { "" };
-            let harms = format!(
-                "after {}{of_zones}, {}",
-                faults(line.faults().unwrap_or(0)),
-                first.iter().map(|harm| harm.once()).collect::<Vec<_>>().join(", ")
-            );
-            answer = if exit == Exit::Violation { harms } else { format!("{answer}; {harms}") };
-            let example = cell.example.as_ref().filter(|_| exit == Exit::Violation);
-            details.extend(example.map(|example| checked.example_in_words(context.subject, example)));
+        } else if let Some(worst) = checked.worst()
+            && let Some((unit, worst_cell)) = worst.worst()
+        {
+            let harms = harms_after(checked, worst.faults(), unit);
+            if exit == Exit::Violation {
+                answer = harms;
+                if let Some(example) = &worst_cell.example {
+                    details.push(checked.example_in_words(context.subject, example));
+                }
+            } else {
+                answer = format!("{answer}; {harms}");
+            }
         }
         details.extend(checked.remedy_lines(context.tolerated));
         let defects =
@@ -186,4 +186,13 @@ fn cell(checked: &Checked<'_>, harm: Harm, context: &Context<'_>) -> Option<Cell
     cell.title = checked.example_in_words(context.subject, worst.example.as_ref()?);
     cell.link = worst.file.as_ref().map(|file| file.with_extension("html"));
     Some(cell)
+}
+
+/// Names the counted harms whose counterexample has exactly `fault_count` faults, the worst first.
+fn harms_after(checked: &Checked<'_>, fault_count: Option<u8>, unit: Unit) -> String {
+    let mut harms = Vec::from_iter(checked.counted().filter(|line| line.faults() == fault_count).map(|line| line.harm));
+    harms.stable_sort_by_key(|harm| Reverse(*harm));
+    let harms_in_words = Vec::from_iter(harms.iter().map(|harm| harm.once())).join(", ");
+    let of_zones = if unit == Unit::Zones { " of zones" } else { "" };
+    format!("after {}{of_zones}, {harms_in_words}", faults(fault_count.unwrap_or(0)))
 }
