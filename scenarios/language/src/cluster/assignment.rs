@@ -102,12 +102,15 @@ pub(crate) fn complete(cx: &mut Context, cluster: &mut Cluster, topics: &mut [To
     }
 }
 
+/// Reports the first mistake in the replica lists of each topic: an unknown topic, a wrong list, or sizes other than the topic's.
 pub(crate) fn check(cx: &mut Context, cluster: &Cluster, topics: &[Topic]) {
     let Some(assignment) = &cluster.assignment else { return };
     let by_name = BTreeMap::from_iter(topics.iter().map(|topic| (topic.name.as_str(), topic)));
     for (name, lists) in assignment.topics() {
-        let (path, [partitions, replication]) = (format!("{PATH}.{name}"), shape(lists));
-        let wanted = match by_name.get(name) {
+        let path = format!("{PATH}.{name}");
+        let [partitions, replication] = shape(lists);
+        // The lists of an internal topic may have any length.
+        let [wanted_partitions, wanted_replication] = match by_name.get(name) {
             Some(topic) => [topic.partitions, topic.replication],
             None if name == Assignment::OFFSETS => [cluster.offsets_partitions, replication],
             None if name == Assignment::TRANSACTIONS => {
@@ -120,15 +123,18 @@ pub(crate) fn check(cx: &mut Context, cluster: &Cluster, topics: &[Topic]) {
                 continue;
             }
         };
-        if let Some((index, why)) = lists.iter().enumerate().find_map(|(at, list)| Some((at, mistake(cluster, list)?)))
-        {
+        let first_wrong_list =
+            lists.iter().enumerate().find_map(|(index, list)| Some((index, mistake(cluster, list)?)));
+        if let Some((index, why)) = first_wrong_list {
             cx.error_at(&format!("{path}[{index}]"), format!("these cannot be the replicas of {name}/{index}"), why);
-        } else if partitions != wanted[0] || partitions == 0 {
+        } else if partitions != wanted_partitions || partitions == 0 {
             let message = format!("the number of replica lists of `{name}` is {partitions}");
-            cx.error_at(&path, message, format!("write one for each partition, of which it has {}", wanted[0].max(1)));
-        } else if replication != wanted[1] {
+            let label = format!("write one for each partition, of which it has {}", wanted_partitions.max(1));
+            cx.error_at(&path, message, label);
+        } else if replication != wanted_replication {
             let message = format!("the longest replica list of `{name}` has the length {replication}");
-            cx.error_at(&path, message, format!("its `replication` is {}: change that, or leave it out", wanted[1]));
+            let label = format!("its `replication` is {wanted_replication}: change that, or leave it out");
+            cx.error_at(&path, message, label);
         }
     }
 }

@@ -24,6 +24,18 @@ fn metadata_versions() -> impl Iterator<Item = (i16, &'static str)> {
     (METADATA_VERSIONS.0..).zip(METADATA_VERSIONS.1.split(' '))
 }
 
+/// The level that a text names: a number, or for `metadata.version` also a name such as `4.0-IV1`. A release such as `4.0`
+/// means its highest level.
+fn level_of(feature: &str, text: &str) -> Option<i16> {
+    let is_meant = |name: &str| name == text || name.split('-').next() == Some(text);
+    if feature == Features::METADATA
+        && let Some((level, _)) = metadata_versions().filter(|(_, name)| is_meant(name)).last()
+    {
+        return Some(level);
+    }
+    text.parse().ok().filter(|level| *level >= 0)
+}
+
 impl Features {
     /// The feature that the others depend on.
     pub const METADATA: &str = "metadata.version";
@@ -75,23 +87,17 @@ impl Value for Features {
         }
         let mut all = Features::default();
         for (name, text) in Settings::read(cx, path, value)?.0 {
-            let is_meant =
-                |own: &str| name == Features::METADATA && (own == text || own.split('-').next() == Some(&text));
-            let named = metadata_versions().filter(|(_, own)| is_meant(own)).last().map(|(level, _)| level);
-            let (level, at) = (named.or(text.parse().ok().filter(|level| *level >= 0)), format!("{path}.{name}"));
-            if !name.ends_with(".version") || !name.chars().all(|c| c.is_ascii_lowercase() || c == '.') {
-                cx.error_at(
-                    &at,
-                    "this is not the name of a feature",
-                    "`kafka-features.sh describe` lists them, such as group.version",
-                );
+            let level = level_of(&name, &text);
+            let key_path = format!("{path}.{name}");
+            let is_feature = name.ends_with(".version") && name.chars().all(|c| c.is_ascii_lowercase() || c == '.');
+            if !is_feature {
+                let label = "`kafka-features.sh describe` lists them, such as group.version";
+                cx.error_at(&key_path, "this is not the name of a feature", label);
             } else if level.is_none() && text != "latest" {
-                cx.error_at(
-                    &at,
-                    "this is no known level",
-                    "write its number, \"latest\", or for metadata.version a release such as \"4.0\"",
-                );
+                let label = "write its number, \"latest\", or for metadata.version a release such as \"4.0\"";
+                cx.error_at(&key_path, "this is no known level", label);
             }
+            // "latest" is stored as `None`.
             all.0.insert(name, level);
         }
         Some(all)

@@ -37,22 +37,28 @@ impl Scenario {
 }
 
 impl Plan {
-    /// The names of the given settings without an effect. `has` says whether the brokers have one that the simulator lacks.
+    /// The sorted names of the given settings without an effect. `has` says whether the brokers have one that the simulator lacks.
     pub fn settings_without_effect(&self, has: impl Fn(&Setting) -> bool) -> Vec<String> {
-        let mut names = BTreeSet::from_iter(&self.cluster.ignored_settings);
-        let topics = self.topics.iter().map(|topic| (Scope::Topic, &topic.settings));
-        for (scope, settings) in topics.chain([(Scope::Broker, &self.cluster.settings)]) {
-            let is_left_out = |name: &str| scope == Scope::Broker && !self.cluster.applies(name);
-            let unsimulated =
-                settings.0.iter().filter(|(name, value)| is_left_out(name) || scope.uses(name, value) == Ok(false));
-            names.extend(unsimulated.map(|(name, _)| name).filter(|name| !scope.known(name).is_some_and(&has)));
+        let brokers_have = |scope: Scope, name: &str| scope.known(name).is_some_and(&has);
+        let mut names = BTreeSet::from_iter(self.cluster.ignored_settings.iter().cloned());
+        let of_topics = self.topics.iter().map(|topic| (Scope::Topic, &topic.settings));
+        for (scope, settings) in of_topics.chain([(Scope::Broker, &self.cluster.settings)]) {
+            for (name, value) in &settings.0 {
+                let is_left_out = scope == Scope::Broker && !self.cluster.applies(name);
+                let is_unsimulated = is_left_out || scope.uses(name, value) == Ok(false);
+                if is_unsimulated && !brokers_have(scope, name) {
+                    names.insert(name.clone());
+                }
+            }
         }
-        let rack = CLIENT_RACK.to_owned();
-        let selects_replicas = Scope::Broker.known("replica.selector.class").is_some_and(&has);
-        names.extend((!selects_replicas && self.workloads.iter().any(|one| one.rack().is_some())).then_some(&rack));
-        let mut names = BTreeSet::from_iter(names.into_iter().cloned());
+        // A client's rack matters only to brokers that select a replica for it to fetch from.
+        let selects_replicas = brokers_have(Scope::Broker, "replica.selector.class");
+        if !selects_replicas && self.workloads.iter().any(|workload| workload.rack().is_some()) {
+            names.insert(CLIENT_RACK.to_owned());
+        }
+        // Without a driver no client library runs, so of its settings only a timeout for connecting can apply.
+        let is_applied = |name: &str| is_connect_timeout(name) && self.cluster.applies(name);
         for workload in self.workloads.iter().filter(|workload| workload.driver().is_none()) {
-            let is_applied = |name: &str| is_connect_timeout(name) && self.cluster.applies(name);
             names.extend(workload.settings_of_library().0.into_keys().filter(|name| !is_applied(name)));
         }
         names.into_iter().collect()

@@ -150,34 +150,47 @@ impl File<'_> {
         self.diagnostics.0.push(Diagnostic { source, range, message, label: label.to_owned(), help: None });
     }
 
-    /// Finds the columns. Others are ignored, unless they look like a missing one.
+    /// Finds the columns in the header. Other columns are ignored. `None` means that a mistake has been reported.
     fn layout(&mut self, table: &Table, columns: &Columns) -> Option<Layout> {
-        let (header, names) = (table.header(), columns.names());
-        let cells = || header.iter().map(str::trim).enumerate();
-        let mut places = [None; 4];
-        for ((role, name), place) in Columns::ROLES.into_iter().zip(names).zip(&mut places) {
-            let mut found = cells().filter(|(_, cell)| is_named(cell, name));
-            *place = found.next().map(|(at, _)| at);
-            if let Some((at, cell)) = found.next() {
+        let header = table.header();
+        let cells = Vec::from_iter(header.iter().map(str::trim).enumerate());
+        let mut positions = [None; 4];
+        for (nth, (role, name)) in Columns::ROLES.into_iter().zip(columns.names()).enumerate() {
+            let mut matching = cells.iter().copied().filter(|(_, cell)| is_named(cell, name));
+            positions[nth] = matching.next().map(|(at, _)| at);
+            if let Some((at, cell)) = matching.next() {
                 self.wrong_column(table, at, cell, format!("a second column `{cell}`"), "each column once");
             }
-            if place.is_some() || (name.is_empty() && matches!(role, "key" | "headers")) {
-                continue;
-            }
-            let mut others = cells().filter(|(_, cell)| !names.iter().any(|name| is_named(cell, name)));
-            if let Some((at, cell)) = others.find(|(_, cell)| nearest(cell, [name]).is_some()) {
-                let label = format!("did you mean `{name}`? Rename it, or set `columns.{role}` in the workload");
-                self.wrong_column(table, at, cell, format!("unknown column `{cell}`"), &label);
-            } else if role != "headers" || columns.headers.is_some() {
-                let label = format!("add it to the header, or name yours in the workload: columns.{role} = \"NAME\"");
-                self.wrong(table.line, format!("no column `{name}`"), &label);
+            // An empty name says that the file has no such column.
+            let is_declared_absent = name.is_empty() && matches!(role, "key" | "headers");
+            if positions[nth].is_none() && !is_declared_absent {
+                self.missing_column(table, columns, role, name);
             }
         }
-        let [key, value, timestamp, headers] = places;
-        let width = cells().filter(|(_, cell)| !cell.is_empty()).map(|(at, _)| at + 1).max()?;
-        self.diagnostics.0.is_empty().then_some(Layout { width, key, value: value?, timestamp: timestamp?, headers })
+        let [key, value, timestamp, headers] = positions;
+        let last_named = cells.iter().rposition(|(_, cell)| !cell.is_empty())?;
+        if !self.diagnostics.0.is_empty() {
+            return None;
+        }
+        Some(Layout { width: last_named + 1, key, value: value?, timestamp: timestamp?, headers })
     }
 
+    /// Reports that the header lacks the column `name` for `role`, or has it misspelled. The column of headers may be missing,
+    /// unless the workload names it.
+    fn missing_column(&mut self, table: &Table, columns: &Columns, role: &str, name: &str) {
+        let header = table.header();
+        let has_role = |cell: &str| columns.names().iter().any(|known| is_named(cell, known));
+        let is_misspelling = |cell: &str| !has_role(cell) && nearest(cell, [name]).is_some();
+        if let Some((at, cell)) = header.iter().map(str::trim).enumerate().find(|(_, cell)| is_misspelling(cell)) {
+            let label = format!("did you mean `{name}`? Rename it, or set `columns.{role}` in the workload");
+            self.wrong_column(table, at, cell, format!("unknown column `{cell}`"), &label);
+        } else if role != "headers" || columns.headers.is_some() {
+            let label = format!("add it to the header, or name yours in the workload: columns.{role} = \"NAME\"");
+            self.wrong(table.line, format!("no column `{name}`"), &label);
+        }
+    }
+
+    /// Parses a row. `previous_ms` is the timestamp of the last valid row. `None` means that a mistake has been reported.
     fn record(
         &mut self,
         line: u64,
@@ -185,48 +198,49 @@ impl File<'_> {
         spelling: Spelling<'_>,
         layout: &Layout,
         serializer: Serializer,
-        last: Option<i64>,
+        previous_ms: Option<i64>,
     ) -> Option<FileRecord> {
-        if row.len() < layout.width || row.iter().skip(layout.width).any(|cell| !cell.trim().is_empty()) {
+        let has_extra_cells = row.iter().skip(layout.width).any(|cell| !cell.trim().is_empty());
+        if row.len() < layout.width || has_extra_cells {
             let message = format!("a row of {} columns under a header of {}", row.len(), layout.width);
-            let is_long = row.len() > layout.width;
-            self.wrong(line, message, if is_long { "put a cell that contains the separator in quotes" } else { "" });
+            let label = if has_extra_cells { "put a cell that contains the separator in quotes" } else { "" };
+            self.wrong(line, message, label);
             return None;
         }
-        let (key, value, stamp) = (layout.key.map_or("", |at| &row[at]), &row[layout.value], &row[layout.timestamp]);
-        let timestamp_ms = match spelling.parse(stamp) {
+        let timestamp_ms = self.timestamp(line, &row[layout.timestamp], spelling, previous_ms)?;
+        let value_cell = &row[layout.value];
+        let is_tombstone = self.null == Some(value_cell);
+        if !is_tombstone && let Some(why) = why_unfit(value_cell, serializer) {
+            self.wrong_cell(line, value_cell, "a value that the serializer cannot take".into(), &why);
+            return None;
+        }
+        let headers = self.headers(line, layout.headers.map_or("", |column| &row[column]))?;
+        let key_cell = layout.key.map_or("", |column| &row[column]);
+        let key = if key_cell.is_empty() { None } else { Some(key_cell.to_owned()) };
+        let value = if is_tombstone { None } else { Some(value_cell.to_owned()) };
+        Some(FileRecord { key, value, timestamp_ms, headers })
+    }
+
+    /// Parses a timestamp in milliseconds, which may not be before `previous_ms`. `None` means that a mistake has been reported.
+    fn timestamp(&mut self, line: u64, cell: &str, spelling: Spelling<'_>, previous_ms: Option<i64>) -> Option<i64> {
+        let timestamp_ms = match spelling.parse(cell) {
             Ok(timestamp_ms) => timestamp_ms,
             Err(why) => {
-                self.wrong_cell(line, stamp, format!("`{stamp}` is not a timestamp"), &why.to_string());
+                self.wrong_cell(line, cell, format!("`{cell}` is not a timestamp"), &why.to_string());
                 return None;
             }
         };
-        if last.is_some_and(|last| timestamp_ms < last) {
-            self.wrong_cell(
-                line,
-                stamp,
-                "a timestamp before that of the row above".into(),
-                "rows are in order of time",
-            );
+        if previous_ms.is_some_and(|previous_ms| timestamp_ms < previous_ms) {
+            let message = "a timestamp before that of the row above".to_owned();
+            self.wrong_cell(line, cell, message, "rows are in order of time");
             return None;
         }
-        let value = Some(value).filter(|value| self.null != Some(*value));
-        let fits = match (serializer, value.unwrap_or_default()) {
-            _ if value.is_none() => Ok(()),
-            (Serializer::Bytes | Serializer::String, _) => Ok(()),
-            (Serializer::Integer, value) => {
-                value.parse::<i64>().map(drop).map_err(|_| "not a 64-bit integer".to_owned())
-            }
-            (Serializer::Json, value) => serde_json::from_str::<serde::de::IgnoredAny>(value)
-                .map(drop)
-                .map_err(|error| format!("not JSON: {error}")),
-        };
-        if let Err(why) = fits {
-            self.wrong_cell(line, value.unwrap_or_default(), "a value that the serializer cannot take".into(), &why);
-            return None;
-        }
+        Some(timestamp_ms)
+    }
+
+    /// Parses `name=value;name=value`. `None` means that a mistake has been reported.
+    fn headers(&mut self, line: u64, cell: &str) -> Option<Vec<(String, String)>> {
         let mut headers = Vec::new();
-        let cell = layout.headers.map_or("", |column| &row[column]);
         for pair in cell.split(';').filter(|pair| !pair.trim().is_empty()) {
             let Some((name, value)) = pair.split_once('=') else {
                 self.wrong_cell(line, pair, format!("`{pair}` is not a header"), "headers are name=value;name=value");
@@ -234,8 +248,18 @@ impl File<'_> {
             };
             headers.push((name.trim().to_owned(), value.trim().to_owned()));
         }
-        let key = (!key.is_empty()).then(|| key.to_owned());
-        Some(FileRecord { key, value: value.map(str::to_owned), timestamp_ms, headers })
+        Some(headers)
+    }
+}
+
+/// The reason that a serializer cannot take a value, if there is one.
+fn why_unfit(value: &str, serializer: Serializer) -> Option<String> {
+    match serializer {
+        Serializer::Bytes | Serializer::String => None,
+        Serializer::Integer => value.parse::<i64>().err().map(|_| "not a 64-bit integer".to_owned()),
+        Serializer::Json => {
+            serde_json::from_str::<serde::de::IgnoredAny>(value).err().map(|error| format!("not JSON: {error}"))
+        }
     }
 }
 

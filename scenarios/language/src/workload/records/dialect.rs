@@ -20,32 +20,16 @@ pub(super) fn is_named(cell: &str, name: &str) -> bool {
 }
 
 impl Table {
-    /// Takes the first line and separator that yield the most of `names`.
+    /// The file from its header on, which is the line that has the most of the column `names`.
     pub(super) fn find(source: &Source, names: &[&str]) -> Table {
-        let first = source.line(1).trim_start_matches('"');
-        let declared = first.strip_prefix("sep=").and_then(|rest| rest.bytes().next()).filter(u8::is_ascii);
-        let (mut best, mut most) = ((1, b','), (0, 0));
-        for line in 1..=MAX_PREAMBLE {
-            for separator in declared.into_iter().chain(*b",;\t|") {
-                let header = Table { text: unpadded(source.line(line), separator), separator, line: 1 }.header();
-                let found = names.iter().filter(|name| header.iter().any(|cell| is_named(cell, name))).count();
-                let score = (found, header.len().min(2));
-                if score > most {
-                    (best, most) = ((line, separator), score);
-                }
-            }
-        }
-        let (line, separator) = best;
-        let text = &source.text()[source.line_range(line).start..];
+        let (line, separator) = find_header(source, names);
+        let from_header = &source.text()[source.line_range(line).start..];
         // Spaces belong to the values, unless the header has them after its separators too.
         let header = source.line(line).split('\r').next().unwrap_or_default();
         let is_padded =
             header.split(char::from(separator)).skip(1).all(|cell| cell.is_empty() || cell.starts_with(' '));
-        Table {
-            text: if is_padded { unpadded(text, separator) } else { text.to_owned() },
-            separator,
-            line: line as u64,
-        }
+        let text = if is_padded { unpadded(from_header, separator) } else { from_header.to_owned() };
+        Table { text, separator, line: line as u64 }
     }
 
     pub(super) fn header(&self) -> StringRecord {
@@ -86,4 +70,26 @@ fn unpadded(text: &str, separator: u8) -> String {
         true
     };
     text.chars().filter(keeps).collect()
+}
+
+/// The number of the first line, and the separator, that yield the most of the column `names`.
+fn find_header(source: &Source, names: &[&str]) -> (usize, u8) {
+    // Excel's first line `sep=;` declares a separator, which is tried first.
+    let first_line = source.line(1).trim_start_matches('"');
+    let declared = first_line.strip_prefix("sep=").and_then(|rest| rest.bytes().next()).filter(u8::is_ascii);
+    let mut best = (1, b',');
+    let mut best_score = (0, 0);
+    for line in 1..=MAX_PREAMBLE {
+        for separator in declared.into_iter().chain(*b",;\t|") {
+            let cells = Table { text: unpadded(source.line(line), separator), separator, line: 1 }.header();
+            let names_found = names.iter().filter(|name| cells.iter().any(|cell| is_named(cell, name))).count();
+            // With equally many names, several cells beat a single one, which is a title or has the wrong separator.
+            let score = (names_found, cells.len().min(2));
+            if score > best_score {
+                best = (line, separator);
+                best_score = score;
+            }
+        }
+    }
+    best
 }

@@ -92,22 +92,33 @@ fn date<'t>(text: &'t str, formats: &[&str]) -> Option<(Date, &'t str)> {
     })
 }
 
+/// Parses a time of day and an optional zone, such as `10:15:23,4 PM +01:00`. An empty text is midnight in UTC.
 fn clock(text: &str) -> Option<(Time, Offset)> {
     if text.is_empty() {
         return Some((Time::midnight(), Offset::UTC));
     }
     let text = text.to_ascii_uppercase().replace(',', ".").replace(['\u{a0}', '\u{202f}'], " ");
-    let formats = &CLOCKS[if text.contains('M') { 0 } else { 2 }..];
+    // The first two formats need AM or PM.
+    let formats = if text.contains('M') { &CLOCKS[..] } else { &CLOCKS[2..] };
     let (parsed, length) = formats.iter().find_map(|format| BrokenDownTime::parse_prefix(format, &text).ok())?;
-    let offset = match text.get(length..)?.trim() {
-        "" | "Z" | "UTC" | "GMT" => Offset::UTC,
-        zone => BrokenDownTime::parse("%z", format!("{:0<5}", zone.replace(':', "")))
-            .ok()?
-            .offset()
-            .filter(|_| zone.len() >= 3)?,
-    };
+    let offset = zone_offset(text.get(length..)?.trim())?;
+    Some((parsed.to_time().ok()?, offset))
+}
+
+/// Parses a zone such as `Z`, `+01`, `+0100` or `+01:00`. An empty text is UTC.
+fn zone_offset(zone: &str) -> Option<Offset> {
+    if matches!(zone, "" | "Z" | "UTC" | "GMT") {
+        return Some(Offset::UTC);
+    }
+    // The hours need both digits, or the padding would turn `+1` into `+1000`.
+    if zone.len() < 3 {
+        return None;
+    }
+    let with_minutes = format!("{:0<5}", zone.replace(':', ""));
+    let offset = BrokenDownTime::parse("%z", with_minutes).ok()?.offset()?;
     // jiff accepts offsets of more than a day.
-    (offset.seconds().abs() < 24 * 3600).then_some((parsed.to_time().ok()?, offset))
+    let is_within_a_day = offset.seconds().abs() < 24 * 3600;
+    is_within_a_day.then_some(offset)
 }
 
 /// Why a text is no timestamp.
