@@ -37,13 +37,17 @@ pub(crate) fn group(nodes: Vec<Node>) -> Vec<Cluster> {
 
 /// Takes the cluster out of the deployment. The nodes that remain in `single_nodes` only add settings.
 pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Result<Cluster, ChoiceError> {
-    let mut all = std::mem::take(&mut deployment.clusters);
-    if all.is_empty() {
-        all = group(std::mem::take(&mut deployment.single_nodes));
-        all.iter_mut().for_each(|cluster| cluster.is_partial = true);
+    let mut candidates = std::mem::take(&mut deployment.clusters);
+    if candidates.is_empty() {
+        candidates = group(std::mem::take(&mut deployment.single_nodes));
+        for candidate in &mut candidates {
+            candidate.is_partial = true;
+        }
     }
-    let at = position(&all, chosen)?;
-    let mut cluster = at.map_or(Cluster { is_partial: true, ..Cluster::default() }, |at| all.remove(at));
+    let mut cluster = match position(&candidates, chosen)? {
+        Some(at) => candidates.remove(at),
+        None => Cluster { is_partial: true, ..Cluster::default() },
+    };
     if let Some(question) = cluster.question.take() {
         return Err(ChoiceError::DependsOnVersion(question));
     }
@@ -51,32 +55,52 @@ pub(crate) fn choose(deployment: &mut Deployment, chosen: Option<&str>) -> Resul
     if !cluster.is_partial && !has_broker && deployment.broker_ids.is_empty() {
         return Err(ChoiceError::NoBroker(cluster.name));
     }
-    all.iter().for_each(|other| deployment.remarks.list("other clusters, which are left out", &other.name));
-    let mut ids = SortedSet::new();
-    let is_repeated = |node: &mut Node| node.id().is_some_and(|id| !ids.insert(id) || node.count > 1);
-    if cluster.is_partial {
-        let has_others = cluster.nodes.len() > 1;
-        let is_excerpt = |node: &mut Node| {
-            has_others
-                && node.quorum.is_empty()
-                && !node.settings.has_any("broker.id broker.rack listeners node.id process.roles")
-        };
-        deployment.single_nodes.extend(cluster.nodes.extract_if(.., is_excerpt));
-        deployment.single_nodes.extend(cluster.nodes.extract_if(.., is_repeated));
-    } else if cluster.nodes.iter_mut().any(is_repeated) {
-        deployment.remarks.say("some nodes have the same id, which Kafka refuses; each is counted");
+    for other in &candidates {
+        deployment.remarks.list("other clusters, which are left out", &other.name);
     }
+    set_aside_uncounted_nodes(&mut cluster, deployment);
+    note_single_nodes(&mut cluster, deployment);
+    deployment.remarks.extend(&cluster.remarks);
+    for node in &cluster.nodes {
+        deployment.remarks.extend(&node.remarks);
+    }
+    Ok(cluster)
+}
+
+/// Moves the nodes of a partial cluster that are only excerpts of settings, or repeat an id, to `single_nodes`. A whole cluster
+/// keeps all its nodes, and gets a remark if an id repeats.
+fn set_aside_uncounted_nodes(cluster: &mut Cluster, deployment: &mut Deployment) {
+    let mut seen_ids = SortedSet::new();
+    let mut repeats_id = |node: &Node| {
+        let Some(id) = node.id() else { return false };
+        let is_new = seen_ids.insert(id);
+        !is_new || node.count > 1
+    };
+    if !cluster.is_partial {
+        if cluster.nodes.iter().any(repeats_id) {
+            deployment.remarks.say("some nodes have the same id, which Kafka refuses; each is counted");
+        }
+        return;
+    }
+    if cluster.nodes.len() > 1 {
+        let identifying = "broker.id broker.rack listeners node.id process.roles";
+        let is_excerpt = |node: &mut Node| node.quorum.is_empty() && !node.settings.has_any(identifying);
+        deployment.single_nodes.extend(cluster.nodes.extract_if(.., is_excerpt));
+    }
+    deployment.single_nodes.extend(cluster.nodes.extract_if(.., |node| repeats_id(node)));
+}
+
+/// Remarks on each of `single_nodes`, and gives its racks to the cluster's controller with the same id, if that has none.
+fn note_single_nodes(cluster: &mut Cluster, deployment: &mut Deployment) {
     for single in &deployment.single_nodes {
         deployment.remarks.list("these add settings, and are not counted as further nodes", &single.name);
+        let Some(id) = single.id() else { continue };
+        let Some(node) = cluster.nodes.iter_mut().find(|node| node.id() == Some(id)) else { continue };
         // A broker's rack is taken later, when the ids of all brokers are known.
-        let same = cluster.nodes.iter_mut().find(|node| node.id().is_some() && node.id() == single.id());
-        if let Some(node) = same.filter(|node| !node.is_broker() && node.racks == Racks::None) {
+        if !node.is_broker() && node.racks == Racks::None {
             node.racks = single.racks.clone();
         }
     }
-    deployment.remarks.extend(&cluster.remarks);
-    cluster.nodes.iter().for_each(|node| deployment.remarks.extend(&node.remarks));
-    Ok(cluster)
 }
 
 /// The position of the chosen or only cluster. None if the files have only topics or clients.

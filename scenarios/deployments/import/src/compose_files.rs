@@ -33,48 +33,87 @@ pub(crate) fn of_project(
     if let Some(listed) = env_file.and_then(|text| listed_in_env(folder, &text)) {
         return Ok((listed, Vec::new()));
     }
-    let mut all = all.into_iter().filter_map(Candidate::of).collect::<Result<Vec<_>, _>>()?;
-    let referred = SortedSet::from_iter(
-        all.iter().flat_map(|one| one.read.iter().filter(|path| **path != real_path(&one.path)).cloned()),
-    );
-    let default = DEFAULTS.iter().map(|name| folder.join(name)).find(|path| all.iter().any(|one| one.path == *path));
-    let is_default = |one: &Candidate| Some(&one.path) == default.as_ref();
-    all.retain(|one| is_default(one) || !referred.contains(&real_path(&one.path)));
-    all.stable_sort_by_key(|one| (!is_default(one), has_override_name(&one.path), one.nodes.is_empty()));
+    let mut candidates = all.into_iter().filter_map(Candidate::of).collect::<Result<Vec<_>, _>>()?;
+    let is_candidate = |path: &PathBuf| candidates.iter().any(|file| file.path == *path);
+    let default_file = DEFAULTS.iter().map(|name| folder.join(name)).find(is_candidate);
+    let is_default = |file: &Candidate| Some(&file.path) == default_file.as_ref();
+    // A file that another one refers to is read through that one.
+    let referred = referred_by_others(&candidates);
+    candidates.retain(|file| is_default(file) || !referred.contains(&real_path(&file.path)));
+    // The order of merging: the default file first, overrides last, and otherwise files with Kafka nodes first.
+    candidates.stable_sort_by_key(|file| (!is_default(file), has_override_name(&file.path), file.nodes.is_empty()));
+    let chosen = choose(folder, &candidates, is_default)?;
 
-    let of_kafka = SortedSet::from_iter(all.iter().flat_map(Candidate::kafka_services));
-    let matters = |one: &&Candidate| one.services.keys().any(|name| of_kafka.contains(name));
-    let has_own_cluster = all.first().is_some_and(|first| is_default(first) && !first.nodes.is_empty());
-    let (mut chosen, mut other_projects) = (Vec::<&Candidate>::new(), SortedSet::new());
-    for one in all.iter().filter(matters) {
-        let rival = chosen.iter().find_map(|other| Some((other, one.conflict(other, |name| of_kafka.contains(name))?)));
-        // Examples and tests below a project often have a cluster of their own.
-        let is_below = has_own_cluster && folder_of(&one.path) != folder;
-        let starts_another = !one.nodes.is_empty() && (has_default_name(&one.path) || rival.is_some());
-        if is_below && (starts_another || other_projects.contains(folder_of(&one.path))) {
-            other_projects.insert(folder_of(&one.path));
-        } else if let Some((other, name)) = rival {
-            return Err(alternatives(folder, other, one, Conflict::Service(name.clone())));
-        } else {
-            chosen.push(one);
-        }
-    }
-    for one in all.iter().filter(|one| !matters(one)) {
-        let is_beside = chosen.iter().any(|other| folder_of(&other.path) == folder_of(&one.path));
-        if is_default(one) {
-            chosen.insert(0, one);
-        } else if is_beside && chosen.iter().all(|other| one.conflict(other, |_| true).is_none()) {
-            chosen.push(one);
-        }
-    }
     let mut merged = Deployment::default();
-    let project = Project::of(&Vec::from_iter(chosen.iter().flat_map(|one| one.documents.iter().cloned())))?;
-    if container::read(project, &mut merged).is_err() && chosen.iter().all(|one| one.nodes.is_empty()) {
+    let project = Project::of(&Vec::from_iter(chosen.iter().flat_map(|file| file.documents.iter().cloned())))?;
+    if container::read(project, &mut merged).is_err() && chosen.iter().all(|file| file.nodes.is_empty()) {
         return Ok((Vec::new(), Vec::new()));
     }
     check_ids(folder, &merged, &chosen)?;
-    let read = chosen.iter().flat_map(|one| one.read.iter().cloned()).collect();
-    Ok((chosen.iter().map(|one| one.path.clone()).collect(), read))
+    let read = chosen.iter().flat_map(|file| file.read.iter().cloned()).collect();
+    Ok((chosen.iter().map(|file| file.path.clone()).collect(), read))
+}
+
+/// The real paths that the candidates refer to. A file's references to itself do not count.
+fn referred_by_others(candidates: &[Candidate]) -> SortedSet<PathBuf> {
+    let mut referred = SortedSet::new();
+    for file in candidates {
+        let own_path = real_path(&file.path);
+        referred.extend(file.read.iter().filter(|path| **path != own_path).cloned());
+    }
+    referred
+}
+
+/// Chooses the project's files from `candidates`, which are in the order of merging: first those with services of Kafka,
+/// and then the default file and the files that lie beside a chosen one and contradict none.
+fn choose<'c>(
+    folder: &Path,
+    candidates: &'c [Candidate],
+    is_default: impl Fn(&Candidate) -> bool,
+) -> Result<Vec<&'c Candidate>, ProjectError> {
+    let kafka_services = SortedSet::from_iter(candidates.iter().flat_map(Candidate::kafka_services));
+    let (kafka_files, other_files): (Vec<_>, Vec<_>) =
+        candidates.iter().partition(|file| file.services.keys().any(|name| kafka_services.contains(name)));
+    let default_has_cluster = candidates.first().is_some_and(|first| is_default(first) && !first.nodes.is_empty());
+    let mut chosen = choose_kafka_files(folder, kafka_files, &kafka_services, default_has_cluster)?;
+    for file in other_files {
+        let is_beside_chosen = chosen.iter().any(|other| folder_of(&other.path) == folder_of(&file.path));
+        if is_default(file) {
+            chosen.insert(0, file);
+        } else if is_beside_chosen && chosen.iter().all(|other| file.conflict(other, |_| true).is_none()) {
+            chosen.push(file);
+        }
+    }
+    Ok(chosen)
+}
+
+/// Chooses among files with services of Kafka. Two that disagree on such a service are an error. If the folder's default file
+/// has a cluster, a subfolder with another cluster is left out instead: examples and tests often have one of their own.
+fn choose_kafka_files<'c>(
+    folder: &Path,
+    files: Vec<&'c Candidate>,
+    kafka_services: &SortedSet<&String>,
+    default_has_cluster: bool,
+) -> Result<Vec<&'c Candidate>, ProjectError> {
+    let mut chosen: Vec<&Candidate> = Vec::new();
+    let mut other_projects = SortedSet::new();
+    for file in files {
+        let conflict = chosen.iter().find_map(|rival| {
+            let service = file.conflict(rival, |name| kafka_services.contains(name))?;
+            Some((rival, service))
+        });
+        let own_folder = folder_of(&file.path);
+        let may_be_other_project = default_has_cluster && own_folder != folder;
+        let starts_other_cluster = !file.nodes.is_empty() && (has_default_name(&file.path) || conflict.is_some());
+        if may_be_other_project && (starts_other_cluster || other_projects.contains(own_folder)) {
+            other_projects.insert(own_folder);
+        } else if let Some((rival, service)) = conflict {
+            return Err(alternatives(folder, rival, file, Conflict::Service(service.clone())));
+        } else {
+            chosen.push(file);
+        }
+    }
+    Ok(chosen)
 }
 
 /// The files that `COMPOSE_FILE` names in the folder's `.env`.

@@ -60,31 +60,32 @@ fn listed(list: &str, place: &str) -> Entries {
     settings
 }
 
-/// Returns the kind of the file.
+/// Adds the topics and settings in the output of Kafka's tools to the deployment. Returns the commands that it is from.
 pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Result<&'static str, Unsupported> {
-    let (mut topics, mut entities, mut is_skipping) = (Vec::new(), Vec::new(), false);
+    let mut topics = Vec::new();
+    let mut entities = Vec::new();
+    let mut is_under_unknown_heading = false;
     for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()) {
         let place = format!("{path}:{number}");
-        let count = |label| field(line, label).and_then(|count| count.trim_end_matches(',').parse::<u32>().ok());
-        if let Some(name) = topic_name(line).filter(|_| line.contains("PartitionCount:")) {
-            let settings = listed(line.split_once("Configs:").unwrap_or_default().1, &place);
-            topics.push(Topic {
-                name: name.to_owned(),
-                partitions: count("PartitionCount:"),
-                replication: count("ReplicationFactor:"),
-                settings,
-                ..Topic::default()
-            });
-        } else if let Some((name, index)) = topic_name(line).zip(count("Partition:")) {
-            match partition(&format!("{name}/{index}"), line, deployment) {
-                list if list.is_empty() => deployment.remarks.list("lines that are not read", place),
-                list => topics.push(with_list(name, index, list)),
+        if let Some(name) = topic_name(line)
+            && line.contains("PartitionCount:")
+        {
+            topics.push(topic_of_summary(name, line, &place));
+        } else if let Some(name) = topic_name(line)
+            && let Some(index) = number_after(line, "Partition:")
+        {
+            let replicas = partition(&format!("{name}/{index}"), line, deployment);
+            if replicas.is_empty() {
+                deployment.remarks.list("lines that are not read", place);
+            } else {
+                topics.push(with_list(name, index, replicas));
             }
         } else if let Some((entity, list)) = heading(line) {
             entities.push((entity, listed(list, &place)));
-            is_skipping = false;
-        } else if let Some(((_, settings), (name, rest))) = entities.last_mut().zip(line.split_once('='))
-            && !is_skipping
+            is_under_unknown_heading = false;
+        } else if !is_under_unknown_heading
+            && let Some((_, settings)) = entities.last_mut()
+            && let Some((name, rest)) = line.split_once('=')
         {
             let value = rest.split_once("sensitive=").map_or(rest, |(value, _)| value).trim();
             if value != "null" {
@@ -92,21 +93,41 @@ pub(crate) fn read(path: &str, text: &str, deployment: &mut Deployment) -> Resul
             }
         } else {
             // Settings under an unknown heading do not belong to the entity above it.
-            is_skipping |= line.trim_end().ends_with(':');
+            is_under_unknown_heading |= line.trim_end().ends_with(':');
             deployment.remarks.list("lines that are not read", place);
         }
     }
-    let kind = match (topics.is_empty(), entities.is_empty()) {
-        (true, _) if entities.iter().all(|(entity, _)| matches!(entity, Entity::Other)) => {
-            return Err(Unsupported::new(path, "output of Kafka's tools that describes no topic or broker"));
-        }
-        (true, _) => "kafka-configs --describe",
-        (false, true) => "kafka-topics --describe",
-        (false, false) => "kafka-topics and kafka-configs --describe",
+    if topics.is_empty() && entities.iter().all(|(entity, _)| matches!(entity, Entity::Other)) {
+        return Err(Unsupported::new(path, "output of Kafka's tools that describes no topic or broker"));
+    }
+    let commands = if topics.is_empty() {
+        "kafka-configs --describe"
+    } else if entities.is_empty() {
+        "kafka-topics --describe"
+    } else {
+        "kafka-topics and kafka-configs --describe"
     };
     deployment.topics.extend(topics);
-    entities.into_iter().for_each(|(entity, settings)| add(entity, settings, deployment));
-    Ok(kind)
+    for (entity, settings) in entities {
+        add(entity, settings, deployment);
+    }
+    Ok(commands)
+}
+
+/// The topic of a line such as `Topic: a PartitionCount: 3 ReplicationFactor: 2 Configs: …`.
+fn topic_of_summary(name: &str, line: &str, place: &str) -> Topic {
+    let configs = line.split_once("Configs:").map_or("", |(_, configs)| configs);
+    Topic {
+        name: name.to_owned(),
+        partitions: number_after(line, "PartitionCount:"),
+        replication: number_after(line, "ReplicationFactor:"),
+        settings: listed(configs, place),
+        ..Topic::default()
+    }
+}
+
+fn number_after(line: &str, label: &str) -> Option<u32> {
+    field(line, label)?.trim_end_matches(',').parse().ok()
 }
 
 fn with_list(topic: &str, index: u32, list: Vec<u32>) -> Topic {

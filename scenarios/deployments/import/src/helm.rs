@@ -65,46 +65,41 @@ impl Values {
         Ok(true)
     }
 
-    /// `given` is the value of `--chart-version`.
+    /// Merges the values files, and adds their cluster to the deployment. `given` is the value of `--chart-version`.
     pub(crate) fn finish(mut self, given: Option<Version>, deployment: &mut Deployment) -> Result<(), HelmError> {
         self.put_base_first();
-        let Some(name) = self.files.first().map(|(path, _)| path.clone()) else {
-            return given.map_or(Ok(()), |_| Err(CHART.unused().into()));
-        };
-        let merged = self.merged(&mut deployment.remarks);
-        let (values, path) = (&merged, &Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(" or "));
-        if let Some(pinned) = self.pinned.filter(|_| given.is_none()) {
+        if self.files.is_empty() {
+            return if given.is_some() { Err(CHART.unused().into()) } else { Ok(()) };
+        }
+        let name = self.files[0].0.clone();
+        let values = &self.merged(&mut deployment.remarks);
+        // Messages name every file, because a merged value may come from any of them.
+        let paths = &Vec::from_iter(self.files.iter().map(|(path, _)| path.as_str())).join(" or ");
+        if given.is_none()
+            && let Some(pinned) = self.pinned
+        {
             deployment
                 .remarks
                 .say(format!("Chart.yaml has version {pinned} of Bitnami's chart, so its rules are used"));
         }
-        let given = given.or(self.pinned);
-        let mut cluster = match given {
-            Some(chart) => cluster(path, values, chart)?,
-            None => {
-                let fitting = versions::fitting(values);
-                let (generation, mut cluster) = CHART.read(path, &fitting, |chart| cluster(path, values, chart))?;
-                cluster.remarks.say(format!(
-                    "the keys fit chart versions {}, so their rules are used; if yours differs, give {}",
-                    generation.name, CHART.flag
-                ));
-                if generation.version.major >= 24 && versions::has_old_key(values) {
-                    cluster.remarks.assumed.insert(tribunal_language::Aspect::Version);
-                }
-                cluster
-            }
+        let chart_version = given.or(self.pinned);
+        let mut cluster = match chart_version {
+            Some(chart) => cluster(paths, values, chart)?,
+            None => cluster_of_fitting_chart(paths, values)?,
         };
-        let release = versions::tagged_release(values).or(given.and_then(versions::default_release));
+        let release = versions::tagged_release(values).or(chart_version.and_then(versions::default_release));
         if release.is_none() && !values["image"]["tag"].is_set() {
             cluster.remarks.say(format!(
                 "the chart's default release of Kafka may differ from {SIMULATED}, whose behaviour the scenario has"
             ));
         }
-        cluster.nodes.iter_mut().for_each(|node| node.release = release);
+        for node in &mut cluster.nodes {
+            node.release = release;
+        }
         if values["enabled"].flag() == Some(false) {
             cluster.remarks.say("the cluster is imported, although `enabled` is false");
         }
-        cluster.topics = topics(path, &values["provisioning"], &mut cluster.remarks);
+        cluster.topics = topics(paths, &values["provisioning"], &mut cluster.remarks);
         deployment.clusters.push(Cluster { name, ..cluster });
         Ok(())
     }
@@ -237,4 +232,19 @@ pub(crate) enum Mistake {
     NoMode,
     #[error("start no broker; set {key}")]
     NoBroker { key: &'static str },
+}
+
+/// Reads the cluster where the chart's version is unknown, by the rules of the versions that the keys fit.
+fn cluster_of_fitting_chart(paths: &str, values: &Yaml) -> Result<Cluster, HelmError> {
+    let fitting = versions::fitting(values);
+    let (generation, mut cluster) = CHART.read(paths, &fitting, |chart| cluster(paths, values, chart))?;
+    cluster.remarks.say(format!(
+        "the keys fit chart versions {}, so their rules are used; if yours differs, give {}",
+        generation.name, CHART.flag
+    ));
+    // The values also have a key of older charts, so the version is only a guess.
+    if generation.version.major >= 24 && versions::has_old_key(values) {
+        cluster.remarks.assumed.insert(tribunal_language::Aspect::Version);
+    }
+    Ok(cluster)
 }

@@ -74,6 +74,18 @@ fn builds(paths: &[PathBuf]) -> Result<Vec<Build>, KustomizeError> {
     Ok(builds)
 }
 
+/// Whether a build has resources of a cluster. A failed build or a component may lack them, so it also counts if a file that
+/// it has read, or one beside it, mentions Kafka. Another application's kustomization may be invalid without harm.
+fn concerns_kafka(build: &Build, files: &[PathBuf]) -> bool {
+    if build.of_cluster().next().is_some() {
+        return true;
+    }
+    let is_incomplete = build.error.is_some() || build.is_component;
+    let beside = files.iter().filter(|path| path.parent() == build.path.parent());
+    let mentions_kafka = |path: &PathBuf| path.is_file() && mentions(path, &["kafka.strimzi.io/", "kind: Kafka"]);
+    is_incomplete && build.read.iter().chain(beside).any(mentions_kafka)
+}
+
 /// Those that no other one reads. The members of a cycle stay, so that their error is shown.
 fn tops(all: &[Build]) -> Vec<&Build> {
     let is_read = |one: &Build| {
@@ -97,19 +109,15 @@ pub(crate) struct Found {
 }
 
 impl Found {
-    /// `files` are all files in and below the folder.
+    /// Finds the kustomizations that may describe a cluster. `files` are all files in and below the folder.
     pub(crate) fn in_folder(folder: &Path, files: &[PathBuf]) -> Result<Found, KustomizeError> {
         let mut all = builds(&Vec::from_iter(files.iter().filter(|path| is_kustomization(path)).cloned()))?;
-        let mentions_kafka = |path: &PathBuf| path.is_file() && mentions(path, &["kafka.strimzi.io/", "kind: Kafka"]);
-        // Another application's kustomization may be invalid without harm.
-        all.retain(|one| {
-            let beside = files.iter().filter(|path| path.parent() == one.path.parent());
-            one.of_cluster().next().is_some()
-                || (one.error.is_some() || one.is_component) && one.read.iter().chain(beside).any(mentions_kafka)
-        });
-        let own = all.iter().find(|one| one.path.parent() == Some(folder));
-        let mut tops = own.map_or_else(|| tops(&all), |own| vec![own]);
-        tops.retain(|top| !top.is_component || own.is_some());
+        all.retain(|build| concerns_kafka(build, files));
+        // The folder's own kustomization is the only one to import, even if it is a component.
+        let tops = match all.iter().find(|build| build.path.parent() == Some(folder)) {
+            Some(own) => vec![own],
+            None => tops(&all).into_iter().filter(|top| !top.is_component).collect(),
+        };
         Ok(Found {
             taken: tops.iter().flat_map(|top| top.read.iter().cloned()).collect(),
             tops: tops.iter().map(|top| top.path.clone()).collect(),

@@ -92,33 +92,46 @@ pub(crate) fn quoted(text: &str) -> Option<&str> {
     None
 }
 
-/// The variables of a `.env` or `env_file`. Its values may use `outer` and earlier lines.
+/// The variables of a `.env` or `env_file`. Its values may use `outer` and earlier lines. A name without a value takes the
+/// value that it has there.
 pub(crate) fn of_file(
-    mut text: &str,
+    text: &str,
     outer: &Variables,
     defaulted: &mut SortedSet<String>,
 ) -> Result<Variables, EnvFileTooLarge> {
-    let (mut own, mut size) = (Variables::new(), 0);
-    while !text.is_empty() {
-        let (whole, line) = (text, text.split_inclusive('\n').next().unwrap_or(text));
-        text = &text[line.len()..];
-        let (name, value) = line.split_once(['=', ':']).map_or((line, None), |(name, value)| (name, Some(value)));
+    const MAX_BYTES: usize = 16 << 20;
+    let mut own = Variables::new();
+    let mut total_bytes = 0;
+    let mut unread = text;
+    while let Some(line) = unread.split_inclusive('\n').next() {
+        let from_line = unread;
+        unread = &unread[line.len()..];
+        let (name, rest_of_line) = match line.split_once(['=', ':']) {
+            Some((name, rest)) => (name, Some(rest)),
+            None => (line, None),
+        };
         let name = name.trim().trim_start_matches("export ").trim();
         if name.is_empty() || !name.chars().all(|c| is_in_name(c) || ".-".contains(c)) {
             continue;
         }
         let mut expand = |text: &str| expand_nested(text, &|name| outer.get(name).or(own.get(name)), defaulted, 0);
-        let onward = whole[line.len() - value.map_or(0, str::len)..].trim_start_matches([' ', '\t']);
-        let value = match (value, quoted(onward)) {
-            (None, _) => expand(&format!("${name}")),
-            (Some(value), None) => expand(value.replace('\t', " ").split(" #").next().unwrap_or(value).trim()),
-            (Some(_), Some(inner)) => {
-                text = &onward[inner.len() + 2..];
-                if onward.starts_with('"') { expand(inner) } else { inner.to_owned() }
+        let value = if let Some(rest_of_line) = rest_of_line {
+            // A quoted value may span lines, so its end is looked for in the rest of the file.
+            let from_value = from_line[line.len() - rest_of_line.len()..].trim_start_matches([' ', '\t']);
+            if let Some(inner) = quoted(from_value) {
+                unread = &from_value[inner.len() + 2..];
+                // Single quotes keep variables from being expanded.
+                if from_value.starts_with('"') { expand(inner) } else { inner.to_owned() }
+            } else {
+                let with_spaces = rest_of_line.replace('\t', " ");
+                let before_comment = with_spaces.split(" #").next().unwrap_or_default();
+                expand(before_comment.trim())
             }
+        } else {
+            expand(&format!("${name}"))
         };
-        size += value.len();
-        if size > 16 << 20 {
+        total_bytes += value.len();
+        if total_bytes > MAX_BYTES {
             return Err(EnvFileTooLarge);
         }
         own.insert(name.to_owned(), value);

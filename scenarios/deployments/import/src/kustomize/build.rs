@@ -103,76 +103,108 @@ impl Build {
         Ok(())
     }
 
-    /// Applies the keys in Kustomize's order.
+    /// Changes `objects` as the kustomization `own` at `path` says. The keys apply in Kustomize's order.
     fn transform(&mut self, path: &Path, own: &Yaml, objects: &mut Vec<Object>) -> Result<(), BuildError> {
-        let place = |key| move |error| BuildError::Entry { path: path.to_owned(), key, source: Box::new(error) };
         for entry in own["configurations"].texts() {
-            let all = self.named(path, entry)?;
-            let mut references = all.iter().flat_map(|one| one["nameReference"].items());
-            self.follows_names |= references.any(|one| one["kind"].text() == Some("Kafka"));
+            let documents = self.named(path, entry)?;
+            let mut references = documents.iter().flat_map(|document| document["nameReference"].items());
+            self.follows_names |= references.any(|reference| reference["kind"].text() == Some("Kafka"));
         }
-        for key in ["patchesStrategicMerge", "patches"] {
-            own[key].items().iter().try_for_each(|entry| self.patch(path, entry, objects)).map_err(place(key))?;
-        }
-        let [prefix, suffix] = ["namePrefix", "nameSuffix"].map(|key| own[key].text().unwrap_or_default());
-        let labels = own["labels"].items().iter().map(|entry| &entry["pairs"]).chain([&own["commonLabels"]]);
-        let added = labels.map(|pairs| ("labels", pairs)).chain([("annotations", &own["commonAnnotations"])]);
+        self.patch_all(path, own, "patchesStrategicMerge", objects)?;
+        self.patch_all(path, own, "patches", objects)?;
         for object in objects.iter_mut() {
-            if let Some(namespace) = own["namespace"].text() {
-                object.rename("namespace", namespace.to_owned());
-            }
-            if !prefix.is_empty() || !suffix.is_empty() {
-                object.rename("name", format!("{prefix}{}{suffix}", object.name()));
-            }
-            for (key, pairs) in added.clone() {
-                pairs.pairs().for_each(|(name, value)| *object.yaml.entry(&["metadata", key, name]) = value.clone());
-                self.spend(pairs.size().filter(|_| pairs.is_set()).unwrap_or(0))?;
-            }
-            self.spend(object.name().len() + own["namespace"].text().map_or(0, str::len))?;
+            self.set_metadata(own, object)?;
         }
-        let key = "patchesJson6902";
-        own[key].items().iter().try_for_each(|entry| self.patch(path, entry, objects)).map_err(place(key))?;
-        own["replicas"].items().iter().try_for_each(|entry| scale(entry, objects)).map_err(place("replicas"))?;
+        self.patch_all(path, own, "patchesJson6902", objects)?;
+        for entry in own["replicas"].items() {
+            scale(entry, objects).map_err(|error| entry_error(path, "replicas", error))?;
+        }
         if self.follows_names {
             follow_names(objects);
         }
         self.refuse_other_changes(path, own, objects)
     }
 
-    /// Applies an entry of one of the three lists of patches.
+    /// Gives a resource the namespace, the name's prefix and suffix, the labels and the annotations of the kustomization `own`.
+    fn set_metadata(&mut self, own: &Yaml, object: &mut Object) -> Result<(), BuildError> {
+        let namespace = own["namespace"].text();
+        if let Some(namespace) = namespace {
+            object.rename("namespace", namespace.to_owned());
+        }
+        let prefix = own["namePrefix"].text().unwrap_or_default();
+        let suffix = own["nameSuffix"].text().unwrap_or_default();
+        if !prefix.is_empty() || !suffix.is_empty() {
+            object.rename("name", format!("{prefix}{}{suffix}", object.name()));
+        }
+        for entry in own["labels"].items() {
+            self.add_pairs(object, "labels", &entry["pairs"])?;
+        }
+        self.add_pairs(object, "labels", &own["commonLabels"])?;
+        self.add_pairs(object, "annotations", &own["commonAnnotations"])?;
+        self.spend(object.name().len() + namespace.map_or(0, str::len))
+    }
+
+    /// Copies `pairs` into a resource's `metadata.labels` or `metadata.annotations`, whichever `key` names.
+    fn add_pairs(&mut self, object: &mut Object, key: &str, pairs: &Yaml) -> Result<(), BuildError> {
+        for (name, value) in pairs.pairs() {
+            *object.yaml.entry(&["metadata", key, name]) = value.clone();
+        }
+        let copied_bytes = if pairs.is_set() { pairs.size().unwrap_or(0) } else { 0 };
+        self.spend(copied_bytes)
+    }
+
+    /// Applies the list of patches that the kustomization `own` has under `key`.
+    fn patch_all(
+        &mut self,
+        path: &Path,
+        own: &Yaml,
+        key: &'static str,
+        objects: &mut Vec<Object>,
+    ) -> Result<(), BuildError> {
+        for entry in own[key].items() {
+            self.patch(path, entry, objects).map_err(|error| entry_error(path, key, error))?;
+        }
+        Ok(())
+    }
+
+    /// Applies an entry of one of the three lists of patches in the kustomization at `from`.
     fn patch(&mut self, from: &Path, entry: &Yaml, objects: &mut Vec<Object>) -> Result<(), EntryError> {
-        let is_inline = |text: &&str| text.contains(['\n', '{']);
-        let patches = match (entry["patch"].text().or(entry.text().filter(is_inline)), entry["path"].text()) {
-            (Some(text), _) => yaml::parse("an inline patch", text, &mut self.remarks)?,
-            (None, name) => self.named(from, name.or(entry.text()).ok_or(EntryError::NoPatch)?)?,
-        };
-        let target = entry["target"].map().map(|_| Target::of(&entry["target"])).transpose()?;
+        let patches = self.patches_of(from, entry)?;
+        let has_target = entry["target"].map().is_some();
+        let target = if has_target { Some(Target::of(&entry["target"])?) } else { None };
+        let may_rename = entry["options"]["allowNameChange"].flag() == Some(true);
         for change in &patches {
-            let chosen = match (&target, change) {
-                (Some(target), _) => {
-                    let is_chosen = |at: &usize| is_of_cluster(&objects[*at].yaml) && target.selects(&objects[*at]);
-                    (0..objects.len()).filter(is_chosen).collect()
-                }
-                (None, Yaml::List(_)) => return Err(EntryError::NoTarget),
-                (None, _) if is_of_cluster(change) => vec![named_by(change, objects)?],
-                (None, _) => Vec::new(),
-            };
-            if target.as_ref().is_some_and(|target| !objects.iter().any(|object| target.selects(object))) {
+            let positions = patched_positions(change, target.as_ref(), objects)?;
+            if let Some(target) = &target
+                && !objects.iter().any(|object| target.selects(object))
+            {
                 let kind = entry["target"]["kind"].text().unwrap_or("any kind");
                 self.remarks.list("patches whose target selects no resource", format!("{kind} in {}", from.display()));
             }
-            for at in chosen.into_iter().rev() {
+            // From the end, so that a deletion leaves the other positions valid.
+            for at in positions.into_iter().rev() {
                 self.spend(change.size().unwrap_or(MAX_WORK))?;
                 if patch::deletes(change) {
                     objects.remove(at);
                 } else {
-                    self.change(&mut objects[at], change, entry["options"]["allowNameChange"].flag() == Some(true))?;
+                    self.change(&mut objects[at], change, may_rename)?;
                 }
             }
         }
         Ok(())
     }
 
+    /// The patches of an entry. It has their text under `patch` or a file name under `path`, or is such a text or name itself.
+    fn patches_of(&mut self, from: &Path, entry: &Yaml) -> Result<Vec<Yaml>, EntryError> {
+        let looks_like_yaml = |text: &&str| text.contains(['\n', '{']);
+        if let Some(text) = entry["patch"].text().or(entry.text().filter(looks_like_yaml)) {
+            return Ok(yaml::parse("an inline patch", text, &mut self.remarks)?);
+        }
+        let file_name = entry["path"].text().or(entry.text()).ok_or(EntryError::NoPatch)?;
+        Ok(self.named(from, file_name)?)
+    }
+
+    /// Applies one patch to a resource: a list of JSON Patch operations, or else a strategic merge patch.
     fn change(&mut self, object: &mut Object, change: &Yaml, may_rename: bool) -> Result<(), EntryError> {
         let name = object.name().to_owned();
         // This records its present name, which the patch may change.
@@ -190,18 +222,23 @@ impl Build {
             }
             return Ok(());
         }
-        let kept = [&["apiVersion"][..], &["kind"], &["metadata", "namespace"], &["metadata", "name"]];
-        let kept = &kept[..if may_rename { 3 } else { 4 }];
-        let values = Vec::from_iter(kept.iter().map(|keys| object.yaml.entry(keys).clone()));
+        // A merge does not change what identifies the resource, so those fields are restored after it.
+        let mut kept_paths: Vec<&[&str]> = vec![&["apiVersion"], &["kind"], &["metadata", "namespace"]];
+        if !may_rename {
+            kept_paths.push(&["metadata", "name"]);
+        }
+        let kept_values = Vec::from_iter(kept_paths.iter().map(|path| object.yaml.entry(path).clone()));
         patch::merge(&mut object.yaml, change);
-        kept.iter().zip(values).for_each(|(keys, value)| *object.yaml.entry(keys) = value);
+        for (path, value) in kept_paths.iter().zip(kept_values) {
+            *object.yaml.entry(path) = value;
+        }
         Ok(())
     }
 
     /// Fails for `replacements` and `transformers` that may change what is imported.
     fn refuse_other_changes(&mut self, path: &Path, own: &Yaml, objects: &[Object]) -> Result<(), BuildError> {
-        let of_cluster = || objects.iter().filter(|object| is_of_cluster(&object.yaml));
-        if of_cluster().next().is_none() {
+        let of_cluster = Vec::from_iter(objects.iter().filter(|object| is_of_cluster(&object.yaml)));
+        if of_cluster.is_empty() {
             return Ok(());
         }
         let refusal = |key| BuildError::NotBuilt { path: path.to_owned(), key };
@@ -212,17 +249,8 @@ impl Build {
                     Some(_) => return Err(refusal(key)),
                     None => vec![entry.clone()],
                 };
-                for one in documents.iter().flat_map(Yaml::items) {
-                    let harmless = "AnnotationsTransformer ImageTagTransformer LabelTransformer";
-                    let mut matters = one["kind"].text().is_some_and(|kind| !is_in(harmless, kind));
-                    for target in one["targets"].items() {
-                        let selector = Target::of(&target["select"]).map_err(|_| refusal(key))?;
-                        matters |= of_cluster().any(|object| selector.selects(object))
-                            && !target["fieldPaths"].texts().iter().all(|field| field.contains(".listeners."));
-                    }
-                    if matters {
-                        return Err(refusal(key));
-                    }
+                if documents.iter().flat_map(Yaml::items).any(|change| may_change_import(change, &of_cluster)) {
+                    return Err(refusal(key));
                 }
                 self.remarks.list(NOT_BUILT, format!("{key} in {}", path.display()));
             }
@@ -268,6 +296,39 @@ fn is_remote(entry: &str) -> bool {
         || ["git@", "github.com"].iter().any(|start| entry.starts_with(start))
 }
 
+/// Whether a transformer or a replacement may change what is imported from the cluster's resources.
+fn may_change_import(change: &Yaml, of_cluster: &[&Object]) -> bool {
+    const HARMLESS_KINDS: &str = "AnnotationsTransformer ImageTagTransformer LabelTransformer";
+    if change["kind"].text().is_some_and(|kind| !is_in(HARMLESS_KINDS, kind)) {
+        return true;
+    }
+    change["targets"].items().iter().any(|target| {
+        // A selector that cannot be read may select anything.
+        let Ok(selector) = Target::of(&target["select"]) else { return true };
+        let selects_cluster = of_cluster.iter().any(|object| selector.selects(object));
+        let changes_only_listeners = target["fieldPaths"].texts().iter().all(|field| field.contains(".listeners."));
+        selects_cluster && !changes_only_listeners
+    })
+}
+
+fn entry_error(kustomization: &Path, key: &'static str, error: EntryError) -> BuildError {
+    BuildError::Entry { path: kustomization.to_owned(), key, source: Box::new(error) }
+}
+
+/// The positions of the cluster's resources that a patch changes: those that its target selects, or else the one that it names.
+fn patched_positions(patch: &Yaml, target: Option<&Target>, objects: &[Object]) -> Result<Vec<usize>, EntryError> {
+    if let Some(target) = target {
+        let is_selected = |object: &Object| is_of_cluster(&object.yaml) && target.selects(object);
+        return Ok((0..objects.len()).filter(|at| is_selected(&objects[*at])).collect());
+    }
+    match patch {
+        // A list of operations names no resource.
+        Yaml::List(_) => Err(EntryError::NoTarget),
+        _ if is_of_cluster(patch) => Ok(vec![named_by(patch, objects)?]),
+        _ => Ok(Vec::new()),
+    }
+}
+
 /// The position of the resource that a patch without a target names.
 fn named_by(patch: &Yaml, objects: &[Object]) -> Result<usize, EntryError> {
     let mut found = Vec::from_iter((0..objects.len()).filter(|at| objects[*at].is_named_by(patch)));
@@ -281,17 +342,19 @@ fn named_by(patch: &Yaml, objects: &[Object]) -> Result<usize, EntryError> {
     }
 }
 
-/// Applies an entry of `replicas`.
+/// Applies an entry of `replicas`: sets the replica count of the resources that have, or have had, the entry's name.
 fn scale(entry: &Yaml, objects: &mut [Object]) -> Result<(), EntryError> {
+    // A cluster may share its name with a workload, one of its pools or a topic. Only the first group with that name is scaled.
+    const KIND_GROUPS: [&str; 4] =
+        ["Deployment ReplicaSet ReplicationController StatefulSet", "KafkaNodePool", "Kafka", "KafkaTopic"];
     let name = entry["name"].text().ok_or(EntryError::NoName)?;
-    // A cluster may share its name with a workload or one of its pools, which the entry then means.
-    let kinds = ["Deployment ReplicaSet ReplicationController StatefulSet", "KafkaNodePool", "Kafka", "KafkaTopic"];
-    let is_meant = |kinds: &str, object: &Object| object.has_had_name(name) && is_in(kinds, object.kind());
-    let kinds = kinds.into_iter().find(|kinds| objects.iter().any(|object| is_meant(kinds, object)));
-    let kinds = kinds.ok_or_else(|| EntryError::NoSuchResource(name.to_owned()))?;
-    for object in objects.iter_mut().filter(|object| is_meant(kinds, object)) {
-        let keys = if kinds == "Kafka" { &["spec", "kafka", "replicas"][..] } else { &["spec", "replicas"] };
-        *object.yaml.entry(keys) = entry["count"].clone();
+    let is_named_in = |group: &str, object: &Object| object.has_had_name(name) && is_in(group, object.kind());
+    let first_group = KIND_GROUPS.into_iter().find(|group| objects.iter().any(|object| is_named_in(group, object)));
+    let Some(scaled_group) = first_group else { return Err(EntryError::NoSuchResource(name.to_owned())) };
+    let count_path: &[&str] =
+        if scaled_group == "Kafka" { &["spec", "kafka", "replicas"] } else { &["spec", "replicas"] };
+    for object in objects.iter_mut().filter(|object| is_named_in(scaled_group, object)) {
+        *object.yaml.entry(count_path) = entry["count"].clone();
     }
     Ok(())
 }
