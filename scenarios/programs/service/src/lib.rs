@@ -19,6 +19,7 @@
 //! | the path of a harmed record | `path/mod.rs` |
 //! | the remedies of a failed run | `remedies.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
+//! | the batches of a Fetch response that a consumer sees | `visible_batches.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
 
 pub mod app_faults;
@@ -46,4 +47,5 @@ pub mod terms;
 pub mod transcript;
 pub mod unconnected;
 pub mod verdict;
+mod visible_batches;
 pub mod waiting;

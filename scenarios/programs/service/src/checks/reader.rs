@@ -12,7 +12,7 @@ use tribunal_server::{ReplicaView, View};
 
 use super::schemas::Schemas;
 use crate::run::handle::Handle;
-use crate::transcript::visible;
+use crate::visible_batches::visible;
 
 /// The last version of Fetch that has topic names.
 const VERSION: i16 = 12;

@@ -12,7 +12,7 @@ use tribunal_protocol::{
 use tribunal_records::{Batch, Batches, Record};
 
 use super::calls::{Call, Kind, Outcome, Partition, Reset, Tree, break_of};
-use crate::transcript::visible;
+use crate::visible_batches::visible;
 
 /// What the responses on all connections have said.
 #[derive(Default)]

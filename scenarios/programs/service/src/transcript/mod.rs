@@ -38,7 +38,6 @@ use clients::Clients;
 pub use folder::Origin;
 pub(crate) use live::LiveHistory;
 pub(crate) use live::NoRecordLog;
-pub(crate) use polls::visible;
 pub use replayed::ReplayChecks;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Time};

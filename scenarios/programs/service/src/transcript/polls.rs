@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet};
+use tribunal_contract::{ConnId, NodeId, SortedMap};
 use tribunal_protocol::messages::fetch_request::FetchRequest;
-use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
-use tribunal_records::{Batch, Batches, ControlType};
+use tribunal_protocol::messages::fetch_response::FetchResponse;
 use tribunal_reports::Role;
 
 use super::Exchange;
 use super::batches::BatchOp;
 use super::readers::Readers;
+use crate::visible_batches::visible;
 
 type Offsets = SortedMap<TopicIdPartition, i64>;
 
@@ -69,26 +69,4 @@ impl Polls {
             self.sessions.insert((cx.conn.acceptor, response.session_id), offsets);
         }
     }
-}
-
-/// The batches of an answer from the fetch offset on, and the next fetch offset. A reader of committed records leaves out
-/// the transactions that the answer lists as aborted, each up to its marker (KIP-98).
-pub(crate) fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Batch>, i64) {
-    let aborted = data.aborted_transactions.iter().flatten().filter(|_| committed);
-    let mut aborted: SortedSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
-    let (mut found, mut next) = (Vec::new(), from);
-    for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
-        let header = batch.header;
-        next = header.next_offset();
-        let begun = (header.producer_id, i64::MIN)..(header.producer_id, next);
-        if header.attributes.is_control() {
-            let mut records = batch.decompressed_records().into_iter().flatten().map_while(Result::ok);
-            if records.next().and_then(|marker| ControlType::from_key(&marker.key?)) == Some(ControlType::Abort) {
-                aborted.extract_if(begun, |_| true).for_each(drop);
-            }
-        } else if !header.attributes.is_transactional() || aborted.range(begun).next().is_none() {
-            found.extend((next > from).then_some(batch));
-        }
-    }
-    (found, next)
 }
