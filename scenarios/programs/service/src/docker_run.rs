@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use tribunal_contract::Span;
 use tribunal_docker::{FaultRefusal, Pending, Run};
 use tribunal_hosts::BrokerAccess;
+use tribunal_language::{Crash, Fault, Pause, Target};
 use tribunal_protocol::{RequestBody, ResponseBody};
 
 use crate::run::handle::Handle;
@@ -32,12 +33,12 @@ impl Run for Handle {
         access: BrokerAccess,
         earlier_fault: Option<usize>,
     ) -> Pending<'_, Result<Option<usize>, FaultRefusal>> {
-        Box::pin(self.with(move |context, run| {
+        Box::pin(self.with(move |_, run| {
             if earlier_fault.is_some() {
                 _ = run.heal(earlier_fault);
             }
-            let Some(keys) = fault_keys(broker, access) else { return Ok(None) };
-            context.inject(run, &keys, "by the suite")?;
+            let Some(fault) = fault_for(broker, access) else { return Ok(None) };
+            run.inject(fault.at(run.elapsed()), "by the suite")?;
             Ok(Some(run.plan().faults.len() - 1))
         }))
     }
@@ -47,13 +48,14 @@ impl Run for Handle {
     }
 }
 
-/// The fault that leaves this access to one broker, or to all, as the console takes it. `None` if the access is open.
-fn fault_keys(broker: Option<u32>, access: BrokerAccess) -> Option<String> {
-    let action = match access {
-        BrokerAccess::Open => return None,
-        BrokerAccess::Held => "pause",
-        BrokerAccess::Refused => "crash",
-    };
-    let target = broker.map_or("all".to_owned(), |id| format!("broker {id}"));
-    Some(format!("{action} = {{ broker = \"{target}\" }}\nfor = \"1h\""))
+/// The fault that leaves this access to one broker, or to all. `None` if the access is open.
+fn fault_for(broker: Option<u32>, access: BrokerAccess) -> Option<Fault> {
+    /// The suite ends the fault by its next change of access, long before this.
+    const LONGEST: Span = Span::from_secs(3_600);
+    let broker = broker.map_or(Target::All, Target::Broker);
+    match access {
+        BrokerAccess::Open => None,
+        BrokerAccess::Held => Some(Fault::new(Pause { broker }).lasting(LONGEST)),
+        BrokerAccess::Refused => Some(Fault::new(Crash::of(broker)).lasting(LONGEST)),
+    }
 }
