@@ -92,12 +92,14 @@ impl Examination<'_> {
         let examined = self.examined(node, broker);
         let image = if describes_cluster && broker.is_active_controller() { broker.image() } else { None };
         let states = image.map(|image| descriptions::states(image, &self.kernel.observer().known.partitions));
-        let is_disk_sound = !excuses(self.kernel, Property::FilesAgree, Case::Disk(node));
-        let mut replicas = if is_disk_sound { sample(broker, self.plan.seed) } else { Vec::new() };
+        // The verdict counts each use of an excuse, so it is asked for each comparison that it may spare.
+        let is_disk_excused = || excuses(self.kernel, Property::FilesAgree, Case::Disk(node));
+        let mut replicas = sample(broker, self.plan.seed);
         replicas.retain(|replica| only.is_none_or(|only| only.contains(&(node, replica.id))));
+        replicas.retain(|_| !is_disk_excused());
         // A sync round closes its files when it is complete, also those that were removed meanwhile.
         let is_syncing = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
-        if only.is_none() && is_disk_sound && !is_syncing {
+        if only.is_none() && !is_syncing && !is_disk_excused() {
             self.note(node, Property::FilesAgree, None, disk::leftovers(self.kernel.disk(node), &replicas));
         }
         self.kernel.ask(examined.conn, Event::Up { conn: examined.conn, peer: ADMIN, inbound: true });
@@ -168,9 +170,12 @@ impl Examination<'_> {
         let surely_recent = broker.recent + broker.clock_error.as_millis() as i64;
         let clock_may_explain = compare_since(Some(surely_recent)).is_ok();
         let is_excuse = |case| excuses(self.kernel, Property::AnswersAgree, case);
-        let has_excuse = is_excuse(Case::ProducersIn(replica.id))
-            || clock_may_explain && is_excuse(Case::AgeError(None, broker.clock_error));
-        if !(has_only_forgotten && has_excuse) {
+        // Asking for an excuse counts as its use, so none is asked for a wrong description.
+        let has_excuse = || {
+            is_excuse(Case::ProducersIn(replica.id))
+                || clock_may_explain && is_excuse(Case::AgeError(None, broker.clock_error))
+        };
+        if !(has_only_forgotten && has_excuse()) {
             self.note(broker.node, Property::AnswersAgree, Some(replica.id), Err(wrong));
         }
     }
