@@ -44,7 +44,7 @@
 //! | for | open |
 //! |---|---|
 //! | from the words of a command line to the function of its command | `commands/mod.rs`, `commands/spellings.rs`, `commands/implied_flags.rs` |
-//! | the commands, their arguments and their help | `commands/command.rs`, `commands/args.rs`, and the other files that end in `_args.rs` |
+//! | the commands, their arguments and their help | `commands/command.rs`, `commands/args.rs`, `commands/hunt_args.rs`, `commands/serve_args.rs` |
 //! | which world a command runs in | `commands/world_choice.rs`, `commands/worlds.rs` |
 //! | `serve` from its flags to its verdict | `commands/serve.rs`, `commands/cluster_config.rs`, `commands/serving.rs`, `commands/serve_verdict.rs` |
 //! | a hunt in a program, and the process of a trial | `commands/hunt_program.rs`, `commands/program_hunt_options.rs`, `commands/trial_orders.rs` |

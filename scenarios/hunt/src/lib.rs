@@ -13,7 +13,7 @@
 //! | the loop of every hunt | `engine.rs` |
 //! | the roles and single faults of a library | `space/roles.rs` |
 //! | hunts over seeds | `hunter.rs`, `budget.rs`, `catalog.rs`, `pool.rs`, `mutate.rs` |
-//! | drawn scenarios | `space/whole.rs`, `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
+//! | drawn scenarios | `space/whole.rs`, `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/unrest.rs` |
 //! | small scenarios, and faults that are timed by activities | `space/focus.rs`, `space/reactions.rs` |
 //! | the same for client libraries and real brokers | `space/themes.rs`, `space/libraries.rs`, `space/episodes.rs`, `space/limits.rs` |
 //! | when a failure became inevitable | `shrink/reruns.rs`, `shrink/explanation.rs` |

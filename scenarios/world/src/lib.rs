@@ -17,13 +17,13 @@
 //!
 //! | layer | modules |
 //! |---|---|
-//! | entry points | `run`, `kernel_world`, `external`, `hosted`, `replay` |
-//! | one run | `phases` |
-//! | what drives a kernel | `examination`, `faults`, `cluster`, `hosts` |
-//! | the kernel with its observer | `kernel` |
-//! | what the observer feeds | `checks`, `recording`, `requests`, `outside` |
-//! | the machines of a plan | `build`, `node`, `fuzz`, `apps` |
-//! | values | `trial`, `capabilities`, `plans`, `ids` |
+//! | entry points | `run`, `kernel_world.rs`, `external`, `hosted`, `replay.rs` |
+//! | one run | `phases.rs` |
+//! | what drives a kernel | `examination.rs`, `faults.rs`, `cluster.rs`, `hosts.rs` |
+//! | the kernel with its observer | `kernel.rs` |
+//! | what the observer feeds | `checks.rs`, `recording.rs`, `requests`, `outside.rs` |
+//! | the machines of a plan | `build.rs`, `node.rs`, `fuzz`, `apps` |
+//! | values | `trial.rs`, `capabilities.rs`, `plans.rs`, `ids.rs` |
 //!
 //! | for | open |
 //! |---|---|

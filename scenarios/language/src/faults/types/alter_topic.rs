@@ -122,7 +122,7 @@ impl FaultType for AlterTopic {
 
 impl HuntKind {
     /// A topic's retention or its limit for batches changes.
-    pub const ALTER_TOPIC: HuntKind = HuntKind { name: "alter_topic", weight: 1, strategy: strategy };
+    pub const ALTER_TOPIC: HuntKind = HuntKind { name: "alter_topic", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -119,7 +119,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker's clock jumps, and may drift.
-    pub const CLOCK: HuntKind = HuntKind { name: "clock", weight: 1, strategy: strategy };
+    pub const CLOCK: HuntKind = HuntKind { name: "clock", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

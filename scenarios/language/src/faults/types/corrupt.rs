@@ -115,7 +115,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// Bytes of a broker's log become corrupt.
-    pub const CORRUPT: HuntKind = HuntKind { name: "corrupt", weight: 1, strategy: strategy };
+    pub const CORRUPT: HuntKind = HuntKind { name: "corrupt", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

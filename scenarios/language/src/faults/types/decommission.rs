@@ -84,7 +84,7 @@ impl FaultType for Decommission {
 
 impl HuntKind {
     /// A broker leaves. The hunt drops the fault if that one votes, or cannot be spared.
-    pub const DECOMMISSION: HuntKind = HuntKind { name: "decommission", weight: 1, strategy: strategy };
+    pub const DECOMMISSION: HuntKind = HuntKind { name: "decommission", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -126,7 +126,7 @@ impl FaultType for DeleteRecords {
 
 impl HuntKind {
     /// Records of a partition are deleted.
-    pub const DELETE_RECORDS: HuntKind = HuntKind { name: "delete_records", weight: 3, strategy: strategy };
+    pub const DELETE_RECORDS: HuntKind = HuntKind { name: "delete_records", weight: 3, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

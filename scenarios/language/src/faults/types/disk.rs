@@ -173,7 +173,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// An operation of a broker's disk fails.
-    pub const DISK: HuntKind = HuntKind { name: "disk", weight: 3, strategy: strategy };
+    pub const DISK: HuntKind = HuntKind { name: "disk", weight: 3, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -110,7 +110,7 @@ impl FaultKind {
 
 impl HuntKind {
     /// A leader election, which is unclean only if the topic allows that.
-    pub const ELECT: HuntKind = HuntKind { name: "elect", weight: 3, strategy: strategy };
+    pub const ELECT: HuntKind = HuntKind { name: "elect", weight: 3, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

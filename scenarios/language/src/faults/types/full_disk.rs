@@ -92,7 +92,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker's disk fills up.
-    pub const FULL_DISK: HuntKind = HuntKind { name: "full_disk", weight: 1, strategy: strategy };
+    pub const FULL_DISK: HuntKind = HuntKind { name: "full_disk", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -89,7 +89,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker stops running for a while.
-    pub const PAUSE: HuntKind = HuntKind { name: "pause", weight: 5, strategy: strategy };
+    pub const PAUSE: HuntKind = HuntKind { name: "pause", weight: 5, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -134,7 +134,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A partition gets other replicas: at least its minimum ISR, and at most one more than before.
-    pub const REASSIGN: HuntKind = HuntKind { name: "reassign", weight: 5, strategy: strategy };
+    pub const REASSIGN: HuntKind = HuntKind { name: "reassign", weight: 5, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

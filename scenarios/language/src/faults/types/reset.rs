@@ -98,7 +98,7 @@ impl FaultKind {
 
 impl HuntKind {
     /// The connections between two nodes are reset.
-    pub const RESET: HuntKind = HuntKind { name: "reset", weight: 3, strategy: strategy };
+    pub const RESET: HuntKind = HuntKind { name: "reset", weight: 3, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -119,7 +119,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker stops and starts several times.
-    pub const RESTART_LOOP: HuntKind = HuntKind { name: "restart_loop", weight: 3, strategy: strategy };
+    pub const RESTART_LOOP: HuntKind = HuntKind { name: "restart_loop", weight: 3, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -93,7 +93,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker shuts down, and restarts.
-    pub const SHUTDOWN: HuntKind = HuntKind { name: "shutdown", weight: 5, strategy: strategy };
+    pub const SHUTDOWN: HuntKind = HuntKind { name: "shutdown", weight: 5, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

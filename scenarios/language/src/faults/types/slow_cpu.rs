@@ -92,7 +92,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker has a slow processor.
-    pub const SLOW_CPU: HuntKind = HuntKind { name: "slow_cpu", weight: 1, strategy: strategy };
+    pub const SLOW_CPU: HuntKind = HuntKind { name: "slow_cpu", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

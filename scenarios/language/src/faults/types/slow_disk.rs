@@ -92,7 +92,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// A broker has a slow disk.
-    pub const SLOW_DISK: HuntKind = HuntKind { name: "slow_disk", weight: 1, strategy: strategy };
+    pub const SLOW_DISK: HuntKind = HuntKind { name: "slow_disk", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

@@ -111,7 +111,7 @@ fn draw_at_random(draw: &mut RandomDraw<'_>) -> Option<Fault> {
 
 impl HuntKind {
     /// The link between two nodes is slow.
-    pub const SLOW_LINK: HuntKind = HuntKind { name: "slow_link", weight: 5, strategy: strategy };
+    pub const SLOW_LINK: HuntKind = HuntKind { name: "slow_link", weight: 5, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {

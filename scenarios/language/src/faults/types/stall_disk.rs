@@ -93,7 +93,7 @@ impl FaultKind {
 
 impl HuntKind {
     /// A broker's disk stalls.
-    pub const STALL_DISK: HuntKind = HuntKind { name: "stall_disk", weight: 1, strategy: strategy };
+    pub const STALL_DISK: HuntKind = HuntKind { name: "stall_disk", weight: 1, strategy };
 }
 
 fn strategy(space: &HuntSpace) -> BoxedStrategy<Fault> {
