@@ -146,8 +146,6 @@ fn cluster(cx: &mut Context, cluster: &Cluster) {
         cx.error_at(key, format!("the controller quorum has {} voters", cluster.voters()), label);
     }
     bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_INTERNAL_PARTITIONS);
-    // The topic has a replica on three brokers, or on each of fewer.
-
     segment(cx, "cluster.offsets_segment_bytes", cluster.offsets_segment_bytes);
     for (key, span) in [
         ("session_timeout", cluster.session_timeout),

@@ -12,8 +12,10 @@ use crate::files::run::Role;
 
 const BLUE: u8 = 0;
 const ORANGE: u8 = 1;
+const GREEN: u8 = 2;
 const VERMILLION: u8 = 3;
 const SKY: u8 = 5;
+const YELLOW: u8 = 6;
 pub(super) const GREY: u8 = 7;
 
 /// The colours of the kinds of faults of a run, in the order of their names. Neighbours differ most.
@@ -193,7 +195,7 @@ fn rate(data: &Data, series: &Series) -> Panel {
         let ok = rate.outcome == Outcome::Ok;
         Layer {
             name: format!("{} {}", rate.kind, rate.outcome.name()),
-            colour: if ok { [SKY, BLUE, 2, 6][place % 4] } else { colour_of(rate.outcome) },
+            colour: if ok { [SKY, BLUE, GREEN, YELLOW][place % 4] } else { colour_of(rate.outcome) },
             draw: if place % 2 == 0 { Draw::Dashes } else { Draw::Line },
             points: rate.per_second.iter().enumerate().map(|(bin, rate)| (data.bins.middle_s(bin), *rate)).collect(),
         }

@@ -17,6 +17,7 @@ use crate::figures::reading::Reading;
 /// The largest number of events in the log.
 const MOST: usize = 3_000;
 
+/// The trace as a log for ShiViz. Each event has two lines: its time and text, and its host with that host's vector clock.
 pub(super) fn log(reading: &Reading, trace: &Trace) -> String {
     let part = part(reading, trace);
     let graph = CausalGraph::new(&part);
@@ -28,8 +29,9 @@ pub(super) fn log(reading: &Reading, trace: &Trace) -> String {
         // A host's name has no spaces.
         let host = name_of(reading, event.node).replace(|c: char| c.is_whitespace() || c.is_control(), "-");
         let clock = clocks.entry(event.node).or_default();
-        if let Some(other) = graph.sent_at(index).and_then(|from| sent.get(&from)) {
-            for (host, count) in other {
+        // A received message brings the clock that its sender had.
+        if let Some(senders_clock) = graph.sent_at(index).and_then(|from| sent.get(&from)) {
+            for (host, count) in senders_clock {
                 let known = clock.entry(host.clone()).or_default();
                 *known = (*known).max(*count);
             }

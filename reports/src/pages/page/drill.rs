@@ -91,6 +91,7 @@ impl<'p> DrillPage<'p> {
         let cell = |column: &str, text: &str, is_bad: bool| {
             html! { td class=(if is_bad { "n bad" } else { "n" }) data-column=(column) { (text) } }
         };
+        // The caller may have given the sound cluster's figures for this failure. They are shown once, below its own.
         let sound = Vec::from_iter(self.columns.iter().zip(self.sound.drain(..)));
         let report = run.join("report.html");
         let (scenario, report) = (scenario.to_string_lossy(), report.to_string_lossy());

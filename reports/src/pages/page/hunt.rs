@@ -95,7 +95,8 @@ impl HuntPage<'_> {
 }
 
 fn finding(nth: usize, found: &ShownFinding<'_>, page: &Path) -> Html {
-    let report = found.report.as_ref().and_then(|report| href(report, &page.with_file_name(".")));
+    let folder_of_page = page.with_file_name(".");
+    let report = found.report.as_ref().and_then(|report| href(report, &folder_of_page));
     html! {
         div class="violation" {
             p { strong { (found.harm) } }

@@ -174,11 +174,14 @@ impl Search<'_> {
         let releases = &self.args.releases;
         let versions = releases.all()?;
         let newest = versions[versions.len() - 1];
-        if !self.fails(newest, true)? {
+        // A release counts as passing only after every seed. The search first tries a few, to find failures cheaply.
+        let tries_all_seeds = true;
+        if !self.fails(newest, tries_all_seeds)? {
             print_line("the newest release does not fail: give more --seeds, or a later release");
             return Ok(Exit::Inconclusive);
         }
-        let (last_good, first_bad) = search(versions.len(), |at, tries_all| self.try_release(versions[at], tries_all));
+        let (last_good, first_bad) =
+            search(versions.len(), |index, tries_all_seeds| self.try_release(versions[index], tries_all_seeds));
         let failing = releases.name(versions[first_bad]);
         if interrupt::has_come() {
             print_line(format!("the first release that is known to fail is {failing}"));

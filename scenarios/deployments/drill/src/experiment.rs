@@ -240,6 +240,7 @@ impl<'e> Experiment<'e> {
     }
 
     /// The causes of the harm. It is empty if the harm may be chance, and has one empty cause if no setting explains the harm.
+    /// Each cause is a set of the user's settings, paired with the words for the harm that it does by itself, if a run has shown that.
     /// `implied` are the causes of a graver harm from which it follows. `known` gets the causes that are found.
     fn causes(&mut self, implied: &[Set], known: &mut Known) -> Result<Causes, RunError> {
         if self.hits(&self.own).is_empty() {
@@ -248,8 +249,12 @@ impl<'e> Experiment<'e> {
         let seeds = self.telling_seeds(&self.own);
         let is_relative = self.failure.kind.is_relative(self.harm);
         let no_setting = (Set::new(), None);
-        if !is_relative && self.shown(&self.runner.drill.changes.resets(), &seeds)?.is_some() {
-            return Ok(vec![no_setting]);
+        if !is_relative {
+            let all_settings_reset = self.runner.drill.changes.resets();
+            let remains_without_them = self.shown(&all_settings_reset, &seeds)?.is_some();
+            if remains_without_them {
+                return Ok(vec![no_setting]);
+            }
         }
 
         // One cause can hide another, so each that is found is reset for the rest of the search.

@@ -169,7 +169,8 @@ impl FinishedRun<'_> {
         for _ in 0..in_flight {
             times.extend_from_slice(standstills);
         }
-        let (phase, time) = *totals(&times).first()?;
+        let longest_first = totals(&times);
+        let (phase, time) = *longest_first.first()?;
         if time.times(4) <= length(&behind) {
             return None;
         }

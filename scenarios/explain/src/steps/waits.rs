@@ -75,7 +75,7 @@ impl FinishedRun<'_> {
     }
 
     /// The clauses for a follower and a disk that a wait has waited for. `bottleneck` is the phase that held up its slowest send.
-    /// Without a slow send, a commit or a consumer has waited for the high watermark, if for anything.
+    /// It is `None` if no send was slow. What waited then was a commit or a consumer, and both depend on the high watermark.
     fn awaited_in_cluster(&self, scope: &Scope<'_>, bottleneck: Option<Phase>) -> Vec<String> {
         let mut reasons = Vec::new();
         if matches!(bottleneck, None | Some(Phase::Replication))

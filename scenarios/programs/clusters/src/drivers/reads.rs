@@ -99,23 +99,22 @@ impl Reads {
         self.backlog.get_or_insert_with(|| Backlog { at: clock::now(), high_watermarks: wire.exposed.clone() });
     }
 
+    /// Passes the records of one poll on to the checks, and adds them to the batch that the workload processes.
     pub(super) fn polled(
         &mut self,
         records: Vec<Record>,
         driver: &Driver,
         fx: &mut DynFx<'_>,
     ) -> Result<(), DriverProblem> {
-        for (&partition, &offset) in self.fetched.iter().filter(|_| records.is_empty()) {
-            driver.called(ClientCall::Position { partition, offset });
-            if self.empty_since.get(&partition).is_none_or(|(earlier, _)| *earlier != offset) {
-                self.empty_since.insert(partition, (offset, clock::now()));
-            }
+        if records.is_empty() {
+            self.note_empty_poll(driver);
         }
         for record in records {
             let (partition, offset) = (driver.partition(&record.topic, record.partition)?, i64::from(record.offset));
             driver.shared.progress.borrow_mut().polled(partition);
             driver.check_auto_commit(partition, |check| check.polled(&record.topic, record.partition, offset));
             self.empty_since.remove(&partition);
+            // The backlog is what the library may have held when a poll began. A later record shows that it has reported all of that.
             if let Some(passed) = self.backlog.take_if(|backlog| backlog.precedes(partition, offset)) {
                 let wire = &mut *driver.wire.borrow_mut();
                 wire.drained = wire.drained.max(Some(passed.at));
@@ -140,6 +139,16 @@ impl Reads {
             self.batch.push((partition, record));
         }
         Ok(())
+    }
+
+    /// Reports the position of each partition, and notes since when it has stood there.
+    fn note_empty_poll(&mut self, driver: &Driver) {
+        for (&partition, &offset) in self.fetched.iter() {
+            driver.called(ClientCall::Position { partition, offset });
+            if self.empty_since.get(&partition).is_none_or(|(earlier, _)| *earlier != offset) {
+                self.empty_since.insert(partition, (offset, clock::now()));
+            }
+        }
     }
 
     /// The positions after an empty poll. Only fetches show that the library has passed markers and aborted records.

@@ -19,7 +19,7 @@ use tribunal_hosts::{ClusterFailure, Programs, RunLoop, Supervisor, at, clock};
 use tribunal_language::{Plan, Trigger};
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str};
-use tribunal_reports::REAL_BROKERS;
+use tribunal_reports::{REAL_BROKERS, RunFolder};
 use tribunal_sim::{Fault, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::external::{self, Facts, News, Order, ProcessControl};
@@ -155,7 +155,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Runs the plan.
+    /// Runs the plan while it supervises the brokers, and saves their files into the run's folder, if there is one.
     pub(crate) async fn run(
         self: &Rc<Self>,
         program: Option<Rc<dyn external::Program>>,
@@ -176,35 +176,51 @@ impl Cluster {
         if how.coverage {
             self.add_marks(&mut trial);
         }
+        // A run that has ended before any fault could begin has failed to start its cluster.
         if !self.may_have_had_faults() {
             let why = trial.violations.first().map_or("the cluster is not up", |violation| &violation.detail);
             let why = self.view.borrow().refusal.clone().unwrap_or(why.to_owned());
             return Err(ClusterError::NotUp { why, quote: self.nodes[0].last_words() });
         }
-        for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {
-            let log = fs::read(node.log()).unwrap_or_default();
-            folder.write_bytes(&format!("broker-{}.log", node.id.0), &log)?;
-            let settings = fs::read_to_string(node.config()).unwrap_or_default();
-            let public = String::from_iter(settings.split_inclusive('\n').filter(|line| {
-                !line.split_once('=').is_some_and(|(name, value)| tribunal_server::settings::may_be_secret(name, value))
-            }));
-            folder.write_text(&format!("broker-{}.properties", node.id.0), &public)?;
+        if let Some(folder) = how.folder {
+            self.save_broker_files(folder)?;
         }
-        if let Some(folder) = how.folder.filter(|_| self.shares.borrow().last_fetch.is_some()) {
-            folder.write_share_deliveries(&self.share_deliveries(self.facts.borrow().zero))?;
+        if let Some(error) = self.drivers.unconnected() {
+            return Err(error.into());
         }
-        how.folder.iter().try_for_each(|folder| self.brokers.write_homes(folder))?;
-        if let Some((folder, hosts)) = how.folder.zip(self.hosts.as_ref()) {
-            folder.write_text(FILE_LIST, &hosts.file_list.borrow())?;
-        }
-        self.drivers.unconnected().map_or(Ok(()), Err)?;
         // The output of simulated drivers is on the run's time line.
-        let of_drivers = || self.drivers.files().filter(|_| self.hosts.is_none());
-        for (folder, path) in how.folder.iter().flat_map(|folder| of_drivers().map(move |path| (folder, path))) {
-            fs::copy(&path, folder.path().join(path.file_name().unwrap_or_default())).map_err(at(&path))?;
+        if let Some(folder) = how.folder
+            && self.hosts.is_none()
+        {
+            for path in self.drivers.files() {
+                fs::copy(&path, folder.path().join(path.file_name().unwrap_or_default())).map_err(at(&path))?;
+            }
         }
         self.release().iter().for_each(|release| release.archive_classes(&self.nodes[0]));
         Ok(trial)
+    }
+
+    /// Saves each broker's log and its settings without secrets, and what else the brokers have left of the run.
+    fn save_broker_files(&self, folder: &RunFolder) -> Result<(), ClusterError> {
+        let has_secret = |line: &str| {
+            line.split_once('=').is_some_and(|(name, value)| tribunal_server::settings::may_be_secret(name, value))
+        };
+        for node in &self.nodes {
+            let log = fs::read(node.log()).unwrap_or_default();
+            folder.write_bytes(&format!("broker-{}.log", node.id.0), &log)?;
+            let settings = fs::read_to_string(node.config()).unwrap_or_default();
+            let public = String::from_iter(settings.split_inclusive('\n').filter(|line| !has_secret(line)));
+            folder.write_text(&format!("broker-{}.properties", node.id.0), &public)?;
+        }
+        let has_share_fetches = self.shares.borrow().last_fetch.is_some();
+        if has_share_fetches {
+            folder.write_share_deliveries(&self.share_deliveries(self.facts.borrow().zero))?;
+        }
+        self.brokers.write_homes(folder)?;
+        if let Some(hosts) = &self.hosts {
+            folder.write_text(FILE_LIST, &hosts.file_list.borrow())?;
+        }
+        Ok(())
     }
 
     /// Until then, a broker that does not come up shows a wrong setting, and no bug.

@@ -61,16 +61,28 @@ impl Profile<'_> {
             .then(|| Fault { class: Class::Background, ..hot }.assuming(Circumstance::HotKey, None))
     }
 
+    /// The fault that adds a partition to the input and then writes to it, if the scenario allows that.
     /// All input topics grow together, because a join needs equal numbers.
     fn more_partitions(&self) -> Option<Fault> {
-        let mut planned =
-            self.elsewhere(Generator::Operations, ("more partitions", 18), "the input", "one more partition", 0);
+        const RANK: u32 = 18;
+        const SECONDS_TO_END: u64 = 0;
+        let mut planned = self.elsewhere(
+            Generator::Operations,
+            ("more partitions", RANK),
+            "the input",
+            "one more partition",
+            SECONDS_TO_END,
+        );
         for topic in self.plan.topics.iter().filter(|topic| self.producers().any(|own| own.topic == topic.name)) {
             let partitions = Some(topic.partitions + 1);
             planned = planned
                 .step(0, PlanFault::new(AlterTopic { topic: topic.name.clone(), partitions, ..AlterTopic::default() }));
         }
-        (planned.input, planned.position) = (vec![unusual(500, 6, 2, InputKind::LastPartition)], Position::Last);
+        let into_new_partition = Input { records: 6, batch: 2, kind: InputKind::LastPartition, ..Input::default() };
+        let after_ms = 500;
+        planned.input = vec![input_step(after_ms, into_new_partition)];
+        // Partitions cannot be removed again.
+        planned.position = Position::Last;
         let is_possible = !planned.steps.is_empty()
             && self.can_have(InputKind::LastPartition)
             && self.producers().all(|own| own.partition.is_none());
