@@ -51,6 +51,36 @@ fn stops_are_told_beyond_the_closest_faults() {
     assert_in_order(&said, &steps);
 }
 
+/// What a run prints whose only broker has these faults of its disk, and so misses its objective.
+fn with_detached_disk(name: &str, cluster: &str, faults: &[(u32, u32)]) -> String {
+    let fault = |(at, lasts): &(u32, u32)| {
+        format!("{{ at = '{at}s', detach_disk = {{ broker = 'broker 1' }}, for = '{lasts}s' }}")
+    };
+    let scenario = format!(
+        "name = 's'\nduration = '14s'\ncluster = {{ brokers = 1, dedicated_controllers = 1, {cluster} }}\n\
+         topic = [{{ name = 'audit' }}]\nworkload = [{{ kind = 'producer', topic = 'audit', rate = '5/s' }}]\n\
+         fault = [{}]\nexpect = {{ longest_outage = '2s' }}\n",
+        Vec::from_iter(faults.iter().map(fault)).join(", ")
+    );
+    let folder = scratch(&format!("stops-{name}"));
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+    out(&tribunal(&folder, &["replay", "s.toml", "--seed", "0", "--no-report"]))
+}
+
+#[test]
+fn a_disk_works_again_only_after_its_last_fault() {
+    let said = with_detached_disk("overlap", "fault_atlas = false", &[(2, 8), (4, 2)]);
+    assert_in_order(&said, &["2.000 s  the disk of broker 1", "10.000 s  the disk of broker 1 works again"]);
+    assert_eq!(said.matches("works again").count(), 1, "{said}");
+}
+
+#[test]
+fn a_pause_in_place_of_a_disk_fault_is_told_as_a_pause() {
+    let said = with_detached_disk("spared", "fault_atlas = true", &[(2, 8)]);
+    assert_in_order(&said, &["pauses in place of a fault of the disk", "10.000 s  the pause of broker 1 ends"]);
+    assert!(!said.contains("is detached"), "{said}");
+}
+
 #[test]
 fn a_long_restart_loop_counts_the_stops_that_it_leaves_out() {
     let fault = "{ at = '3s', restart_loop = { broker = 'broker 2', times = 10, up = '700ms', down = '600ms', stop = 'kill' } }";

@@ -91,11 +91,13 @@ impl<'r> FinishedRun<'r> {
         let planned = match self.action(fault) {
             Action::Crash(what) if what.power == Power::Lost => Some(How::Stopped(Stop::PowerLoss)),
             Action::Crash(_) => Some(How::Stopped(Stop::Kill)),
-            // A full disk stops no process, unless a pause has taken its place.
-            Action::FullDisk(_) => None,
             Action::Pause(_) => Some(How::Paused),
             Action::Shutdown(_) => Some(How::Stopped(Stop::Clean)),
-            _ => return fault.turns.iter().filter_map(|turn| self.downtime_of_turn(fault, turn)).collect(),
+            Action::RestartLoop(_) | Action::RollingRestart(_) => {
+                return fault.turns.iter().filter_map(|turn| self.downtime_of_turn(fault, turn)).collect();
+            }
+            // Other faults stop no process, unless a pause has taken their place.
+            _ => None,
         };
         fault.nodes.iter().filter_map(|node| self.downtime_of_target(fault, *node, planned)).collect()
     }

@@ -38,7 +38,7 @@ impl FinishedRun<'_> {
 
     /// The sentence for the end of a fault of the network or of a disk. The return of a process has a step of its own.
     fn ending(&self, fault: &Happened) -> Option<String> {
-        if fault.has_only_paused() {
+        if fault.has_only_paused() || self.is_outlasted(fault) {
             return None;
         }
         let planned = &self.plan.faults[fault.fault];
@@ -51,6 +51,22 @@ impl FinishedRun<'_> {
             }
             _ => None,
         }
+    }
+
+    /// Whether another fault of the same disk or the same links still goes on when this one ends. The end then repairs nothing.
+    fn is_outlasted(&self, fault: &Happened) -> bool {
+        let Some(ended) = fault.ended else { return false };
+        let goes_on = |other: &&Happened| other.began <= ended && other.ended.is_none_or(|later| later > ended);
+        let hits_same_part = |other: &Happened| match (self.action(fault), self.action(other)) {
+            (Action::Partition(_), Action::Partition(_)) => fault.links.iter().all(|link| other.links.contains(link)),
+            (Action::SlowLink(_), Action::SlowLink(_)) => fault.meant == other.meant,
+            (own, others) => {
+                let are_of_disks = own.family() == Family::Disk && others.family() == Family::Disk;
+                let has_taken_effect = !other.has_only_paused() && !self.plan.faults[other.fault].is_momentary();
+                are_of_disks && has_taken_effect && fault.nodes.iter().all(|node| other.nodes.contains(node))
+            }
+        };
+        self.faults.iter().filter(goes_on).any(hits_same_part)
     }
 
     /// The step for the beginning of a fault.
@@ -69,6 +85,7 @@ impl FinishedRun<'_> {
             Action::Crash(_) => Some("a crash"),
             Action::FullDisk(_) => Some("a full disk"),
             Action::Shutdown(_) => Some("a shutdown"),
+            _ if action.family() == Family::Disk => Some("a fault of the disk"),
             _ => None,
         };
         if fault.has_only_paused()
