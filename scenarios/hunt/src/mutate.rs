@@ -110,6 +110,7 @@ fn swap_actions(faults: &mut [ScenarioFault], a: usize, b: usize) {
         && matches!((&first.trigger, &second.trigger), (Trigger::At(_), Trigger::At(_)))
     {
         std::mem::swap(&mut first.action, &mut second.action);
+        std::mem::swap(&mut first.lasts, &mut second.lasts);
     }
 }
 
