@@ -94,12 +94,13 @@ impl Series {
             let partitions = all.partitions.iter().map(|share| ("partition", share));
             partitions.chain(all.clients.iter().map(|share| ("client", share))).chain([("all", &all.overall)])
         }
-        let prompt = self.availability.prompt(data);
-        let rows = named(&self.availability).zip(named(&prompt)).flat_map(|((of, share), (_, prompt))| {
+        // A send counts as available only if it was acknowledged promptly.
+        let prompt_sends = self.availability.prompt(data);
+        let rows = named(&self.availability).zip(named(&prompt_sends)).flat_map(|((of, share), (_, prompt_share))| {
             (0..data.bins.count).filter(|bin| share.sends[*bin] > 0).map(move |bin| {
                 let start = decimal(data.bins.start_s(bin));
                 let [sends, ok, available] =
-                    [share.sends[bin], share.ok[bin], prompt.ok[bin]].map(|count| count.to_string());
+                    [share.sends[bin], share.ok[bin], prompt_share.ok[bin]].map(|count| count.to_string());
                 vec![start, of.to_owned(), share.name.clone(), sends, ok, available]
             })
         });

@@ -104,7 +104,9 @@ fn choose_kafka_files<'c>(
         });
         let own_folder = folder_of(&file.path);
         let may_be_other_project = default_has_cluster && own_folder != folder;
-        let starts_other_cluster = !file.nodes.is_empty() && (has_default_name(&file.path) || conflict.is_some());
+        let has_kafka_nodes = !file.nodes.is_empty();
+        // Compose starts a file with the default name by itself, so such a file is a project of its own.
+        let starts_other_cluster = has_kafka_nodes && (has_default_name(&file.path) || conflict.is_some());
         if may_be_other_project && (starts_other_cluster || other_projects.contains(own_folder)) {
             other_projects.insert(own_folder);
         } else if let Some((rival, service)) = conflict {

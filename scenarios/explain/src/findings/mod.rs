@@ -39,8 +39,9 @@ impl<'r> FinishedRun<'r> {
         let lead = leading_violation(violations, first_wrong);
 
         let missed_objectives = violations.iter().filter(|scope| scope.class.is_wait());
-        let first_wrong_steps = first_wrong.into_iter().chain(wrong_steps.into_iter().take(MOST_DETAILS));
-        let mut details = distinct_details([lead].into_iter().chain(first_wrong_steps).chain(missed_objectives));
+        // The chosen step comes first. `distinct_details` drops it where it comes again.
+        let shown_steps = first_wrong.into_iter().chain(wrong_steps.into_iter().take(MOST_DETAILS));
+        let mut details = distinct_details([lead].into_iter().chain(shown_steps).chain(missed_objectives));
         // Without a headline of its own, the leading violation's detail takes that place.
         let harm = self.headline(lead, violations).unwrap_or_else(|| details.remove(0));
 

@@ -236,7 +236,11 @@ impl Part {
                 return None;
             }
             StalledFollowers if shape.brokers == 1 => return None,
-            Of(kind) => with_length(draws.sample(kind.faults(&shape.space(false))), lasts),
+            Of(kind) => {
+                // The faults of an episode have times and no conditions.
+                let has_subject = false;
+                with_length(draws.sample(kind.faults(&shape.space(has_subject))), lasts)
+            }
             DelayedThread => {
                 let delayed_thread = Some(draws.pick(&THREADS).to_owned());
                 Fault::new(ProcessFault { delayed_thread, ..process }).lasting(lasts)

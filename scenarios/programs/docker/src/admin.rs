@@ -96,15 +96,17 @@ impl Admin<'_> {
 
     /// Deletes the topics that `is_meant`, and waits until no broker knows them.
     pub(crate) async fn delete(&self, is_meant: impl Fn(&Str) -> bool) -> Result<(), AdminError> {
+        const API_VERSION: i16 = 5;
         let began = clock::now();
         while clock::since(began) < WITHIN {
             let known = self.names().await;
             let left = SortedSet::from_iter(known.concat().into_iter().filter(&is_meant));
-            if left.is_empty() && !known.is_empty() {
+            let has_any_answered = !known.is_empty();
+            if left.is_empty() && has_any_answered {
                 return Ok(());
             }
             self.ask_all(
-                5,
+                API_VERSION,
                 DeleteTopicsRequest {
                     topic_names: left.into_iter().collect(),
                     timeout_ms: 5_000,

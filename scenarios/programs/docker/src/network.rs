@@ -92,22 +92,25 @@ impl Engine {
     ) -> Result<(), PortError> {
         let address = self.address_of(container);
         container.address.set(Some(address));
-        for (own, fixed) in container.wanted_ports() {
-            let (from, to) = (SocketAddrV4::new(address, own), server(own));
-            if let Some(fixed) = fixed.filter(|fixed| *fixed != to) {
-                lead(container, local(fixed), local(to)).map_err(|error| PortError::Fixed { port: fixed, error })?;
-            }
-            let mapped = fixed.unwrap_or(to);
-            container.ports.borrow_mut().insert(own, mapped);
-            if let Some(programs) = Programs::current() {
-                programs.change(|processes| processes.add_alias(SocketAddrV4::new(gateway(), mapped), local(to)));
-            }
-            if own != to
-                && open != Some(from)
-                && let Err(error) = lead(container, from, local(to))
+        for (own_port, fixed_port) in container.wanted_ports() {
+            let own_address = SocketAddrV4::new(address, own_port);
+            let server_port = server(own_port);
+            if let Some(fixed) = fixed_port
+                && fixed != server_port
             {
+                lead(container, local(fixed), local(server_port))
+                    .map_err(|error| PortError::Fixed { port: fixed, error })?;
+            }
+            let mapped = fixed_port.unwrap_or(server_port);
+            container.ports.borrow_mut().insert(own_port, mapped);
+            if let Some(programs) = Programs::current() {
+                programs
+                    .change(|processes| processes.add_alias(SocketAddrV4::new(gateway(), mapped), local(server_port)));
+            }
+            let needs_relay = own_port != server_port && open != Some(own_address);
+            if needs_relay && let Err(error) = lead(container, own_address, local(server_port)) {
                 container.address.set(None);
-                self.note(format!("a container of {} answers only at its mapped ports, because its own port {own} cannot be opened: {error}", container.image()));
+                self.note(format!("a container of {} answers only at its mapped ports, because its own port {own_port} cannot be opened: {error}", container.image()));
             }
         }
         Ok(())

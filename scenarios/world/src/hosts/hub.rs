@@ -64,6 +64,7 @@ impl Hub {
         let mut hosts = vec![CONTROL_HOST.to_owned()];
         hosts.extend((1..=plan.cluster.nodes()).map(|id| format!("b{id}")));
         hosts.extend((0..build::clients(plan).len()).map(|n| format!("tribunal-client-{n}")));
+        // The prober and the auditor check the healed cluster, so they run beside the admin.
         hosts.extend([CONTROL_HOST; 2].map(str::to_owned));
         let outboxes = plan.workloads.iter().filter_map(Workload::outbox);
         hosts.extend((0..outboxes.count()).map(|n| format!("tribunal-outbox-{n}")));

@@ -51,7 +51,10 @@ struct Trials<'t> {
 pub(super) fn find(all: &mut [Checked<'_>], context: &Context<'_>, searches: &mut Searches) -> Result<(), CheckError> {
     let runs_so_far = searches.cluster.runs();
     let limits = &mut searches.cluster.limits;
-    limits.runs = runs_so_far + limits.runs.min(RUNS);
+    // The limit counts all runs of the search, so the allowance for remedies comes on top of the earlier runs.
+    let allowance = limits.runs.min(RUNS);
+    limits.runs = runs_so_far + allowance;
+    // A remedy need only withstand the required number of faults, so no work goes into longer sequences.
     limits.further_work = 0;
     for checked in all {
         progress::stage(format!("trying remedies for {}", checked.topic.name));

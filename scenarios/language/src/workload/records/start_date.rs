@@ -49,7 +49,9 @@ impl Value for StartDate {
             DeValue::Datetime(date) => date.to_string(),
             _ => String::read(cx, path, value)?,
         };
-        let parse = |text: &str| Spelling::Common(None).parse(text);
+        // One date cannot show whether 03/02 is in March or February, so that spelling is refused. So is a year after 2199.
+        let order_of_day_and_month = None;
+        let parse = |text: &str| Spelling::Common(order_of_day_and_month).parse(text);
         match parse(&text).or_else(|_| parse(&format!("{text} 00:00"))) {
             _ if text == "now" => Some(StartDate::now()),
             Ok(millis @ EARLIEST..) => Some(StartDate::from_millis(millis)),

@@ -85,8 +85,9 @@ impl Pipe {
             _ = (&*transcript)
                 .write_all(format!("{:.3} {arrow} {}\n", started.elapsed().as_secs_f64(), text.trim_end()).as_bytes());
         };
-        let ((requests, unwritten), (deliver, messages)) =
-            (std::sync::mpsc::channel::<String>(), mpsc::channel(1 << 10));
+        // The first thread below writes the requests, and the second one delivers the messages that it reads.
+        let (requests, unwritten) = std::sync::mpsc::channel::<String>();
+        let (deliver, messages) = mpsc::channel(1 << 10);
         // A paused or blocked driver must not hold up the run.
         let note = transcribe.clone();
         std::thread::spawn(move || {

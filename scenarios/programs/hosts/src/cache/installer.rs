@@ -40,7 +40,9 @@ pub fn run(mut command: Command, scratch: &Path) -> Result<(), ToolError> {
     if !downloads.is_empty() {
         eprintln!("  downloaded {}", tribunal_reports::words::count(downloads.len() as u64, "package"));
     }
-    if process.wait(&|| false, Duration::ZERO).success() {
+    // Nothing asks the command to stop, so it needs no time for that.
+    let (must_stop, time_to_stop) = (|| false, Duration::ZERO);
+    if process.wait(&must_stop, time_to_stop).success() {
         return Ok(());
     }
     let error_of_maven = messages.iter().find(|line| line.contains("[ERROR]")).cloned();

@@ -20,7 +20,7 @@ impl Profile<'_> {
         let of_brokers = |named, what: &str, seconds, family, action| {
             Fault {
                 suspects: vec![(family, None)],
-                ..self.elsewhere(Generator::Cluster, named, "the brokers", what, seconds)
+                ..self.fault_without_app(Generator::Cluster, named, "the brokers", what, seconds)
             }
             .step(self.lead_ms(), action)
         };

@@ -15,7 +15,7 @@ const LATER_MINUTES: [u64; 2] = [65, 130];
 impl Profile<'_> {
     /// A fault that is nothing but this input.
     pub(crate) fn only(&self, named: (&'static str, u32), what: &str, input: Vec<Step>) -> Fault {
-        Fault { input, ..self.elsewhere(Generator::Input, named, "the input", what, 0) }
+        Fault { input, ..self.fault_without_app(Generator::Input, named, "the input", what, 0) }
     }
 
     pub(super) fn of_input(&self) -> Vec<Fault> {
@@ -64,14 +64,16 @@ impl Profile<'_> {
     /// The fault that adds a partition to the input and then writes to it, if the scenario allows that.
     /// All input topics grow together, because a join needs equal numbers.
     fn more_partitions(&self) -> Option<Fault> {
+        /// Its place in the order in which faults are tried, lowest first.
         const RANK: u32 = 18;
-        const SECONDS_TO_END: u64 = 0;
-        let mut planned = self.elsewhere(
+        /// Adding a partition is over at once.
+        const LENGTH_S: u64 = 0;
+        let mut planned = self.fault_without_app(
             Generator::Operations,
             ("more partitions", RANK),
             "the input",
             "one more partition",
-            SECONDS_TO_END,
+            LENGTH_S,
         );
         for topic in self.plan.topics.iter().filter(|topic| self.producers().any(|own| own.topic == topic.name)) {
             let partitions = Some(topic.partitions + 1);

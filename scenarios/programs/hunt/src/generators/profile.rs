@@ -231,7 +231,7 @@ impl<'p> Profile<'p> {
     }
 
     /// A fault that happens to no single app.
-    pub(crate) fn elsewhere(
+    pub(crate) fn fault_without_app(
         &self,
         generator: Generator,
         (kind, rank): (&'static str, u32),

@@ -87,7 +87,7 @@ impl Judge<Node> for Observer {
         self.outside.callers.get(&conn).map(|name| Caller { name, host: "/127.0.0.1" }).unwrap_or_default()
     }
 
-    /// Shows the checks and the records the event that a machine is about to take.
+    /// Passes the event that a machine is about to take to the checks and to the recording.
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
         self.note_produce_event(&step, event);
