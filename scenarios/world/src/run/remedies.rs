@@ -25,7 +25,10 @@ pub(crate) fn add(failed: &mut Trial, plan: &Plan, bugs: &[Bug], world: &dyn Wor
         let planted = list(bugs.iter().map(|bug| bug.id()));
         rerun(plan)?.map(|_| format!("without the planted bug {planted} the same run passes"))
     };
-    failed.answer.findings[0].remedy = sentence;
+    // The path of a program's record may have given a remedy already. It stays unless a rerun confirms another.
+    if sentence.is_some() {
+        failed.answer.findings[0].remedy = sentence;
+    }
     Ok(())
 }
 
