@@ -9,13 +9,13 @@ use std::{fmt, mem};
 use super::iter::{IntoIter, IntoKeys, Iter, IterMut, Keys, Values};
 
 /// The most entries of a chunk, and so the most that an insertion or a removal moves.
-const CHUNK: usize = if cfg!(test) { 8 } else { 128 };
+pub(super) const CHUNK: usize = if cfg!(test) { 8 } else { 128 };
 
 /// The most entries that are searched one by one.
-const FEW: usize = if cfg!(test) { 4 } else { 12 };
+pub(super) const FEW: usize = if cfg!(test) { 4 } else { 12 };
 
 /// The index of a chunk, and an index in it.
-type Place = (usize, usize);
+pub(super) type Place = (usize, usize);
 
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
@@ -56,6 +56,15 @@ impl<'m, K, V> Entry<'m, K, V> {
         self.or_insert_with(V::default)
     }
 
+    /// Sets the value, and returns the earlier one.
+    pub(super) fn replace(self, value: V) -> Option<V> {
+        match self.found {
+            Ok(place) => return Some(mem::replace(self.map.value_mut(place), value)),
+            Err(place) => self.map.insert_at(place, (self.key, value)),
+        };
+        None
+    }
+
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
         if let Ok(place) = self.found {
             change(self.map.value_mut(place));
@@ -77,13 +86,24 @@ impl<K, V> SortedMap<K, V> {
         self.earlier.get_mut(chunk).unwrap_or(&mut self.last)
     }
 
-    fn value_mut(&mut self, (chunk, index): Place) -> &mut V {
+    /// The entry at a place, if there is one.
+    #[inline]
+    pub(super) fn at(&self, (chunk, index): Place) -> Option<&(K, V)> {
+        if chunk == self.earlier.len() { self.last.get(index) } else { self.earlier.get(chunk)?.get(index) }
+    }
+
+    /// The entry of a key whose place has been looked up.
+    pub(super) fn entry_at(&mut self, key: K, found: Result<Place, Place>) -> Entry<'_, K, V> {
+        Entry { map: self, key, found }
+    }
+
+    pub(super) fn value_mut(&mut self, (chunk, index): Place) -> &mut V {
         &mut self.chunk_mut(chunk)[index].1
     }
 
     /// The place of a key, or else where it belongs.
     #[inline]
-    fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    pub(super) fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
     where
         K: Borrow<Q>,
     {
@@ -102,10 +122,16 @@ impl<K, V> SortedMap<K, V> {
     }
 
     #[inline(never)]
-    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    pub(super) fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
     where
         K: Borrow<Q>,
     {
+        // Many maps are keyed by an offset or a time, and are mostly asked for their newest entry or the next one.
+        match self.last.last().map(|(greatest, _)| key.cmp(greatest.borrow())) {
+            Some(Ordering::Greater) => return Err((self.earlier.len(), self.last.len())),
+            Some(Ordering::Equal) => return Ok((self.earlier.len(), self.last.len() - 1)),
+            Some(Ordering::Less) | None => {}
+        }
         let chunk = self.earlier.partition_point(|chunk| chunk[chunk.len() - 1].0.borrow().cmp(key).is_lt());
         match self.chunk(chunk).binary_search_by(|entry| entry.0.borrow().cmp(key)) {
             Ok(index) => Ok((chunk, index)),
@@ -193,8 +219,7 @@ impl<K, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (chunk, index) = self.find(key).ok()?;
-        let (key, value) = self.chunk(chunk).get(index)?;
+        let (key, value) = self.at(self.find(key).ok()?)?;
         Some((key, value))
     }
 
@@ -317,11 +342,7 @@ impl<K, V> SortedMap<K, V> {
 
 impl<K: Ord, V> SortedMap<K, V> {
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        match self.find(&key) {
-            Ok(place) => return Some(mem::replace(self.value_mut(place), value)),
-            Err(place) => self.insert_at(place, (key, value)),
-        };
-        None
+        self.entry(key).replace(value)
     }
 
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {

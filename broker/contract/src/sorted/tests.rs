@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::{SortedMap, SortedSet, StableSort};
+use super::{IndexedMap, SortedMap, SortedSet, StableSort};
 
 /// Evaluates an expression with ours and with the standard type, and compares the results as text.
 macro_rules! same {
@@ -34,6 +34,24 @@ fn hash(value: impl Hash) -> u64 {
 
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(48), ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_remembered_place_never_misleads_an_indexed_map(steps in vec((0..10, 0..100u8, 1..128u8), 0..300)) {
+        let mut map = (IndexedMap::new(), BTreeMap::new());
+        for (action, key, n) in steps {
+            match action {
+                0 => same!(map, map.extend((key..key + n / 3).map(|key| (key, n)))),
+                1 => same!(map, map.retain(|key, _| key % n > 0)),
+                2 => same!(map, map.split_off(&(key + n))),
+                3 => same!(map, map.remove(&key)),
+                4 => same!(map, map.insert(key, n)),
+                5 => same!(map, map.get_mut(&key).map(|value| *value = n)),
+                6 => same!(map, map.entry(key).or_insert(n)),
+                _ => same!(map, Vec::from_iter((0..150).map(|key| map.get(&key)))),
+            }
+            same!(map, (&map, hash(&map)));
+        }
+    }
 
     #[test]
     fn a_map_behaves_like_the_standard_one(steps in vec((0..20, 0..100u8, 1..128u8), 0..150)) {
