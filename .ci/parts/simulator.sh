@@ -93,6 +93,15 @@ part_excused_defects() {
     check switches --seed "$DAY" --losses 96
 }
 
+# Ten times the size of a scenario costs at most twelve times the CPU time, in each command. The workloads take turns.
+part_growth() {
+    rows 1 each_of_todays grows_in_proportion classic consumer-protocol transactions loss
+}
+
+grows_in_proportion() {
+    scenarios/bench/scale/growth.py "$release" --workloads "$1"
+}
+
 builds[properties]=tests
 # The tests of properties get the day's cases, ten times as many where a test does not fix their number. The use cases get its seeds.
 part_properties() {
