@@ -47,9 +47,8 @@ impl Hasher for Lanes {
         for &word in words {
             self.write_u64(u64::from_le_bytes(word));
         }
-        let mut last = [0; 8];
-        last[..rest.len()].copy_from_slice(rest);
-        self.write_u64(u64::from_le_bytes(last));
+        let last_word = rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte));
+        self.write_u64(last_word);
     }
 
     #[inline]
@@ -89,6 +88,16 @@ impl<T: Hash> Hashed<T> {
     /// Hashes `value` once.
     pub fn new(value: T) -> Hashed<T> {
         Hashed(Arc::new((Fingerprint::of(&value), value)))
+    }
+}
+
+impl<T: Hash + Clone> Hashed<T> {
+    /// Changes the value and hashes it again. A value that is shared is copied first.
+    pub fn change<R>(&mut self, change: impl FnOnce(&mut T) -> R) -> R {
+        let (fingerprint, value) = Arc::make_mut(&mut self.0);
+        let result = change(value);
+        *fingerprint = Fingerprint::of(value);
+        result
     }
 }
 

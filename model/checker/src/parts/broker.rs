@@ -16,6 +16,7 @@ use tribunal_replica::Replicas;
 
 use super::client::MEMBER_METADATA;
 use super::{MetadataBatch, Open, PartInput, admin, batch};
+use crate::hash::Hashed;
 
 /// The partition replicas of a broker, its coordinators, and the metadata that it has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -24,7 +25,8 @@ pub struct Replica {
     coordinator: Coordinator,
     transactions: TransactionCoordinator,
     verifier: Verifier,
-    image: MetadataImage,
+    /// Few events change it, so it keeps its fingerprint.
+    image: Hashed<MetadataImage>,
     /// The applied metadata that the replicas have not been told yet.
     unpublished: Unpublished,
     /// The broker epoch of its present registration; -1 before the first.
@@ -58,10 +60,12 @@ impl Replica {
 
     fn apply<D: Disk, F: Fx>(&mut self, records: &MetadataBatch, io: &mut Io<'_, D, F>) {
         let news = &mut self.unpublished;
-        for (offset, record) in records.iter() {
-            let applied = self.image.apply(*offset, 0, record, &mut |change| news.note(change));
-            assert_eq!(applied, Ok(()), "what the controller committed can be applied");
-        }
+        self.image.change(|image| {
+            for (offset, record) in records.iter() {
+                let applied = image.apply(*offset, 0, record, &mut |change| news.note(change));
+                assert_eq!(applied, Ok(()), "what the controller committed can be applied");
+            }
+        });
         self.unpublished.publish(&self.image, &mut self.replicas, io);
     }
 
@@ -117,7 +121,7 @@ impl Open for Replica {
             coordinator: Coordinator::default(),
             transactions: TransactionCoordinator::default(),
             verifier: Verifier::default(),
-            image: MetadataImage::default(),
+            image: Hashed::new(MetadataImage::default()),
             unpublished: Unpublished::default(),
             broker_epoch: -1,
             producer_ids: 0,
@@ -237,7 +241,7 @@ impl Member for Replica {
                 self.replicas.set_controller(Some(controller_of(io.cfg)), io);
                 let news = &mut self.unpublished;
                 image.changes_since(&self.image, &mut |change| news.note(change));
-                self.image = image;
+                self.image = Hashed::new(image);
                 set_strays_aside(&self.image, &mut self.replicas, io);
                 self.unpublished.publish(&self.image, &mut self.replicas, io);
             }

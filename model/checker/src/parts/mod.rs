@@ -20,7 +20,7 @@ use tribunal_protocol::{Message, MetadataRecord};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
 use crate::config::Operation;
-use crate::hash::Fingerprint;
+use crate::hash::Hashed;
 use crate::remembered::Once;
 
 pub use broker::Replica;
@@ -75,40 +75,37 @@ pub enum Part {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host<T> {
     cfg: Arc<BrokerConfig>,
-    net: Arc<Net>,
-    part: Arc<T>,
+    net: Hashed<Net>,
+    part: Hashed<T>,
 }
 
 /// Tables of equal pieces of parts, so that each piece is stored once.
 #[derive(Default)]
 pub(crate) struct Pieces {
-    nets: Once<Arc<Net>>,
-    controllers: Once<Arc<Option<Active>>>,
-    replicas: Once<Arc<Option<Replica>>>,
-    voters: Once<Arc<Option<Voter>>>,
+    nets: Once<Hashed<Net>>,
+    controllers: Once<Hashed<Option<Active>>>,
+    replicas: Once<Hashed<Option<Replica>>>,
+    voters: Once<Hashed<Option<Voter>>>,
 }
 
 /// Of the configuration only the incarnation changes, so the rest is not hashed.
-impl<T: Hash> Hash for Host<T> {
+impl<T> Hash for Host<T> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.cfg.incarnation, &self.net, &self.part).hash(hasher);
     }
 }
 
-impl<T> Host<Option<T>> {
+impl<T: Hash> Host<Option<T>> {
     fn new(cfg: BrokerConfig) -> Host<Option<T>> {
         let net = Net::new(cfg.node());
-        Host { cfg: Arc::new(cfg), net: Arc::new(net), part: Arc::new(None) }
+        Host { cfg: Arc::new(cfg), net: Hashed::new(net), part: Hashed::new(None) }
     }
 
-    fn made_of(&self, nets: &mut Once<Arc<Net>>, parts: &mut Once<Arc<Option<T>>>) -> Host<Option<T>>
-    where
-        T: Hash,
-    {
+    fn made_of(&self, nets: &mut Once<Hashed<Net>>, parts: &mut Once<Hashed<Option<T>>>) -> Host<Option<T>> {
         Host {
             cfg: Arc::clone(&self.cfg),
-            net: nets.same(Fingerprint::of(&self.net), &self.net),
-            part: parts.same(Fingerprint::of(&self.part), &self.part),
+            net: nets.same(self.net.fingerprint(), &self.net),
+            part: parts.same(self.part.fingerprint(), &self.part),
         }
     }
 
@@ -182,20 +179,23 @@ trait Open: Member<Input = PartInput> + Sized {
 }
 
 #[allow(private_bounds, reason = "only this module starts parts")]
-impl<T: Open + Clone> Host<Option<T>> {
+impl<T: Open + Clone + Hash> Host<Option<T>> {
     fn step<D: Disk, F: Fx>(&mut self, now: Time, event: Event<Message, PartInput>, disk: &mut D, fx: &mut F) {
         let Host { cfg, net, part } = self;
-        let (net, part) = (Arc::make_mut(net), Arc::make_mut(part));
-        let mut io = Io { cfg, now, disk, fx, net };
-        if let Event::Start = event {
-            match T::open(&mut io) {
-                Ok(opened) => part.insert(opened).handle(event, &mut io),
-                // A node that cannot start breaks a promise of liveness, which the properties detect.
-                Err(_) => io.fx.halt("the disk cannot be read"),
-            }
-        } else if let Some(part) = part {
-            part.handle(event, &mut io);
+        net.change(|net| part.change(|part| handle(part, event, &mut Io { cfg, now, disk, fx, net })));
+    }
+}
+
+/// Passes an event to a machine, which a start creates first. A machine that has not started ignores other events.
+fn handle<T: Open, D: Disk, F: Fx>(part: &mut Option<T>, event: Event<Message, PartInput>, io: &mut Io<'_, D, F>) {
+    if let Event::Start = event {
+        match T::open(io) {
+            Ok(opened) => part.insert(opened).handle(event, io),
+            // A node that cannot start breaks a promise of liveness, which the properties detect.
+            Err(_) => io.fx.halt("the disk cannot be read"),
         }
+    } else if let Some(part) = part {
+        part.handle(event, io);
     }
 }
 

@@ -43,6 +43,18 @@ impl Move {
         }
     }
 
+    /// The broker that it applies to, if it names one.
+    pub(super) fn broker(self) -> Option<u8> {
+        match self {
+            Move::Fault(Fault::Crash(id) | Fault::PowerLoss(id) | Fault::Isolation(id) | Fault::FollowersLag(id))
+            | Move::Restart(id)
+            | Move::Reconnect(id) => Some(id),
+            Move::Fault(Fault::LostResponse | Fault::LostRequest | Fault::Refusal) | Move::Write(_) | Move::CatchUp => {
+                None
+            }
+        }
+    }
+
     /// It as a clause. `leader` is the broker that leads before it, and `ids` has the id by which the clause names each broker.
     pub(super) fn text(self, leader: Option<u8>, ids: &[u32]) -> String {
         let name = |id: u8| format!("broker {}", ids[usize::from(id)]);

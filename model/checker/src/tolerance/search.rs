@@ -1,15 +1,15 @@
 //! Visits situations in the order of their number of faults, so that the first one with a harm has the fewest.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tribunal_model::Violation;
 
+use super::explored::{Explored, Future};
 use super::situation::{Partition, Scope, Situation};
 use super::{Fault, Harm, Move, Settings};
-use crate::hash::Fingerprint;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
@@ -162,7 +162,10 @@ impl Search {
         if scope == Scope::All {
             waiting.insert((Cost { begins_empty: true, ..Cost::default() }, 0), (Rc::clone(&self.empty), Vec::new()));
         }
-        let (mut seen, mut queued, mut computed, mut cut_at) = (HashSet::new(), 0_u64, 0, None);
+        let mut explored = Explored::default();
+        let mut queued = 0_u64;
+        let mut computed = 0;
+        let mut cut_at = None;
         while answers.iter().any(|answer| answer.counterexample.is_none())
             && let Some(((cost, _), (before, path))) = waiting.pop_first()
         {
@@ -176,26 +179,32 @@ impl Search {
                 None => before,
             };
             let view = self.partition.view(&now);
-            if !seen.insert(Fingerprint::of(&view)) {
+            let faults_left = self.most_faults(cost) - cost.faults;
+            if !explored.insert(Future { view: &view, first_move: None, faults_left }) {
                 continue;
             }
+            self.states += 1;
             for answer in answers.iter_mut().filter(|one| one.counterexample.is_none() && view.shows(one.harm, scope)) {
                 answer.needs_faults = cost.faults;
                 answer.counterexample = Some(self.follow(&path, cost, scope)?);
             }
-            let most = if cost.begins_empty { self.limits.faults.min(FAULTS_FROM_EMPTY) } else { self.limits.faults };
             for next in self.partition.moves(&now, &view, scope) {
-                if cost.after(next).faults <= most {
+                let Some(faults_left) = self.most_faults(cost).checked_sub(cost.after(next).faults) else { continue };
+                if explored.insert(Future { view: &view, first_move: Some(next), faults_left }) {
                     queued += 1;
                     waiting.insert((cost.after(next), queued), (Rc::clone(&now), [&path[..], &[next]].concat()));
                 }
             }
         }
-        self.states += seen.len() as u64;
         for answer in answers.iter_mut().filter(|answer| answer.counterexample.is_none()) {
             (answer.needs_faults, answer.is_cut_short) = (cut_at.unwrap_or(self.limits.faults + 1), cut_at.is_some());
         }
         Ok(answers)
+    }
+
+    /// The most faults on a path from the start that this cost belongs to.
+    fn most_faults(&self, cost: Cost) -> u8 {
+        if cost.begins_empty { self.limits.faults.min(FAULTS_FROM_EMPTY) } else { self.limits.faults }
     }
 
     fn follow(&self, path: &[Move], cost: Cost, scope: Scope) -> Result<Counterexample, Arc<Violation>> {

@@ -11,7 +11,7 @@ use super::Fault;
 use super::search::Sent;
 use super::situation::{Partition, Situation, node};
 use crate::cluster::Cluster;
-use crate::hash::Hashed;
+use crate::hash::{Fingerprint, Hashed};
 use crate::node::Happening;
 use crate::parts::PartInput;
 use crate::world::{Action, message_name};
@@ -60,12 +60,22 @@ impl<'s> Settling<'s> {
             if idle >= if waits || self.now.unreachable_leader.is_some() { PATIENT_ROUNDS } else { IDLE_ROUNDS } {
                 return;
             }
+            let before = self.fingerprint();
             self.expire_timers(waits);
+            // Each further round would repeat this one, which only a list of messages would show.
+            if self.messages.is_none() && self.fingerprint() == before {
+                return;
+            }
             let next = self.partition.view(&self.now);
             idle = if next.has_same_cluster(&view) { idle + 1 } else { 0 };
             view = next;
         }
         panic!("the cluster does not become idle");
+    }
+
+    /// A fingerprint of all that a round of timers can change.
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(&self.now.state, self.now.target, self.request_fault))
     }
 
     fn expire_timers(&mut self, producer_waits: bool) {

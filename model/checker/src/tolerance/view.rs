@@ -11,36 +11,36 @@ use super::situation::{LAST_RECORD, Partition, Scope, Situation, node};
 use crate::cluster::Cluster;
 use crate::parts::{Part, number_of};
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct View {
-    brokers: Vec<Broker>,
+    pub(super) brokers: Vec<Broker>,
     /// The leader, by the controller.
     pub(super) leader: Option<u8>,
-    isr: Vec<i32>,
-    elr: Vec<i32>,
-    last_known_leader: Vec<i32>,
-    unreachable_leader: Option<u8>,
-    read: Vec<(usize, u8)>,
-    sent: u8,
-    target: u8,
-    acknowledged: Vec<u8>,
+    pub(super) isr: Vec<i32>,
+    pub(super) elr: Vec<i32>,
+    pub(super) last_known_leader: Vec<i32>,
+    pub(super) unreachable_leader: Option<u8>,
+    pub(super) read: Vec<(usize, u8)>,
+    pub(super) sent: u8,
+    pub(super) target: u8,
+    pub(super) acknowledged: Vec<u8>,
     pub(super) undelivered: u64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Broker {
-    is_up: bool,
-    is_isolated: bool,
-    is_fenced: bool,
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Broker {
+    pub(super) is_up: bool,
+    pub(super) is_isolated: bool,
+    pub(super) is_fenced: bool,
     /// Whether it believes that it leads.
-    leads: bool,
+    pub(super) leads: bool,
     /// The ISR that it believes in, if it leads.
-    isr: Vec<i32>,
-    high_watermark: usize,
+    pub(super) isr: Vec<i32>,
+    pub(super) high_watermark: usize,
     /// The number of each record, and the rank of its leader epoch.
-    log: Vec<(u8, i32)>,
+    pub(super) log: Vec<(u8, i32)>,
     /// How many of them a power loss would leave.
-    synced: usize,
+    pub(super) synced: usize,
 }
 
 fn sorted(ids: &[i32]) -> Vec<i32> {
