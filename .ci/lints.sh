@@ -52,12 +52,17 @@ check() {
     "$@" "${files[@]}" || failed+=("$1")
 }
 
-# One file at a time, because unrelated programs may share a module name.
+# One folder at a time, because unrelated programs may share a module name.
 mypy_each() {
-    local file status=0
-    for file; do
-        mypy --cache-dir "$home/mypy" --no-error-summary --ignore-missing-imports --follow-imports silent "$file" || status=1
-    done
+    local folder file together status=0
+    while read -r folder; do
+        together=()
+        for file; do
+            [[ $(dirname "$file") != "$folder" ]] || together+=("$file")
+        done
+        mypy --cache-dir "$home/mypy" --no-error-summary --ignore-missing-imports --follow-imports silent --scripts-are-modules \
+            "${together[@]}" || status=1
+    done < <(dirname "$@" | sort -u)
     return "$status"
 }
 

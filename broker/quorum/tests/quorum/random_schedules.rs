@@ -97,7 +97,6 @@ fn an_unsynced_vote_elects_two_leaders_in_one_epoch() {
     let why = |panic: Box<dyn std::any::Any + Send>| {
         panic.downcast_ref::<String>().cloned().unwrap_or_else(|| "no message".into())
     };
-    let found: Vec<String> = (0..4_000).filter_map(|seed| hunt(seed).err()).map(why).take(5).collect();
-    assert!(!found.is_empty(), "the planted bug was not found");
-    assert!(found.iter().any(|why| why.contains("ElectionSafety")), "{found:?}");
+    let mut first_failures = (0..4_000).filter_map(|seed| hunt(seed).err()).map(why).take(5);
+    assert!(first_failures.any(|why| why.contains("ElectionSafety")), "the planted bug was not found");
 }

@@ -129,7 +129,7 @@ fn a_hunt_below_its_coverage_has_no_verdict() {
 #[ignore = "long; `.ci/run` runs it"]
 fn no_line_of_output_changes_a_verdict() {
     let folder = scratch("verdict-lines");
-    let outputs = [String::new(), WORDS.join("\n")].into_iter().chain((0..3).map(generated_lines));
+    let outputs = [String::new(), WORDS.join("\n"), (0..3).map(generated_lines).collect()];
     for lines in outputs {
         for (role, code, cause) in ROLES {
             assert_eq!(verdict(&folder, role, &lines), (code, cause.map(str::to_owned)), "{role} prints:\n{lines}");

@@ -53,7 +53,8 @@ fn a_finding_fails_again_and_its_accepted_cause_still_matches() {
         let scenario =
             read(super::fixture("relay", "relay.toml")).replace("command =", "never = ['more-partitions'], command =");
         std::fs::write(folder.join("relay.toml"), own_broker(scenario)).unwrap();
-        let hunt = "hunt --deterministic --scenario relay.toml --single-faults --accept accept.toml -j 1 --budget 10m";
+        // The accepted cause is a fault at a request. The other faults would take three times as long.
+        let hunt = "hunt --deterministic --scenario relay.toml --single-faults --requests-only --accept accept.toml -j 1 --budget 10m";
         assert!(out(&exits(&folder, hunt, &[0])).contains("The relay may lose records."));
     }
 }
