@@ -3,6 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use tribunal_contract::SortedMap;
 
+use super::blocks::{BLOCK, SharedBlocks};
 use super::later_writes::LaterWrites;
 use super::overwrite::{Overwrites, patched};
 use crate::Seed;
@@ -16,12 +17,20 @@ struct Chunk {
     data: Bytes,
 }
 
+impl Chunk {
+    fn end(&self) -> u64 {
+        self.start + self.data.len() as u64
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct File {
     pub(super) seed: Seed,
-    /// The writes in order and without gaps. Each keeps the buffer it was appended with, so nothing is copied.
+    /// The writes in order and without gaps. Each keeps the buffer it was appended with, until they are joined into blocks.
     chunks: Vec<Chunk>,
     len: u64,
+    /// The position up to which the writes are joined. A multiple of [`BLOCK`].
+    joined: u64,
     /// The position up to which completed syncs cover the file.
     synced: u64,
     /// The position from which a failed sync dropped dirty pages: no later sync makes those bytes durable.
@@ -64,6 +73,7 @@ impl File {
             seed,
             chunks: Vec::new(),
             len: 0,
+            joined: 0,
             synced: 0,
             forgotten: None,
             last_sync: 0,
@@ -104,6 +114,44 @@ impl File {
         start
     }
 
+    /// Joins the writes of each block that has been filled since the last call. The contents do not change.
+    pub(super) fn join_writes(&mut self, blocks: &mut SharedBlocks) {
+        if self.joined + BLOCK > self.len {
+            return;
+        }
+        // The chunks are taken out and put back block by block, so that none of them is moved twice.
+        let first = self.chunk_at(self.joined);
+        let mut later = self.chunks.split_off(first).into_iter();
+        while self.joined + BLOCK <= self.len {
+            let (start, end) = (self.joined, self.joined + BLOCK);
+            while self.chunks.last().is_none_or(|last| last.end() < end) {
+                self.chunks.push(later.next().expect("the chunks reach the end of the file"));
+            }
+            self.join_block(start, blocks);
+            self.joined = end;
+        }
+        self.chunks.extend(later);
+    }
+
+    /// Replaces the writes in the block at `start` by one shared chunk. The last chunk must hold the block's last byte.
+    fn join_block(&mut self, start: u64, blocks: &mut SharedBlocks) {
+        let data = blocks.share(&self.pristine(start, BLOCK as usize));
+        self.split(start);
+        self.split(start + BLOCK);
+        let writes = self.chunk_at(start)..=self.chunk_at(start + BLOCK - 1);
+        self.chunks.splice(writes, [Chunk { start, data }]);
+    }
+
+    /// The index of the chunk that holds the byte at `position`, which must exist.
+    #[inline]
+    fn chunk_at(&self, position: u64) -> usize {
+        let last = self.chunks.len() - 1;
+        if self.chunks[last].start <= position {
+            return last;
+        }
+        self.chunks.partition_point(|chunk| chunk.start <= position) - 1
+    }
+
     /// Writes in the midst of the file. The bytes must be there already.
     pub(super) fn write(&mut self, position: u64, data: &[u8]) {
         let old = self.pristine(position, data.len());
@@ -125,7 +173,7 @@ impl File {
         self.split(end);
         let first = self.chunks.partition_point(|chunk| chunk.start <= position).saturating_sub(1);
         for chunk in self.chunks[first..].iter_mut().take_while(|chunk| chunk.start < end) {
-            let (from, to) = (position.max(chunk.start), end.min(chunk.start + chunk.data.len() as u64));
+            let (from, to) = (position.max(chunk.start), end.min(chunk.end()));
             if from < to {
                 let new = &data[(from - position) as usize..(to - position) as usize];
                 chunk.data = patched(&chunk.data, (from - chunk.start) as usize, new);
@@ -137,7 +185,7 @@ impl File {
     fn split(&mut self, position: u64) {
         let after = self.chunks.partition_point(|chunk| chunk.start < position);
         if let Some(chunk) = self.chunks[..after].last_mut()
-            && position < chunk.start + chunk.data.len() as u64
+            && position < chunk.end()
         {
             let data = chunk.data.split_off((position - chunk.start) as usize);
             self.chunks.insert(after, Chunk { start: position, data });
@@ -189,12 +237,7 @@ impl File {
             return Bytes::new();
         }
         let len = (self.len - position).min(len as u64) as usize;
-        let last = self.chunks.len() - 1;
-        let first = if self.chunks[last].start <= position {
-            last
-        } else {
-            self.chunks.partition_point(|chunk| chunk.start <= position) - 1
-        };
+        let first = self.chunk_at(position);
         let chunk = &self.chunks[first];
         let offset = (position - chunk.start) as usize;
         if offset + len <= chunk.data.len() {
@@ -228,6 +271,7 @@ impl File {
             last.data.truncate((len - last.start) as usize);
         }
         self.len = len;
+        self.joined = self.joined.min(len - len % BLOCK);
         self.synced = self.synced.min(len);
         self.forgotten = self.forgotten.filter(|&from| from < len);
     }

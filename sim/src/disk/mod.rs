@@ -25,6 +25,7 @@
 //!
 //! The disk does not limit faults to those that the replication factor allows: the planner of faults does.
 
+pub(crate) mod blocks;
 mod device;
 pub(crate) mod faults;
 mod file;

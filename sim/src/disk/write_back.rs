@@ -3,6 +3,7 @@
 //! The rounds are no events. The kernel lets those that are due happen before it uses the disk.
 
 use super::NodeDisk;
+use super::blocks::SharedBlocks;
 
 /// `vm.dirty_writeback_centisecs`, in nanoseconds.
 const ROUND: u64 = 5_000_000_000;
@@ -31,6 +32,19 @@ impl NodeDisk {
     pub(crate) fn write_back(&mut self, now: u64) {
         if self.write_back.due <= now {
             self.rounds(now);
+        }
+    }
+
+    /// Joins the writes of the files that have changed, if a round is due at `now`.
+    #[inline]
+    pub(crate) fn join_writes(&mut self, now: u64, blocks: &mut SharedBlocks) {
+        if self.write_back.due > now {
+            return;
+        }
+        for &index in &self.write_back.files {
+            if let Some(file) = &mut self.files[index as usize] {
+                file.join_writes(blocks);
+            }
         }
     }
 

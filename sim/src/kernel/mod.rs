@@ -300,6 +300,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
             KernelEvent::Start { node, starts } => self.start_now(node, starts),
             KernelEvent::Synced { node, incarnation, power_cycle, sync } => {
                 let disk = &mut self.disks[node.index()];
+                disk.join_writes(self.world.now, &mut self.world.blocks);
                 disk.write_back(self.world.now);
                 if disk.power_cycle() == power_cycle && !disk.holds(incarnation, power_cycle, sync) {
                     let (op, result) = disk.complete(sync);
@@ -339,6 +340,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let Some(machine) = &mut self.machines[node.index()] else { return };
         let disk = &mut self.disks[node.index()];
         let world = &mut self.world;
+        disk.join_writes(world.now, &mut world.blocks);
         disk.write_back(world.now);
         world.stats.events += 1;
         let state = &world.nodes[node.index()];

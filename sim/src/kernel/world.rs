@@ -10,6 +10,7 @@ use super::external::{Command, External};
 use super::process::Node;
 use crate::config::Config;
 use crate::disk::NodeDisk;
+use crate::disk::blocks::SharedBlocks;
 use crate::disk::faults::spend;
 use crate::judge::{Digest, Judge, Wire};
 use crate::net::Net;
@@ -48,6 +49,7 @@ pub(super) struct World<M: Machine> {
     /// Replaces `net` if another simulator carries the messages.
     pub(super) external: Option<Box<External<M::Msg>>>,
     pub(super) timers: Timers,
+    pub(super) blocks: SharedBlocks,
     pub(super) nodes: Vec<Node>,
     pub(super) events: Slab<KernelEvent<M::Msg, M::Input>>,
     pub(super) tracer: Tracer,
@@ -66,6 +68,7 @@ impl<M: Machine<Msg: Wire>> World<M> {
             net: Net::new(config.seed, config.net.clone()),
             external: None,
             timers: Timers::new(config.seed),
+            blocks: SharedBlocks::default(),
             nodes: Vec::new(),
             events: Slab::new(),
             tracer: Tracer::new(config.record_trace),
