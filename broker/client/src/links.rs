@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use tribunal_common::{DynFx, lanes, timers};
-use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, SortedMap, Span, TimerId};
+use tribunal_contract::{ConnId, Effects, Event, IndexedMap, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use crate::{NetConfig, backoff};
@@ -19,7 +19,7 @@ pub(crate) struct Links<C> {
     request_timeout: Span,
     backoff: Span,
     backoff_max: Span,
-    links: SortedMap<NodeId, Link<C>>,
+    links: IndexedMap<NodeId, Link<C>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -82,7 +82,7 @@ impl<C> Links<C> {
             request_timeout: config.request_timeout,
             backoff: config.reconnect_backoff,
             backoff_max: config.reconnect_backoff_max,
-            links: SortedMap::new(),
+            links: IndexedMap::new(),
         }
     }
 

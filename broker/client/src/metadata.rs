@@ -5,7 +5,7 @@
 //! before its partitions are known.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet};
 use tribunal_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use tribunal_protocol::messages::metadata_response::{
     MetadataResponse, MetadataResponsePartition, MetadataResponseTopic,
@@ -60,7 +60,7 @@ pub(crate) struct Metadata {
     pub(crate) brokers: Vec<NodeId>,
     pub(crate) search: Option<Box<Search>>,
     topics: Vec<Topic>,
-    by_name: SortedMap<Str, u32>,
+    by_name: IndexedMap<Str, u32>,
     slots: Vec<Slot>,
 }
 

@@ -4,6 +4,7 @@ mod answers;
 mod batch;
 mod blocked;
 mod delivery;
+mod examined;
 mod expiry;
 mod identity;
 mod queue;
@@ -30,6 +31,7 @@ use crate::producer::batch::{Batch, charge};
 use crate::producer::blocked::{Blocked, Memory};
 pub use crate::producer::blocked::{Sender, Unblocked};
 pub use crate::producer::delivery::{Delivery, DeliveryError, RecordMetadata, SendError};
+use crate::producer::examined::Examined;
 use crate::producer::expiry::set_tick;
 use crate::producer::identity::Identity;
 use crate::producer::queue::{Gate, Queue};
@@ -68,6 +70,8 @@ pub struct Producer {
     queues: Vec<Queue>,
     /// The partitions with a batch to send, in the order in which they became ready.
     ready: VecDeque<u32>,
+    /// Empty unless that list is long.
+    examined: Examined,
     next_id: u64,
     /// The bytes of `buffer.memory` in use.
     buffered: u64,
@@ -145,6 +149,7 @@ impl Producer {
             topics: Vec::new(),
             queues: Vec::new(),
             ready: VecDeque::new(),
+            examined: Examined::default(),
             next_id: 0,
             buffered: 0,
             blocked: Blocked::default(),
@@ -235,7 +240,7 @@ impl Producer {
             self.refresh.want();
             self.wait(topic, Waiting { id, record: record.clone(), memory, age: 0 }, io);
         }
-        self.pump(io);
+        self.pump_new_batches(io);
         Ok(id)
     }
 
@@ -262,12 +267,17 @@ impl Producer {
     ) -> Option<Event<Message, I>> {
         let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.blocked.ended.clear();
+        let ends_linger = matches!(event, Event::Timer(TimerId { class: timers::PRODUCER_BATCH, .. }));
         match self.links.hear(event, io.fx) {
             ControlFlow::Break(heard) => self.heard(heard, io),
             ControlFlow::Continue(Event::Timer(id)) if self.owns_timer(id) => self.timer(id, io),
             ControlFlow::Continue(other) => return Some(other),
         }
-        self.pump(io);
+        if ends_linger {
+            self.pump_new_batches(io);
+        } else {
+            self.pump(io);
+        }
         None
     }
 
@@ -449,8 +459,16 @@ impl Producer {
         }
     }
 
+    /// Sends every request that is due.
     fn pump(&mut self, io: &mut DynClientIo<'_>) {
+        self.examined = Examined::default();
+        self.pump_new_batches(io);
+    }
+
+    /// Sends every request that is due after a change that has only added records or listed partitions.
+    fn pump_new_batches(&mut self, io: &mut DynClientIo<'_>) {
         if self.transactor.as_deref().is_some_and(Transactor::is_giving_up) && self.undelivered > 0 {
+            self.examined = Examined::default();
             self.give_up_waiting(io);
         }
         self.unblock(io);

@@ -44,3 +44,8 @@ pub const fn index(peer: tribunal_contract::NodeId, lane: Lane) -> u32 {
     let lane = lane.0 as u32;
     ((lane / COUNT) << 16) + peer.0 * COUNT + lane % COUNT
 }
+
+/// The peers that have this [`index`] with one of their lanes, ascending.
+pub fn peers_of(index: u32) -> impl Iterator<Item = tribunal_contract::NodeId> {
+    (0..=index >> 16).rev().map(move |high| tribunal_contract::NodeId((index - (high << 16)) / COUNT))
+}

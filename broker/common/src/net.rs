@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_contract::{ConnId, Lane, NodeId, SortedMap};
+use tribunal_contract::{ConnId, IndexedMap, Lane, NodeId, SortedMap};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use crate::Fx;
@@ -82,8 +82,8 @@ struct Loopback {
 pub struct Net {
     me: NodeId,
     loopback: Loopback,
-    outgoing: SortedMap<(NodeId, Lane), Outgoing>,
-    incoming: SortedMap<ConnId, Incoming>,
+    outgoing: IndexedMap<(NodeId, Lane), Outgoing>,
+    incoming: IndexedMap<ConnId, Incoming>,
     /// The connections on which a request was answered while more requests wait.
     ready: Vec<ConnId>,
 }
@@ -94,8 +94,8 @@ impl Net {
         Net {
             me,
             loopback: Loopback::default(),
-            outgoing: SortedMap::new(),
-            incoming: SortedMap::new(),
+            outgoing: IndexedMap::new(),
+            incoming: IndexedMap::new(),
             ready: Vec::new(),
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, SortedMap};
+use tribunal_contract::{Disk, IndexedMap};
 
 use crate::error::Refusal;
 use crate::replace::read_file;
@@ -21,7 +21,7 @@ pub const LOG_START_CHECKPOINT: &str = "log-start-offset-checkpoint";
 /// Offsets by topic and partition, as in Kafka's `OffsetCheckpointFile`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct OffsetCheckpoint {
-    offsets: SortedMap<String, SortedMap<i32, i64>>,
+    offsets: IndexedMap<String, IndexedMap<i32, i64>>,
 }
 
 impl OffsetCheckpoint {

@@ -1,6 +1,15 @@
 //! What waits on each connection.
 
-use tribunal_contract::ConnId;
+use std::ops::RangeInclusive;
+
+use tribunal_common::lanes;
+use tribunal_contract::{ConnId, Lane, NodeId};
+
+/// All connections that a peer may have opened.
+pub(crate) fn opened_by(initiator: NodeId) -> RangeInclusive<ConnId> {
+    let first = ConnId { initiator, acceptor: NodeId(0), lane: Lane(0), attempt: 0 };
+    first..=ConnId { initiator, acceptor: NodeId(u32::MAX), lane: Lane(u8::MAX), attempt: u32::MAX }
+}
 
 /// A map in the order of its connections. Nearly every request enters and leaves one, and few wait at a time, so it is a list:
 /// that costs a fraction of what a tree does.
@@ -44,6 +53,15 @@ impl<T> ByConn<T> {
         self.0.iter().map(|(conn, waiting)| (*conn, &**waiting))
     }
 
+    /// The first connection whose timers have this index.
+    pub(crate) fn of_timer(&self, index: u32) -> Option<ConnId> {
+        lanes::peers_of(index).find_map(|peer| {
+            let (Ok(first) | Err(first)) = self.place(opened_by(peer).start());
+            let mut of_peer = self.0[first..].iter().map(|(conn, _)| *conn).take_while(|conn| conn.initiator == peer);
+            of_peer.find(|conn| lanes::index(peer, conn.lane) == index)
+        })
+    }
+
     /// The oldest connection with the same ends and the same lane as `conn`.
     pub(crate) fn on_lane(&self, conn: ConnId) -> Option<ConnId> {
         let lane = ConnId { attempt: 0, ..conn };
@@ -57,7 +75,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use proptest::prelude::*;
-    use tribunal_contract::{Lane, NodeId};
 
     use super::*;
 
@@ -76,6 +93,7 @@ mod tests {
                 }
                 let on_lane = map.keys().find(|known| (known.initiator, known.lane) == (conn.initiator, conn.lane));
                 prop_assert_eq!(list.on_lane(conn), on_lane.copied());
+                prop_assert_eq!(list.of_timer(lanes::index(conn.initiator, conn.lane)), on_lane.copied());
                 prop_assert!(list.keys().eq(map.keys()));
             }
         }

@@ -205,9 +205,12 @@ impl Checkpoints {
 
     /// Notes how far a log is compacted. Returns whether that has changed.
     fn note_cleaned(&mut self, partition: &Partition) -> bool {
+        if !partition.log.config().compact {
+            return false;
+        }
         let (number, offset) = (partition.id.partition, partition.log.cleaned_offset());
         let known = self.cleaned.get(&partition.topic, number);
-        let changed = known.unwrap_or(0) != offset && partition.log.config().compact;
+        let changed = known.unwrap_or(0) != offset;
         if changed {
             self.cleaned.set(&partition.topic, number, offset);
         }

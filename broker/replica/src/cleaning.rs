@@ -33,6 +33,7 @@ impl Replicas {
     /// Handles `CLEANER`.
     pub(crate) fn clean(&mut self, io: &mut DynIo<'_>) {
         self.cleaner_timer = false;
+        *self.unnoted_changes += 1;
         if self.is_stopped() {
             return;
         }

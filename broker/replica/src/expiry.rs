@@ -15,6 +15,7 @@ impl Replicas {
     /// Deletes old segments.
     pub(crate) fn apply_retention(&mut self, io: &mut DynIo<'_>) {
         self.first_expiry = arm_retention(self.first_expiry, io);
+        *self.unnoted_changes += 1;
         if io.cfg.producer_id_expiration_check == Span::ZERO {
             self.forget_silent_producers(io);
         }

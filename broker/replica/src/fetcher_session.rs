@@ -2,7 +2,8 @@
 //! only those that have changed.
 
 use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition, TruncationMode, lanes};
-use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_contract::{IndexedMap, NodeId, SortedSet};
+use tribunal_log::Derived;
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 
@@ -19,11 +20,14 @@ pub(crate) struct FetcherSession {
     /// The epoch of the next request. [`INITIAL_EPOCH`] without a session.
     epoch: i32,
     /// The partitions of the session by dense index.
-    partitions: SortedMap<u32, Named>,
+    partitions: IndexedMap<u32, Named>,
     /// The partitions that may have changed since the last request.
     changed: SortedSet<u32>,
     /// Whether every partition may have changed.
     all: bool,
+    /// The value of [`Replicas::unnoted_changes`] when a request was last made from all partitions. `None` if one may have changed
+    /// since in another way.
+    compared_at: Derived<Option<u64>>,
     /// A partition for whose sync the next request was last found to wait.
     waits_for: Option<u32>,
 }
@@ -54,6 +58,7 @@ impl FetcherSession {
     /// Notes that every partition may have changed.
     pub(crate) fn note_all(&mut self) {
         self.all = true;
+        *self.compared_at = None;
     }
 
     /// Notes an answer to a request. An answer without partitions ends a quiet time, in which retention may have moved
@@ -64,6 +69,12 @@ impl FetcherSession {
         }
         self.id = id;
         self.all |= is_quiet;
+    }
+
+    /// Whether the next request must be made from all partitions, given the present value of [`Replicas::unnoted_changes`].
+    fn must_compare_all(&self, unnoted_changes: u64) -> bool {
+        let is_unchanged = self.changed.is_empty() && *self.compared_at == Some(unnoted_changes);
+        !self.is_open() || self.all && !is_unchanged
     }
 
     /// The state in which a partition was asked for, once for each answer.
@@ -84,7 +95,8 @@ impl Replicas {
             return;
         }
         let mut changed = Vec::new();
-        if fetcher.session.all || !fetcher.session.is_open() {
+        let compares_all = fetcher.session.must_compare_all(*self.unnoted_changes);
+        if compares_all {
             changed.clone_from(&fetcher.partitions);
         }
         changed.extend(&fetcher.session.changed);
@@ -133,6 +145,9 @@ impl Replicas {
         session.epoch = next_epoch(session.epoch);
         session.changed.clear();
         session.all = false;
+        if compares_all {
+            *session.compared_at = Some(*self.unnoted_changes);
+        }
         fetcher.sent(leader, Vec::new(), io);
     }
 }

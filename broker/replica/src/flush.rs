@@ -45,6 +45,7 @@ impl Replicas {
             return;
         }
         self.flush_intervals.insert(topic, intervals);
+        *self.unnoted_changes += 1;
         for at in 0..self.partitions.len() as u32 {
             let Some(partition) = self.partitions[at as usize].as_mut().filter(|one| one.id.topic == topic) else {
                 continue;
@@ -65,6 +66,7 @@ impl Replicas {
     /// Lets every further append wait for the disk.
     pub fn hold_writes(&mut self) {
         self.holds_writes = true;
+        *self.unnoted_changes += 1;
         for partition in self.partitions.iter_mut().flatten() {
             partition.held_from.get_or_insert(partition.log.end_offset());
         }
@@ -73,6 +75,7 @@ impl Replicas {
     /// Ends [`Replicas::hold_writes`]. A follower that waits for a sync goes on when that is complete.
     pub fn release_writes(&mut self, io: &mut DynIo<'_>) {
         self.holds_writes = false;
+        *self.unnoted_changes += 1;
         for at in 0..self.partitions.len() as u32 {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
             let was_held = partition.held_from.take().is_some();

@@ -4,7 +4,7 @@
 //! A session belongs to a connection. It counts as a fetch of each of its partitions whenever the follower asks.
 
 use tribunal_common::{Answer, DynIo, TopicIdPartition};
-use tribunal_contract::{ConnId, Effects, SortedMap, SortedSet};
+use tribunal_contract::{ConnId, Effects, IndexedMap, SortedSet};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, ResponseBody};
@@ -31,7 +31,7 @@ pub(crate) struct FollowerSession {
     broker_epoch: i64,
     max_bytes: i32,
     /// The partitions by dense index.
-    partitions: SortedMap<u32, Followed>,
+    partitions: IndexedMap<u32, Followed>,
     /// The partitions that the next answer may have to name.
     news: SortedSet<u32>,
     /// The partition from which the next answer begins, so that a full answer does not always leave out the same ones.
@@ -91,7 +91,7 @@ impl Replicas {
             broker: -1,
             broker_epoch: -1,
             max_bytes: 0,
-            partitions: SortedMap::new(),
+            partitions: IndexedMap::new(),
             news: SortedSet::new(),
             next: 0,
             waits: false,
@@ -122,7 +122,7 @@ impl Replicas {
         if session.waits {
             io.fx.cancel_timer(parked_timer(conn));
         }
-        for at in session.partitions.into_keys() {
+        for &at in session.partitions.keys() {
             if let Some(partition) = self.partitions[at as usize].as_mut() {
                 partition.sessions.retain(|&other| other != conn);
             }
@@ -159,7 +159,8 @@ impl Replicas {
         }
         let fetcher = session.fetcher();
         let unknown = self.note_changes(conn, &request);
-        let news = self.follower_sessions.get(&conn).map_or_else(SortedSet::new, |session| session.news.clone());
+        let news =
+            self.follower_sessions.get(&conn).map_or_else(Vec::new, |session| session.news.iter().copied().collect());
         let mut ready = request.max_wait_ms <= 0 || !unknown.is_empty();
         for at in news {
             let Some(wanted) = self.wanted(conn, at) else { continue };
@@ -293,10 +294,12 @@ impl Replicas {
     /// Notes that a partition may have news for its sessions. Those that wait get an answer, if the news is worth one.
     pub(crate) fn tell_sessions(&mut self, at: u32, io: &mut DynIo<'_>) {
         self.wake_consumers(at, io);
-        let Some(partition) = self.partitions[at as usize].as_ref() else { return };
-        // Most partitions have two followers or none.
-        for conn in partition.sessions.clone() {
+        // An answer opens and closes no session, so the list stays as it is.
+        let mut told = 0;
+        while let Some(&conn) = self.partitions[at as usize].as_ref().and_then(|partition| partition.sessions.get(told))
+        {
             self.tell_session(conn, at, io);
+            told += 1;
         }
     }
 
@@ -308,7 +311,7 @@ impl Replicas {
             return;
         }
         let (fetcher, version) = (session.fetcher(), session.version);
-        let Some(wanted) = self.wanted(conn, at) else { return };
+        let Some(wanted) = session.partitions.get(&at).map(|followed| followed.wanted.clone()) else { return };
         if self.has_news(Some(at), fetcher, &wanted, version, io.cfg.bugs) {
             io.fx.cancel_timer(parked_timer(conn));
             self.answer_session(conn, io);

@@ -61,10 +61,11 @@ impl Replicas {
         }
         let end = partition.log.end_offset();
         let stays = |&broker: &i32| !leading.follower(broker).is_some_and(|follower| follower.is_out_of_sync(end));
-        let members: Vec<i32> = partition.isr.iter().copied().filter(stays).collect();
-        if members.len() < partition.isr.len() {
-            self.propose(at, members, true, io);
+        if partition.isr.iter().all(stays) {
+            return;
         }
+        let members = partition.isr.iter().copied().filter(stays).collect();
+        self.propose(at, members, true, io);
     }
 
     /// Whether a broker may join an ISR: it is unfenced, it is not shutting down (KIP-841), and the fetch that shows it

@@ -103,6 +103,7 @@ impl Replicas {
         if starts == self.checkpoints.starts {
             return self.log_starts_written(io);
         }
+        *self.unnoted_changes += 1;
         // Until the new file is durable, a power loss may leave either of them.
         for partition in self.partitions.iter_mut().flatten() {
             let next = starts.get(&partition.topic, partition.id.partition).unwrap_or(0);

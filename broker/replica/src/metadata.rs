@@ -17,7 +17,10 @@ impl Replicas {
     /// Sets a topic's name and settings. The caller must do so before it applies the topic's partitions.
     pub fn set_topic<D: Disk, F: Fx>(&mut self, topic: Uuid, settings: TopicSettings, io: &mut Io<'_, D, F>) {
         erase!(io);
-        for partition in self.partitions.iter_mut().flatten().filter(|partition| partition.id.topic == topic) {
+        *self.unnoted_changes += 1;
+        let replicas = self.replicas_of(topic);
+        for &at in &replicas {
+            let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
             partition.min_insync_replicas = settings.min_insync_replicas;
             partition.flush = settings.flush;
             let before = *partition.log.config();
@@ -26,11 +29,15 @@ impl Replicas {
         }
         self.names.insert(settings.name.clone(), topic);
         self.topics.insert(topic, settings);
-        for at in 0..self.partitions.len() as u32 {
-            if self.partitions[at as usize].as_ref().is_some_and(|partition| partition.id.topic == topic) {
-                self.watch_dirt(at, io);
-            }
+        for at in replicas {
+            self.watch_dirt(at, io);
         }
+    }
+
+    /// The dense indexes of this broker's replicas of a topic, in the order of their partitions.
+    fn replicas_of(&self, topic: Uuid) -> Vec<u32> {
+        let all = TopicIdPartition { topic, partition: i32::MIN }..=TopicIdPartition { topic, partition: i32::MAX };
+        self.index.range(all).map(|(_, at)| *at).collect()
     }
 
     /// Applies the committed state of a partition. A state older than the known one is ignored: the answer to

@@ -7,6 +7,7 @@ use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::FetchRequest;
 use tribunal_protocol::messages::fetch_response::FetchResponse;
 
+use crate::by_conn::opened_by;
 use crate::fetch::{Fetcher, bytes_in, has_error};
 use crate::replicas::Replicas;
 use crate::sessions::Session;
@@ -124,16 +125,21 @@ impl Replicas {
 
     /// Handles `FETCH_PARKED`: the wait is over, and the fetch is answered with what there is.
     pub(crate) fn fetch_waited(&mut self, index: u32, io: &mut DynIo<'_>) {
-        let is_it = |conn: &&ConnId| lanes::index(conn.initiator, conn.lane) == index;
-        let session = self.follower_sessions.iter().filter(|(_, session)| session.waits()).map(|(conn, _)| conn);
-        if let Some(&conn) = session.clone().find(is_it) {
+        if let Some(conn) = self.waiting_session(index) {
             return self.answer_session(conn, io);
         }
-        let Some(&conn) = self.parked_fetches.keys().find(is_it) else { return };
+        let Some(conn) = self.parked_fetches.of_timer(index) else { return };
         let Some(parked) = self.parked_fetches.remove(&conn) else { return };
         self.unwatch(&parked, conn);
         let response = self.build(&parked.request, &parked.places, parked.version, io);
         self.reply(conn, &parked, response, io);
+    }
+
+    /// The connection of a follower's session that waits for the timer with this index.
+    fn waiting_session(&self, index: u32) -> Option<ConnId> {
+        let mut sessions = lanes::peers_of(index).flat_map(|peer| self.follower_sessions.range(opened_by(peer)));
+        let (conn, _) = sessions.find(|(conn, session)| session.waits() && parked_timer(**conn).index == index)?;
+        Some(*conn)
     }
 
     fn reply(&mut self, conn: ConnId, parked: &ParkedFetch, response: FetchResponse, io: &mut DynIo<'_>) {

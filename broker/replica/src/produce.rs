@@ -384,10 +384,7 @@ impl Replicas {
     /// Handles `PRODUCE_PARKED`: batches that are not replicated by now are answered with a timeout. They stay in the
     /// log.
     pub(crate) fn produce_waited(&mut self, index: u32, io: &mut DynIo<'_>) {
-        let Some(&conn) = self.parked_produces.keys().find(|conn| lanes::index(conn.initiator, conn.lane) == index)
-        else {
-            return;
-        };
+        let Some(conn) = self.parked_produces.of_timer(index) else { return };
         let Some(mut parked) = self.parked_produces.remove(&conn) else { return };
         for wait in std::mem::take(&mut parked.waits) {
             self.unwatch_commit(wait.at, conn);

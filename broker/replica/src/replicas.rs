@@ -3,8 +3,8 @@
 use tribunal_common::{
     DynIo, FlushIntervals, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers,
 };
-use tribunal_contract::{ConnId, Disk, DiskError, Effects, SortedMap, SortedSet, Span, SyncOp, TimerId};
-use tribunal_log::LogError;
+use tribunal_contract::{ConnId, Disk, DiskError, Effects, IndexedMap, SortedMap, SortedSet, Span, SyncOp, TimerId};
+use tribunal_log::{Derived, LogError};
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::by_conn::ByConn;
@@ -38,26 +38,29 @@ pub struct Replicas {
     /// The partitions by dense index, which names the partition in syncs. An index is never reused within an
     /// incarnation, so that the sync of a deleted partition is not taken for another's.
     pub(crate) partitions: Vec<Option<Partition>>,
-    pub(crate) index: SortedMap<TopicIdPartition, u32>,
-    pub(crate) topics: SortedMap<Uuid, TopicSettings>,
+    pub(crate) index: IndexedMap<TopicIdPartition, u32>,
+    pub(crate) topics: IndexedMap<Uuid, TopicSettings>,
     /// Those of the topics that have had any.
     pub(crate) flush_intervals: SortedMap<Uuid, FlushIntervals>,
     /// Whether appends wait for a stalled or slow disk.
     pub(crate) holds_writes: bool,
-    pub(crate) names: SortedMap<Str, Uuid>,
+    pub(crate) names: IndexedMap<Str, Uuid>,
     /// The number of partitions of each topic, whether this broker has replicas of it or not.
-    pub(crate) partition_counts: SortedMap<Uuid, i32>,
+    pub(crate) partition_counts: IndexedMap<Uuid, i32>,
     /// A number that changes with every topic or partition that is created or deleted.
     pub(crate) topics_version: u64,
-    pub(crate) brokers: SortedMap<i32, BrokerLiveness>,
+    pub(crate) brokers: IndexedMap<i32, BrokerLiveness>,
     /// The fetchers, by the broker id of the leader.
-    pub(crate) fetchers: SortedMap<i32, Fetcher>,
+    pub(crate) fetchers: IndexedMap<i32, Fetcher>,
+    /// A number that rises whenever a followed partition may have changed without a note to its fetcher: by a sync, by retention or
+    /// by a setting. While it stays, an idle fetcher need not look at its partitions.
+    pub(crate) unnoted_changes: Derived<u64>,
     /// The parked fetches, boxed so that the map moves pointers and not whole requests.
     pub(crate) parked_fetches: ByConn<ParkedFetch>,
     pub(crate) parked_produces: ByConn<ParkedProduce>,
     pub(crate) parked_deletions: ByConn<ParkedDeletion>,
     pub(crate) sessions: Sessions,
-    pub(crate) follower_sessions: SortedMap<ConnId, FollowerSession>,
+    pub(crate) follower_sessions: IndexedMap<ConnId, FollowerSession>,
     pub(crate) alter: AlterIsr,
     /// The broker epoch of this broker. -1 until it is registered.
     pub(crate) broker_epoch: i64,
@@ -90,20 +93,21 @@ impl Replicas {
         let mut replicas = Replicas {
             me: io.cfg.node_id,
             partitions: Vec::new(),
-            index: SortedMap::new(),
-            topics: SortedMap::new(),
+            index: IndexedMap::new(),
+            topics: IndexedMap::new(),
             flush_intervals: SortedMap::new(),
             holds_writes: false,
-            names: SortedMap::new(),
-            partition_counts: SortedMap::new(),
+            names: IndexedMap::new(),
+            partition_counts: IndexedMap::new(),
             topics_version: 1,
-            brokers: SortedMap::new(),
-            fetchers: SortedMap::new(),
+            brokers: IndexedMap::new(),
+            fetchers: IndexedMap::new(),
+            unnoted_changes: Derived::default(),
             parked_fetches: ByConn::new(),
             parked_produces: ByConn::new(),
             parked_deletions: ByConn::new(),
             sessions: Sessions::default(),
-            follower_sessions: SortedMap::new(),
+            follower_sessions: IndexedMap::new(),
             alter: AlterIsr::default(),
             broker_epoch: -1,
             controller: None,
@@ -218,6 +222,7 @@ impl Replicas {
             syncs::LOG_DIRECTORY => return self.on_directory_synced(result, io),
             _ => {}
         }
+        *self.unnoted_changes += 1;
         let at = op.index;
         let Some(partition) = self.partitions.get_mut(at as usize).and_then(Option::as_mut) else { return };
         let start = partition.log.synced_start();

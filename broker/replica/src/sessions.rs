@@ -5,7 +5,7 @@
 //! answer to an incremental one. A partition that its consumer has read to the end sleeps until its replica wakes it, so a
 //! fetch costs what has changed.
 
-use tribunal_contract::{ConnId, SortedMap, SortedSet};
+use tribunal_contract::{ConnId, IndexedMap, SortedMap, SortedSet};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, Str, Uuid};
@@ -88,7 +88,7 @@ struct Open {
     used: u64,
     /// The partitions in the order in which they are served. A partition that got records moves to the end.
     partitions: SortedMap<u64, Cached>,
-    places: SortedMap<Key, u64>,
+    places: IndexedMap<Key, u64>,
     /// The places of the partitions that do not sleep.
     awake: SortedSet<u64>,
     next_place: u64,
@@ -128,7 +128,7 @@ impl Open {
 /// All open sessions of a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Sessions {
-    open: SortedMap<i32, Open>,
+    open: IndexedMap<i32, Open>,
     /// The places of partitions that fell asleep, by dense index and session. A request may have woken one since.
     asleep: SortedMap<(u32, i32), u64>,
     /// The number of partitions in all sessions together.
@@ -301,7 +301,7 @@ impl Sessions {
             conn: Some(conn),
             used: self.uses,
             partitions: SortedMap::new(),
-            places: SortedMap::new(),
+            places: IndexedMap::new(),
             awake: SortedSet::new(),
             next_place: 0,
         };

@@ -7,6 +7,7 @@ use tribunal_protocol::messages::produce_request::{PartitionProduceData, Produce
 use tribunal_records::{Batch, Compression};
 
 use crate::io::DynClientIo;
+use crate::producer::examined::Examined;
 use crate::producer::identity::Identity;
 use crate::producer::queue::{Gate, Queue};
 use crate::producer::transaction::Transactor;
@@ -29,31 +30,54 @@ impl Producer {
 
     /// A broker to which a batch can be sent now. Opens connections that are missing, and asks for missing leaders.
     fn next_destination(&mut self, io: &mut DynClientIo<'_>) -> Option<NodeId> {
-        let (mut index, mut busy) = (0, None);
-        while let Some(&slot) = self.ready.get(index) {
-            if busy.is_some() && busy == self.metadata.slot(slot).leader {
-                index += 1;
-                continue;
+        let mut examined = std::mem::take(&mut self.examined);
+        if examined.lacks_leader {
+            self.refresh.want();
+        }
+        if let Some(&leader) = examined.leaders.iter().find(|&&leader| self.takes_request(leader, io)) {
+            return Some(leader);
+        }
+        while let Some(&slot) = self.ready.get(examined.len) {
+            if let Some(leader) = self.examine(slot, &mut examined, io) {
+                return Some(leader);
             }
-            let queue = &mut self.queues[slot as usize];
-            if !may_send(slot, queue, &self.config, (&self.identity, self.transactor.as_deref())) {
-                queue.listed = false;
-                self.ready.remove(index);
-                continue;
-            }
-            index += 1;
-            match self.metadata.slot(slot).leader {
-                None => self.refresh.want(),
-                Some(node) => {
-                    if self.links.ready(io.fx, node, usize::from(self.config.max_in_flight.max(1))) {
-                        return Some(node);
-                    }
-                    // Thousands of partitions may wait for one broker that is gone, and each event comes here.
-                    busy = (self.ready.len() > MANY_READY).then_some(node);
-                }
+        }
+        if self.ready.len() > MANY_READY {
+            self.examined = examined;
+        }
+        None
+    }
+
+    /// Examines the listed partition that follows the `examined` ones. Returns its leader if its batch can be sent now. Otherwise the
+    /// partition joins the examined ones, or leaves the list if it has nothing to send.
+    fn examine(&mut self, slot: u32, examined: &mut Examined, io: &mut DynClientIo<'_>) -> Option<NodeId> {
+        let leader = self.metadata.slot(slot).leader;
+        if leader.is_some() && leader == examined.last_leader {
+            examined.len += 1;
+            return None;
+        }
+        let queue = &mut self.queues[slot as usize];
+        if !may_send(slot, queue, &self.config, (&self.identity, self.transactor.as_deref())) {
+            queue.listed = false;
+            self.ready.remove(examined.len);
+            return None;
+        }
+        examined.len += 1;
+        match leader {
+            Some(leader) if self.takes_request(leader, io) => return Some(leader),
+            Some(leader) if self.ready.len() > MANY_READY => examined.waits_for(leader),
+            Some(_) => examined.last_leader = None,
+            None => {
+                examined.lacks_leader = true;
+                self.refresh.want();
             }
         }
         None
+    }
+
+    /// Whether a request can be sent to a broker now. Opens a connection if there is none.
+    fn takes_request(&mut self, broker: NodeId, io: &mut DynClientIo<'_>) -> bool {
+        self.links.ready(io.fx, broker, usize::from(self.config.max_in_flight.max(1)))
     }
 
     /// Sends one request to `node`, with at most one batch of each ready partition that it leads.
