@@ -30,5 +30,5 @@ pub use effects::{Caller, Effects};
 pub use erased::{DynDisk, DynEffects};
 pub use event::{ConnId, Event, Lane, NodeId, TimerId};
 pub use machine::Machine;
-pub use sorted::{IndexedMap, SortedMap, SortedSet, StableSort};
+pub use sorted::{IndexedMap, SharedCounts, SharedMap, SortedMap, SortedSet, StableSort};
 pub use time::{Span, Time};

@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::{IndexedMap, SortedMap, SortedSet, StableSort};
+use super::{Change, IndexedMap, SharedMap, SortedMap, SortedSet, StableSort};
 
 /// Evaluates an expression with ours and with the standard type, and compares the results as text.
 macro_rules! same {
@@ -34,6 +34,31 @@ fn hash(value: impl Hash) -> u64 {
 
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(48), ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_shared_map_tells_every_change_since_its_clone(steps in vec((0..6, 0..60u8, 0..3u8), 0..150)) {
+        let (mut ours, mut theirs) = (SharedMap::new(), BTreeMap::new());
+        let mut earlier = (ours.clone(), theirs.clone());
+        for (action, key, value) in steps {
+            match action {
+                0 => earlier = (ours.clone(), theirs.clone()),
+                1 => assert_eq!(ours.remove(&key), theirs.remove(&key)),
+                2 => {
+                    *ours.get_or_insert_with(&key, || 0) ^= value;
+                    *theirs.entry(key).or_default() ^= value;
+                }
+                _ => {
+                    ours.insert(key, value);
+                    theirs.insert(key, value);
+                }
+            }
+            let keys = BTreeSet::from_iter(theirs.keys().chain(earlier.1.keys()));
+            let pairs = keys.into_iter().map(|key| Change { key, old: earlier.1.get(key), new: theirs.get(key) });
+            assert!(ours.changes_since(&earlier.0).eq(pairs.filter(|change| change.old != change.new)));
+            assert!(ours.iter_from(&key).eq(theirs.range(key..)) && earlier.0.iter().eq(&earlier.1));
+            assert_eq!(ours == earlier.0, theirs == earlier.1);
+        }
+    }
 
     #[test]
     fn a_remembered_place_never_misleads_an_indexed_map(steps in vec((0..10, 0..100u8, 1..128u8), 0..300)) {
