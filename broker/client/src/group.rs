@@ -8,6 +8,7 @@ mod coordinator;
 mod membership;
 mod owned;
 mod requests;
+mod sources;
 mod sticky;
 mod subscribe;
 mod wire;
@@ -33,6 +34,7 @@ use consumer_protocol::Assigned;
 use coordinator::Coordinator;
 use membership::{Given, Stage};
 use requests::GroupCall;
+use sources::Owned;
 
 /// A topic's name and a partition number.
 pub type TopicPartition = (Str, i32);
@@ -59,8 +61,7 @@ pub struct GroupConsumer {
     member: Str,
     /// The generation, or the member epoch. -1 while the member is in none.
     generation: i32,
-    /// The owned partitions, each with its number in the consumer. `None` until its offset is known.
-    owned: SortedMap<TopicPartition, Option<u32>>,
+    owned: Owned,
     /// The generation of the last assignment that was applied, and the member id in it. -1 after it was lost.
     last_generation: i32,
     last_member: Str,
@@ -142,7 +143,7 @@ impl GroupConsumer {
             stage: Stage::Out,
             member: Str::new(),
             generation: -1,
-            owned: SortedMap::new(),
+            owned: Owned::default(),
             last_generation: -1,
             last_member: Str::new(),
             given_up: Vec::new(),
@@ -263,7 +264,7 @@ impl GroupConsumer {
     pub fn commit<F: Fx>(&mut self, offsets: &[(TopicPartition, i64, i32)], io: &mut ClientIo<'_, F>) -> CommitId {
         let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         // It would be sent in the next generation, and could take back what the partition's new owner has committed.
-        let is_late = offsets.iter().any(|(partition, ..)| !self.owned.contains_key(partition));
+        let is_late = offsets.iter().any(|(partition, ..)| !self.owned.contains(partition));
         if is_late && self.generation >= 0 && !self.stage.is_free() {
             let id = self.commits.next_id();
             self.events.push_back(GroupEvent::Committed(id, Err(ErrorCode::RebalanceInProgress)));
@@ -307,7 +308,7 @@ impl GroupConsumer {
     pub fn rewind<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.revoked_at.clear();
-        for source in self.owned.values_mut().filter_map(Option::take) {
+        for source in self.owned.take_sources() {
             self.consumer.remove(source);
         }
         self.go_on(io);
@@ -368,12 +369,12 @@ impl GroupConsumer {
 
     /// The owned partitions, ascending.
     pub fn assignment(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.owned.keys()
+        self.owned.partitions()
     }
 
     /// An owned partition that is not read until a seek, and why. See [`Consumer::failure`](crate::Consumer::failure).
     pub fn failure(&self) -> Option<(&TopicPartition, ErrorCode)> {
-        self.owned.iter().find_map(|(partition, source)| Some((partition, self.consumer.failure((*source)?)?)))
+        self.owned.placed().find_map(|(partition, source)| Some((partition, self.consumer.failure(source)?)))
     }
 
     /// Sets `client.rack` for its fetches. See [`Consumer::set_rack`].
@@ -383,7 +384,7 @@ impl GroupConsumer {
 
     /// The partition of a record with this `source`.
     pub fn partition_of(&self, source: u32) -> Option<&TopicPartition> {
-        self.owned.iter().find(|(_, known)| **known == Some(source)).map(|(partition, _)| partition)
+        self.owned.partition_of(source)
     }
 
     /// The member id. Empty until the coordinator has given one.
@@ -413,7 +414,7 @@ impl GroupConsumer {
     }
 
     fn source(&self, partition: &TopicPartition) -> Option<u32> {
-        self.owned.get(partition).copied().flatten()
+        self.owned.source(partition)
     }
 
     fn must_release(&self) -> bool {

@@ -13,6 +13,7 @@
 //! | leaders of partitions, and the times to ask for them | `metadata.rs`, `refresh.rs` |
 //! | connections and requests in flight | `links.rs` |
 //! | a group's member: join, assign, commit, leave | `group.rs`, `group/membership.rs`, `group/assignor.rs`, `group/commits.rs` |
+//! | the partitions that a member owns | `group/owned.rs`, `group/sources.rs` |
 //! | a member of the consumer protocol (KIP-848) | `group/consumer_protocol.rs` |
 //! | subscriptions by names and by pattern | `group/subscribe.rs`, `pattern.rs` |
 //! | one leader among several processes, by a group | `election.rs` |

@@ -68,7 +68,7 @@ impl GroupConsumer {
     /// and give them to another member just as this one takes them.
     fn owned_by_id(&self) -> Vec<ConsumerGroupHeartbeatRequestTopicPartitions> {
         let mut topics = self.assigned.topics.clone().unwrap_or_default();
-        for (name, partition) in self.owned.keys().chain(self.given.iter().flat_map(|Given(given)| given)) {
+        for (name, partition) in self.owned.partitions().chain(self.given.iter().flat_map(|Given(given)| given)) {
             topics.entry(self.consumer.topic_id(name)).or_default().push(*partition);
         }
         let topics = topics.into_iter().map(|(topic_id, mut partitions)| {

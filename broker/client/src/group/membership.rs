@@ -105,7 +105,7 @@ impl GroupConsumer {
         self.rejoin = false;
         let everything = self.closing || !self.config.is_cooperative() || self.generation < 0;
         let what: Vec<TopicPartition> =
-            self.owned.keys().filter(|(topic, _)| everything || !self.topics.contains(topic)).cloned().collect();
+            self.owned.partitions().filter(|(topic, _)| everything || !self.topics.contains(topic)).cloned().collect();
         if !self.config.is_cooperative() && !what.is_empty() {
             self.given_up = what.clone();
         }
@@ -133,7 +133,7 @@ impl GroupConsumer {
             return;
         }
         if self.generation < 0 && !self.owned.is_empty() {
-            let lost = self.owned.keys().cloned().collect();
+            let lost = self.owned.partitions().cloned().collect();
             self.give_up(lost, Change::Lost, io);
             (self.last_generation, self.given_up) = (-1, Vec::new());
         }
@@ -318,8 +318,8 @@ impl GroupConsumer {
         (self.last_generation, self.last_member) = (self.generation, self.member.clone());
         self.given_up.clear();
         let gone: Vec<TopicPartition> =
-            self.owned.keys().filter(|partition| assigned.binary_search(partition).is_err()).cloned().collect();
-        let new = assigned.into_iter().filter(|partition| !self.owned.contains_key(partition)).collect();
+            self.owned.partitions().filter(|partition| assigned.binary_search(partition).is_err()).cloned().collect();
+        let new = assigned.into_iter().filter(|partition| !self.owned.contains(partition)).collect();
         self.take(new, io);
         if gone.is_empty() {
             self.set_auto_commit(io);
@@ -419,7 +419,7 @@ impl GroupConsumer {
 
     /// Ends the member without a word to its coordinator. Its partitions are lost, and waiting commits fail with `error`.
     pub(super) fn abandon(&mut self, error: ErrorCode, last: GroupEvent, io: &mut DynClientIo<'_>) {
-        let lost = self.owned.keys().cloned().collect();
+        let lost = self.owned.partitions().cloned().collect();
         self.give_up(lost, Change::Lost, io);
         self.generation = -1;
         self.drop_commits(error, io);

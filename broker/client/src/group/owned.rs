@@ -31,12 +31,12 @@ pub(super) struct Wish {
 impl GroupConsumer {
     /// The wish for a partition. `None` if it is not owned.
     pub(super) fn wish(&mut self, partition: &TopicPartition) -> Option<&mut Wish> {
-        self.owned.contains_key(partition).then(|| self.wishes.entry(partition.clone()).or_default())
+        self.owned.contains(partition).then(|| self.wishes.entry(partition.clone()).or_default())
     }
 
     /// Adds partitions, which begin at their committed offsets.
     pub(super) fn take(&mut self, new: Vec<TopicPartition>, io: &mut DynClientIo<'_>) {
-        self.owned.extend(new.iter().map(|partition| (partition.clone(), None)));
+        new.iter().for_each(|partition| self.owned.add(partition.clone()));
         self.report(Change::Assigned, &new, io);
         self.events.push_back(GroupEvent::Assigned(new));
     }
@@ -45,7 +45,7 @@ impl GroupConsumer {
     pub(super) fn give_up(&mut self, gone: Vec<TopicPartition>, change: Change, io: &mut DynClientIo<'_>) {
         for partition in &gone {
             self.wishes.remove(partition);
-            if let Some(source) = self.owned.remove(partition).flatten() {
+            if let Some(source) = self.owned.remove(partition) {
                 let place = self.consumer.place(source).filter(|_| change == Change::Revoked);
                 self.revoked_at.extend(place.map(|place| (partition.clone(), place)));
                 self.consumer.remove(source);
@@ -74,12 +74,11 @@ impl GroupConsumer {
 
     /// Whether partitions wait for their committed offsets.
     pub(super) fn is_unplaced(&self) -> bool {
-        !self.placing && self.owned.values().any(Option::is_none)
+        !self.placing && self.owned.has_unplaced()
     }
 
     pub(super) fn send_offset_fetch(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
-        let unplaced = self.owned.iter().filter(|(_, source)| source.is_none()).map(|(partition, _)| partition);
-        let partitions: Vec<TopicPartition> = unplaced.cloned().collect();
+        let partitions: Vec<TopicPartition> = self.owned.unplaced().cloned().collect();
         let mut topics: Vec<OffsetFetchRequestTopics> = Vec::new();
         for (topic, partition) in &partitions {
             match topics.last_mut().filter(|last| last.name == *topic) {
@@ -133,7 +132,7 @@ impl GroupConsumer {
         for topic in &answer.topics {
             for found in &topic.partitions {
                 let partition = (topic.name.clone(), found.partition_index);
-                if !asked.contains(&partition) || self.owned.get(&partition) != Some(&None) {
+                if !asked.contains(&partition) || !self.owned.is_unplaced(&partition) {
                     continue;
                 }
                 if found.error_code != 0 {
@@ -155,7 +154,7 @@ impl GroupConsumer {
                     self.owned.remove(&partition);
                     continue;
                 };
-                self.owned.insert(partition, Some(source));
+                self.owned.place(partition, source);
                 if wish.pause {
                     self.consumer.pause(source);
                 }

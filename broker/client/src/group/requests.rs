@@ -57,7 +57,7 @@ impl GroupConsumer {
     pub(super) fn send_join(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         // Both kinds of assignors may be mixed. The user data of a sticky assignor contains the partitions that an
         // eager member has owned.
-        let owned: Vec<TopicPartition> = self.owned.keys().cloned().collect();
+        let owned: Vec<TopicPartition> = self.owned.partitions().cloned().collect();
         let protocols = self.config.assignors.iter().map(|&assignor| {
             let owned_before = if assignor == Assignor::Sticky { &self.given_up } else { &owned };
             let subscription = Subscription {
