@@ -6,7 +6,7 @@ mod call;
 mod tests;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_model::{Names, Property, Subject, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Uuid};
 
@@ -18,7 +18,6 @@ pub use self::call::{ClientCall, Content};
 const MOST_RECORDS: usize = 100_000;
 
 struct Topic {
-    name: String,
     log_append_time: bool,
     compacts: bool,
 }
@@ -26,7 +25,7 @@ struct Topic {
 /// The checks of the calls of all applications of a run.
 #[derive(Default)]
 pub struct CallChecks {
-    topics: Vec<Topic>,
+    topics: IndexedMap<String, Topic>,
     /// Kafka acknowledges a duplicate batch with its greatest timestamp. So a delivery's timestamp counts only in partitions that
     /// have had none, which real brokers do not tell.
     had_duplicates: SortedSet<TopicIdPartition>,
@@ -36,7 +35,7 @@ pub struct CallChecks {
     /// By node.
     clients: Vec<Client>,
     /// Each record as it was sent, or as it was first polled.
-    records: SortedMap<TopicIdPartition, SortedMap<i64, (NodeId, Content)>>,
+    records: IndexedMap<TopicIdPartition, SortedMap<i64, (NodeId, Content)>>,
     record_count: usize,
     /// The first violation of each property in each partition.
     found: Vec<Violation>,
@@ -48,7 +47,7 @@ pub struct Client {
     /// The sends without an outcome.
     pub pending: SortedMap<u64, (Option<i32>, Content)>,
     /// The partitions that it has read.
-    pub reads: SortedMap<TopicIdPartition, Reading>,
+    pub reads: IndexedMap<TopicIdPartition, Reading>,
     /// When a coordinator last accepted its heartbeat.
     pub last_heartbeat: Option<Time>,
     /// The offsets of its last OffsetCommit, and whether it has sent that in the present step.
@@ -56,6 +55,14 @@ pub struct Client {
     is_commit_new: bool,
     is_heartbeat_new: bool,
     auto_commits: AutoCommits,
+}
+
+impl Client {
+    /// Whether it has read any partition of a topic.
+    fn has_read(&self, topic: Uuid) -> bool {
+        let first = self.reads.range(TopicIdPartition { topic, partition: i32::MIN }..).next();
+        first.is_some_and(|(id, _)| id.topic == topic)
+    }
 }
 
 /// One partition of a consumer.
@@ -79,7 +86,7 @@ type Wrong = (Property, TopicIdPartition, i64, String);
 impl CallChecks {
     /// Adds a topic, with whether brokers set its timestamps and whether they compact it.
     pub fn add_topic(&mut self, name: &str, log_append_time: bool, compacts: bool) {
-        self.topics.push(Topic { name: name.to_owned(), log_append_time, compacts });
+        self.topics.entry(name.to_owned()).or_insert(Topic { log_append_time, compacts });
     }
 
     /// The client of a node.
@@ -111,8 +118,8 @@ impl CallChecks {
             Obs::TopicRemoved { topic, .. } => _ = self.deleted.insert(topic),
             Obs::Client(ClientObs::Assigned { partition, .. }) => {
                 // While brokers disagree about a recreated topic, a client begins anew whenever the topic's id changes.
-                let mut reads = self.client(node).into_iter().flat_map(|client| client.reads.keys());
-                let may_begin_anew = !self.deleted.is_empty() && reads.any(|id| self.deleted.contains(&id.topic));
+                let has_read = |topic: &Uuid| self.client(node).is_some_and(|client| client.has_read(*topic));
+                let may_begin_anew = self.deleted.iter().any(has_read);
                 let reading = self.reading(node, partition);
                 (reading.requested, reading.awaits_seek) = (0, reading.awaits_seek && !may_begin_anew);
             }
@@ -184,6 +191,9 @@ impl CallChecks {
         interval: Option<Span>,
         names: &Names,
     ) {
+        if calls.is_empty() && interval.is_none() {
+            return;
+        }
         let Client { reads, auto_commits, is_heartbeat_new, .. } = self.client_mut(node);
         let stored = &|id| reads.get(&id)?.stored;
         let mut found = Vec::from_iter(calls.iter().filter_map(|call| auto_commits.call(*call, stored).err()));
@@ -294,7 +304,8 @@ impl CallChecks {
         names: &Names,
     ) -> Option<Wrong> {
         if self.record_count == MOST_RECORDS {
-            (self.records, self.record_count) = Default::default();
+            self.records.values_mut().for_each(SortedMap::clear);
+            self.record_count = 0;
         }
         let (other, known) = self.records.entry(partition).or_default().entry(offset).or_insert_with(|| {
             self.record_count += 1;
@@ -313,7 +324,7 @@ impl CallChecks {
     }
 
     fn topic(&self, partition: TopicIdPartition, names: &Names) -> Option<&Topic> {
-        self.topics.iter().find(|topic| names.of_topic(partition) == Some(&topic.name))
+        self.topics.get(names.of_topic(partition)?)
     }
 
     /// Adds the violations that other checks have not found, since those know more of the causes.

@@ -5,7 +5,8 @@ use tribunal_model::{Entity, Property};
 use tribunal_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
 
-use crate::exchange::{Exchange, Open};
+use crate::exchange::Exchange;
+use crate::open::Open;
 use crate::{About, Finding, Tally, View};
 
 pub(crate) fn is_of_coordinator(error: E) -> bool {
@@ -162,7 +163,7 @@ mod tests {
     #[test]
     fn a_partition_that_a_coordinator_lacks_explains_only_that_transaction() {
         let mut open =
-            crate::exchange::open_with([Some("own"), Some("other"), None].map(|id| {
+            crate::open::open_with([Some("own"), Some("other"), None].map(|id| {
                 ProduceRequest { acks: -1, transactional_id: id.map(Into::into), ..Default::default() }.into()
             }));
         let mut response = AddPartitionsToTxnResponse::default();

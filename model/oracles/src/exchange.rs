@@ -1,11 +1,11 @@
-//! Requests with their responses. A broker serves the requests of a connection one at a time, in order.
+//! A request with its response, and with what the specifications predict of it.
 
-use std::collections::VecDeque;
-
-use tribunal_contract::{ConnId, SortedMap, Time};
+use tribunal_contract::{ConnId, Time};
 use tribunal_model::Entity;
+use tribunal_protocol::messages::{FetchRequest, ProduceRequest};
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody};
 
+use crate::producers::SentBatch;
 use crate::{Finding, View, causes, fetch, groups};
 
 #[derive(Clone)]
@@ -13,9 +13,13 @@ pub(crate) struct Exchange {
     pub(crate) conn: ConnId,
     pub(crate) asked: Time,
     pub(crate) version: i16,
+    /// A Produce or a Fetch lacks its partitions here. They are in `batches` and in [`Predicted::wanted`].
     pub(crate) request: RequestBody,
+    /// `None` while the request waits, and for a Produce without an error.
     pub(crate) response: Option<ResponseBody>,
     pub(crate) entity: Option<Entity>,
+    /// The batches of a Produce, each with its result.
+    pub(crate) batches: Vec<SentBatch>,
     /// Whether it waited behind no other request, so that it met the state from which it was predicted.
     pub(crate) is_exact: bool,
     /// Whether it has arrived in this step.
@@ -42,39 +46,21 @@ pub(crate) struct Predicted {
     pub(crate) epoch: Option<i16>,
     pub(crate) offsets: Option<groups::Stored>,
     pub(crate) wanted: Option<fetch::Wanted>,
+    /// The number of fetches that had named the session of this one when it arrived, including itself.
+    pub(crate) session_turn: u64,
 }
 
-/// The requests that a broker has not responded to.
-#[derive(Clone, Default)]
-pub(crate) struct Open {
-    connections: SortedMap<ConnId, VecDeque<Exchange>>,
-    /// Requests of closed connections, which a coordinator may still carry out.
-    orphans: VecDeque<Exchange>,
-}
-
-impl Open {
-    pub(crate) fn connect(&mut self, conn: ConnId) {
-        self.connections.insert(conn, VecDeque::new());
-    }
-
-    pub(crate) fn has(&self, conn: ConnId) -> bool {
-        self.connections.contains_key(&conn)
-    }
-
-    pub(crate) fn close(&mut self, conn: ConnId) {
-        let first = self.connections.remove(&conn).and_then(|mut queue| queue.pop_front());
-        self.orphans.extend(first.filter(|first| matches!(first.request, RequestBody::TxnOffsetCommit(_))));
-    }
-
-    pub(crate) fn begin(&self, asked: Time, conn: ConnId, version: i16, request: &RequestBody) -> Option<Exchange> {
-        let is_exact = self.connections.get(&conn).filter(|_| request.has_response())?.is_empty();
-        Some(Exchange {
+impl Exchange {
+    /// An exchange whose request arrives now. `is_exact` says that no other request of its connection waits.
+    pub(crate) fn new(asked: Time, conn: ConnId, version: i16, request: &RequestBody, is_exact: bool) -> Exchange {
+        Exchange {
             conn,
             asked,
             version,
-            request: request.clone(),
+            request: without_partitions(request),
             response: None,
             entity: entity(request),
+            batches: Vec::new(),
             is_exact,
             is_new: is_exact,
             is_last: false,
@@ -82,44 +68,42 @@ impl Open {
             is_unknown: false,
             observed: 0,
             predicted: Predicted::default(),
-        })
+        }
     }
 
-    pub(crate) fn push(&mut self, exchange: Exchange) {
-        self.connections.entry(exchange.conn).or_default().push_back(exchange);
+    /// Takes the response. That to a Produce is kept only if it has an error, since `batches` gets all else that is checked.
+    pub(crate) fn respond(&mut self, response: &ResponseBody, observed: u64) {
+        self.observed = observed;
+        if let ResponseBody::Produce(produced) = response {
+            self.batches.iter_mut().for_each(|batch| batch.note_result(produced));
+            if crate::error_of(response).is_none() {
+                return;
+            }
+        }
+        self.response = Some(response.clone());
     }
+}
 
-    pub(crate) fn respond(&mut self, conn: ConnId, response: &ResponseBody, observed: u64) -> Option<Exchange> {
-        Some(Exchange { response: Some(response.clone()), observed, ..self.connections.get_mut(&conn)?.pop_front()? })
-    }
-
-    pub(crate) fn first(&self, conn: ConnId) -> Option<&Exchange> {
-        self.connections.get(&conn)?.front()
-    }
-
-    pub(crate) fn first_mut(&mut self, conn: ConnId) -> Option<&mut Exchange> {
-        self.connections.get_mut(&conn)?.front_mut()
-    }
-
-    /// The requests that the broker is serving.
-    pub(crate) fn serving(&self) -> impl Iterator<Item = &Exchange> + Clone {
-        self.connections.values().filter_map(VecDeque::front)
-    }
-
-    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Exchange> {
-        self.connections.values_mut().flatten()
-    }
-
-    /// The requests that may have changed a coordinator in this step.
-    pub(crate) fn acting<'o>(&'o self, done: &'o [Exchange]) -> impl Iterator<Item = &'o Exchange> + Clone {
-        done.iter().chain(self.serving()).chain(&self.orphans)
-    }
-
-    /// The requests on this and earlier or later connections of the same client and lane.
-    pub(crate) fn of_lane(&mut self, conn: ConnId) -> impl Iterator<Item = &mut Exchange> {
-        self.connections
-            .range_mut(ConnId { attempt: 0, ..conn }..=ConnId { attempt: u32::MAX, ..conn })
-            .flat_map(|(_, queue)| queue)
+/// A copy of a request. Produce and Fetch are most of all requests, so their partitions are not copied: the specifications
+/// take what they need of those when the request arrives.
+fn without_partitions(request: &RequestBody) -> RequestBody {
+    match request {
+        RequestBody::Produce(produce) => RequestBody::Produce(ProduceRequest {
+            transactional_id: produce.transactional_id.clone(),
+            topic_data: Vec::new(),
+            ..*produce
+        }),
+        RequestBody::Fetch(fetch) => RequestBody::Fetch(FetchRequest {
+            replica_id: fetch.replica_id,
+            replica_state: fetch.replica_state.clone(),
+            min_bytes: fetch.min_bytes,
+            max_bytes: fetch.max_bytes,
+            isolation_level: fetch.isolation_level,
+            session_id: fetch.session_id,
+            session_epoch: fetch.session_epoch,
+            ..FetchRequest::default()
+        }),
+        other => other.clone(),
     }
 }
 
@@ -195,6 +179,21 @@ impl Exchange {
         }))
     }
 
+    /// Whether the request names this group or transactional id.
+    pub(crate) fn is_about(&self, entity: &Entity) -> bool {
+        match (&self.request, entity) {
+            (RequestBody::DeleteGroups(request), Entity::Group(id)) => request.groups_names.contains(id),
+            _ => self.entity.as_ref() == Some(entity),
+        }
+    }
+
+    /// Whether a coordinator has carried out the request in an earlier step, so that it only waits for its response. A
+    /// TxnOffsetCommit may be carried out later, after its verification.
+    pub(crate) fn is_dormant(&self) -> bool {
+        let was_predicted = self.is_exact && self.predicted.error.is_some();
+        was_predicted && !self.is_new && !matches!(self.request, RequestBody::TxnOffsetCommit(_))
+    }
+
     /// Whether it was accepted in this step, as predicted.
     pub(crate) fn takes_effect(&self) -> bool {
         self.is_new
@@ -245,15 +244,3 @@ impl Exchange {
     }
 }
 
-/// These requests, each from another client.
-#[cfg(test)]
-pub(crate) fn open_with(requests: impl IntoIterator<Item = RequestBody>) -> Open {
-    use tribunal_contract::{Lane, NodeId};
-    let mut open = Open::default();
-    for (client, request) in (9..).zip(requests) {
-        let conn = ConnId { initiator: NodeId(client), acceptor: NodeId(1), lane: Lane(0), attempt: 0 };
-        open.connect(conn);
-        open.push(open.begin(Time(0), conn, 9, &request).unwrap());
-    }
-    open
-}

@@ -1,7 +1,9 @@
 //! fetch-spec: what a leader owes a consumer in Fetch, with or without a session (KIP-227), and in ListOffsets.
 
+use std::cell::LazyCell;
+
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::SortedMap;
+use tribunal_contract::IndexedMap;
 use tribunal_model::Property;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
@@ -9,19 +11,48 @@ use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody, Uuid};
 use tribunal_records::BatchHeaders;
 use tribunal_replica::Partition;
 
-use crate::exchange::{Exchange, Open};
+use crate::exchange::Exchange;
+use crate::open::Open;
 use crate::producers::Producers;
 use crate::{About, Finding, Tally, View};
 
 /// In a fetch of more partitions, only those that the response names are checked.
 const MAX_SILENT: usize = 64;
 
-/// Each partition of a fetch, with the high watermark and log start that its session was last told.
-pub(crate) type Wanted = SortedMap<TopicIdPartition, (FetchPartition, Option<(i64, i64)>)>;
+/// The partitions of a fetch, including the idle ones of its session.
+pub(crate) type Wanted = IndexedMap<TopicIdPartition, Position>;
 
-/// The idle sessions by id, with the epoch of their next request.
+/// What a consumer asks of one partition.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Position {
+    pub(crate) fetch_offset: i64,
+    pub(crate) current_leader_epoch: i32,
+    last_fetched_epoch: i32,
+    partition_max_bytes: i32,
+    /// The high watermark and the log start that its session was last told.
+    told: Option<(i64, i64)>,
+}
+
+impl Position {
+    fn update(&mut self, asked: &FetchPartition) {
+        self.fetch_offset = asked.fetch_offset;
+        self.current_leader_epoch = asked.current_leader_epoch;
+        self.last_fetched_epoch = asked.last_fetched_epoch;
+        self.partition_max_bytes = asked.partition_max_bytes;
+    }
+}
+
+/// The fetch sessions of a broker, by id.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions(SortedMap<i32, (i32, Wanted)>);
+pub(crate) struct Sessions(IndexedMap<i32, Session>);
+
+#[derive(Clone, Default)]
+struct Session {
+    /// The epoch of its next request, and its partitions. `None` while a fetch has them, and once the session is closed.
+    idle: Option<(i32, Wanted)>,
+    /// The number of fetches that have named it.
+    turns: u64,
+}
 
 pub(crate) fn of_consumer(exchange: &Exchange) -> Option<&FetchRequest> {
     let RequestBody::Fetch(request) = &exchange.request else { return None };
@@ -33,117 +64,148 @@ fn limit(led: &Partition, isolation: i8) -> i64 {
 }
 
 impl Sessions {
-    pub(crate) fn predict(&mut self, view: &View<'_>, exchange: &mut Exchange, open: &mut Open) {
-        let Some(request) = of_consumer(exchange) else { return };
+    /// Predicts the error and the partitions of the response to a consumer's fetch. `exchange` is that of `request`.
+    pub(crate) fn predict(&mut self, view: &View<'_>, request: &FetchRequest, exchange: &mut Exchange, open: &mut Open) {
+        if of_consumer(exchange).is_none() {
+            return;
+        }
         // A client's newer fetch may replace one that waits.
         open.of_lane(exchange.conn).for_each(|other| other.predicted.wanted = None);
-        // A fetch that still waits when another one advances or closes its session no longer has the session's epoch.
-        let is_of_session = |other: &Exchange| {
-            request.session_id != 0 && of_consumer(other).is_some_and(|own| own.session_id == request.session_id)
-        };
-        open.all_mut().filter(|other| is_of_session(other)).for_each(|other| other.predicted.error = None);
-        let mut wanted = match self.0.remove(&request.session_id) {
+        let session = self.0.entry(request.session_id).or_default();
+        session.turns += 1;
+        exchange.predicted.session_turn = session.turns;
+        let mut wanted = match session.idle.take() {
             _ if !exchange.is_exact => return,
             _ if request.session_epoch <= 0 => Wanted::new(),
             Some((epoch, wanted)) if epoch == request.session_epoch => wanted,
             Some(_) => return exchange.predicted.error = Some(E::InvalidFetchSessionEpoch),
             None => return,
         };
-        for topic in &request.topics {
-            for one in &topic.partitions {
-                wanted.entry(view.id(&topic.topic, topic.topic_id, one.partition)).or_default().0 = one.clone();
-            }
-        }
-        for topic in request.forgotten_topics_data.iter().filter(|_| request.session_epoch > 0) {
-            topic.partitions.iter().for_each(|one| _ = wanted.remove(&view.id(&topic.topic, topic.topic_id, *one)));
-        }
+        apply_changes(view, request, &mut wanted);
+        exchange.predicted.error = Some(E::None);
         // A session by names outlives the topics that the names stood for.
-        let is_followed = exchange.version >= 13 || request.session_epoch < 0;
-        (exchange.predicted.error, exchange.predicted.wanted) = (Some(E::None), is_followed.then_some(wanted));
+        if exchange.version >= 13 || request.session_epoch < 0 {
+            exchange.predicted.wanted = Some(wanted);
+        }
     }
 
-    pub(crate) fn check(&mut self, view: &View<'_>, mut exchange: Exchange, producers: &Producers, tally: &mut Tally) {
-        list_offsets(view, &exchange, tally);
+    /// Checks the response to a consumer's Fetch or ListOffsets.
+    pub(crate) fn check(&mut self, view: &View<'_>, exchange: &mut Exchange, producers: &Producers, tally: &mut Tally) {
+        list_offsets(view, exchange, tally);
         let wanted = exchange.predicted.wanted.take();
-        let (Some(request), Some(ResponseBody::Fetch(response))) = (of_consumer(&exchange), &exchange.response) else {
+        let (Some(request), Some(ResponseBody::Fetch(response))) = (of_consumer(exchange), &exchange.response) else {
             return;
         };
         let error = E::from_code(response.error_code);
-        // A broker may evict a session at any time.
-        if let Some(predicted) =
-            exchange.predicted.error.filter(|predicted| ![*predicted, E::FetchSessionIdNotFound].contains(&error))
-        {
-            tally.record(
-                view,
-                Property::FetchSpec,
-                || About::Broker,
-                Err(format!("responds {} to Fetch, where the specification says {}", error.name(), predicted.name())),
-            );
+        if let wrong @ Err(_) = self.check_error(exchange, request.session_id, error) {
+            tally.record(view, Property::FetchSpec, || About::Broker, wrong);
         }
-        let Some(mut wanted) = wanted.filter(|_| error == E::None) else { return };
-        let mut bytes = 0;
-        for topic in &response.responses {
-            for data in &topic.partitions {
-                let id = view.id(&topic.topic, topic.topic_id, data.partition_index);
-                let finding = match wanted.get_mut(&id) {
-                    Some((one, told)) => {
-                        *told = (data.error_code == 0 && data.diverging_epoch.end_offset < 0)
-                            .then_some((data.high_watermark, data.log_start_offset));
-                        let read = view.led(id).filter(|_| !exchange.is_disturbed).map(|led| Read {
-                            view,
-                            led,
-                            request,
-                            one,
-                            data,
-                            before: bytes,
-                            is_last: exchange.is_last,
-                        });
-                        read.map_or(Ok(()), |read| read.check(producers))
-                    }
-                    None if exchange.is_disturbed => Ok(()),
-                    None => Err("serves it to a consumer that does not fetch it".to_owned()),
-                };
-                bytes += data.records.as_ref().map_or(0, |records| records.len());
-                tally.record(view, Property::FetchSpec, || About::Partition(id), finding);
-            }
+        if error != E::None {
+            return;
         }
-        if exchange.is_last && !exchange.is_disturbed {
-            silent(view, (request, response), &wanted, bytes, tally);
+        let Some(mut wanted) = wanted else { return };
+        let answered = Answered { view, exchange, request, response };
+        let bytes = answered.check_partitions(&mut wanted, producers, tally);
+        if exchange.is_last && !exchange.is_disturbed && wanted.len() <= MAX_SILENT {
+            answered.check_omissions(&wanted, bytes, tally);
         }
         if response.session_id != 0 {
-            self.0.insert(response.session_id, (request.session_epoch.saturating_add(1), wanted));
+            let next_epoch = request.session_epoch.saturating_add(1);
+            self.0.entry(response.session_id).or_default().idle = Some((next_epoch, wanted));
+        }
+    }
+
+    /// Compares the error of a whole response with the predicted one.
+    fn check_error(&self, exchange: &Exchange, session_id: i32, error: E) -> Finding {
+        let Some(predicted) = exchange.predicted.error else { return Ok(()) };
+        // A fetch that still waits when another one advances or closes its session no longer has the session's epoch.
+        let is_overtaken = || session_id != 0 && self.0[&session_id].turns != exchange.predicted.session_turn;
+        // A broker may evict a session at any time.
+        require!(
+            error == predicted || error == E::FetchSessionIdNotFound || is_overtaken(),
+            "responds {} to Fetch, where the specification says {}",
+            error.name(),
+            predicted.name()
+        );
+        Ok(())
+    }
+}
+
+/// Adds, updates and removes the partitions that a fetch names.
+fn apply_changes(view: &View<'_>, request: &FetchRequest, wanted: &mut Wanted) {
+    for asked in &request.topics {
+        let topic = view.topic_id(&asked.topic, asked.topic_id);
+        for one in &asked.partitions {
+            wanted.entry(TopicIdPartition { topic, partition: one.partition }).or_default().update(one);
+        }
+    }
+    if request.session_epoch <= 0 {
+        return;
+    }
+    for forgotten in &request.forgotten_topics_data {
+        let topic = view.topic_id(&forgotten.topic, forgotten.topic_id);
+        for &partition in &forgotten.partitions {
+            wanted.remove(&TopicIdPartition { topic, partition });
         }
     }
 }
 
-/// A response leaves out only partitions without news.
-fn silent(
-    view: &View<'_>,
-    (request, response): (&FetchRequest, &FetchResponse),
-    wanted: &Wanted,
-    bytes: usize,
-    tally: &mut Tally,
-) {
-    for (id, (one, told)) in wanted.iter().filter(|_| wanted.len() <= MAX_SILENT) {
-        let is_named = || {
-            response.responses.iter().any(|topic| {
-                topic.partitions.iter().any(|data| view.id(&topic.topic, topic.topic_id, data.partition_index) == *id)
-            })
-        };
-        let is_quiet = view.led(*id).is_some_and(|led| {
-            *told == Some((led.high_watermark, led.log.start_offset()))
-                && (bytes > 0 || one.fetch_offset >= limit(led, request.isolation_level))
-        });
-        if !is_quiet && !is_named() && view.replica(*id).is_some() && (told.is_some() || request.session_epoch <= 0) {
-            tally.record(
-                view,
-                Property::FetchSpec,
-                || About::Partition(*id),
-                Err(format!(
-                    "leaves it out of a response to a fetch from offset {}, although it has changed",
-                    one.fetch_offset
-                )),
-            );
+/// A consumer's fetch whose response has no error as a whole.
+struct Answered<'a> {
+    view: &'a View<'a>,
+    exchange: &'a Exchange,
+    request: &'a FetchRequest,
+    response: &'a FetchResponse,
+}
+
+impl Answered<'_> {
+    /// The partitions that the response names.
+    fn partitions(&self) -> impl Iterator<Item = (TopicIdPartition, &PartitionData)> {
+        self.response.responses.iter().flat_map(|told| {
+            let topic = self.view.topic_id(&told.topic, told.topic_id);
+            told.partitions.iter().map(move |data| (TopicIdPartition { topic, partition: data.partition_index }, data))
+        })
+    }
+
+    /// Checks each partition of the response, and notes in `wanted` what it was told. Returns the bytes of all records.
+    fn check_partitions(&self, wanted: &mut Wanted, producers: &Producers, tally: &mut Tally) -> usize {
+        let Answered { view, exchange, request, .. } = *self;
+        let mut bytes = 0;
+        for (id, data) in self.partitions() {
+            let mut position = wanted.get_mut(&id);
+            if let Some(position) = &mut position {
+                let is_served = data.error_code == 0 && data.diverging_epoch.end_offset < 0;
+                position.told = is_served.then_some((data.high_watermark, data.log_start_offset));
+            }
+            let finding = match (position, view.led(id)) {
+                _ if exchange.is_disturbed => Ok(()),
+                (None, _) => Err("serves it to a consumer that does not fetch it".to_owned()),
+                (Some(_), None) => Ok(()),
+                (Some(one), Some(led)) => {
+                    Read { view, led, request, one, data, before: bytes, is_last: exchange.is_last }.check(producers)
+                }
+            };
+            tally.record(view, Property::FetchSpec, || About::Partition(id), finding);
+            bytes += data.records.as_ref().map_or(0, |records| records.len());
+        }
+        bytes
+    }
+
+    /// Checks that the response leaves out only partitions without news. It has `bytes` of records.
+    fn check_omissions(&self, wanted: &Wanted, bytes: usize, tally: &mut Tally) {
+        let Answered { view, request, .. } = *self;
+        for (&id, position) in wanted {
+            let Some(replica) = view.replica(id) else { continue };
+            let is_up_to_date = position.told == Some((replica.high_watermark, replica.log.start_offset()));
+            // The limit on bytes may have kept the records out.
+            let may_lack_records = bytes > 0 || position.fetch_offset >= limit(replica, request.isolation_level);
+            let is_quiet = replica.leading().is_some() && is_up_to_date && may_lack_records;
+            let is_owed = position.told.is_some() || request.session_epoch <= 0;
+            if !is_quiet && is_owed && self.partitions().all(|(named, _)| named != id) {
+                let offset = position.fetch_offset;
+                let text = format!("leaves it out of a response to a fetch from offset {offset}, although it has changed");
+                tally.record(view, Property::FetchSpec, || About::Partition(id), Err(text));
+            }
         }
     }
 }
@@ -153,7 +215,7 @@ struct Read<'r> {
     view: &'r View<'r>,
     led: &'r Partition,
     request: &'r FetchRequest,
-    one: &'r FetchPartition,
+    one: &'r Position,
     data: &'r PartitionData,
     /// The bytes of the partitions before it.
     before: usize,
@@ -197,8 +259,9 @@ impl Read<'_> {
     fn records(&self, producers: &Producers) -> Finding {
         let Read { view, led, request, one, data, before, .. } = *self;
         let (bytes, is_committed) = (data.records.as_deref().unwrap_or_default(), request.isolation_level == 1);
-        let (limit, cleaned) =
-            (if is_committed { data.last_stable_offset } else { data.high_watermark }, producers.cleaned(led.id));
+        let limit = if is_committed { data.last_stable_offset } else { data.high_watermark };
+        // Most responses are in order without it.
+        let cleaned = LazyCell::new(|| producers.cleaned(led.id));
         // As in Kafka, a high watermark that was checkpointed before a truncation can lie inside a later batch. No part of that is served.
         let is_inside_a_batch = || {
             let segments = view.read(led.id, ".log").unwrap_or_default();
@@ -206,7 +269,7 @@ impl Read<'_> {
             batches.any(|(_, header)| header.base_offset <= one.fetch_offset && limit < header.next_offset())
         };
         require!(
-            before + bytes.len() > 0 || one.fetch_offset >= limit || one.fetch_offset < cleaned || is_inside_a_batch(),
+            before + bytes.len() > 0 || one.fetch_offset >= limit || one.fetch_offset < *cleaned || is_inside_a_batch(),
             "serves nothing from offset {}, although it may serve up to {limit}",
             one.fetch_offset
         );
@@ -216,7 +279,7 @@ impl Read<'_> {
         for (position, header) in BatchHeaders::new(bytes).map_while(Result::ok) {
             let (base, producer) = (header.base_offset, header.producer_id);
             require!(
-                header.last_offset() >= next && base <= next.max(cleaned) && base < limit,
+                header.last_offset() >= next && (base <= next || base <= *cleaned) && base < limit,
                 "serves offsets {base} to {} where {next} is due, below {limit}",
                 header.last_offset()
             );
@@ -232,7 +295,7 @@ impl Read<'_> {
                 aborted.retain(|one| !covers(one.first_offset, one.producer_id));
             } else if is_committed
                 && header.attributes.is_transactional()
-                && base >= cleaned
+                && base >= *cleaned
                 && let Some(commits) = producers.has_committed(view, led.id, producer, base)
             {
                 require!(
@@ -281,7 +344,7 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
         .filter_map(|one| of_consumer(one).zip(one.predicted.wanted.as_ref()))
         .filter(|(request, _)| request.min_bytes <= 1)
     {
-        for (id, (one, _)) in wanted.iter().take(MAX_SILENT) {
+        for (id, one) in wanted.iter().take(MAX_SILENT) {
             if view.led(*id).is_some_and(|led| {
                 (led.log.start_offset()..limit(led, request.isolation_level)).contains(&one.fetch_offset)
             }) {

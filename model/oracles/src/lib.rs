@@ -6,7 +6,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | pairing requests with responses; what a step shows | `exchange.rs`, `view.rs` |
+//! | pairing requests with responses; what a step shows | `exchange.rs`, `open.rs`, `view.rs` |
 //! | membership and committed offsets | `groups/mod.rs` |
 //! | transaction coordinators | `transactions.rs` |
 //! | Produce: sequences, retries and expiry | `producers.rs` |
@@ -33,6 +33,7 @@ mod exchange;
 mod fetch;
 mod groups;
 mod images;
+mod open;
 mod producers;
 mod reload;
 mod responses;
@@ -49,7 +50,8 @@ use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
 pub use self::calls::{AutoCommitCall, CallChecks, ClientCall, Content};
-use self::exchange::{Exchange, Open};
+use self::exchange::Exchange;
+use self::open::Open;
 pub use self::images::Images;
 pub use self::responses::error_of;
 pub use self::rules::{BeliefRules, PartState, PartStep};
@@ -69,6 +71,7 @@ pub const SPECIFICATIONS: [Property; 8] = [
     Property::TransactionSpec,
 ];
 
+#[inline]
 fn index_of(property: Property) -> Option<usize> {
     SPECIFICATIONS.iter().position(|one| *one == property)
 }
@@ -123,12 +126,24 @@ enum About {
 }
 
 impl Tally {
+    /// Counts a comparison, and keeps its violation.
+    #[inline]
     fn record(&mut self, view: &View<'_>, property: Property, about: impl FnOnce() -> About, finding: Finding) {
         self.cases[index_of(property).expect("a specification")] += 1;
-        let Some(text) = finding.err().filter(|_| !self.broken.contains(&property)) else { return };
+        if let Err(text) = finding {
+            self.keep(view, property, about(), text);
+        }
+    }
+
+    /// Keeps a violation, unless its property has one already.
+    #[cold]
+    fn keep(&mut self, view: &View<'_>, property: Property, about: About, text: String) {
+        if self.broken.contains(&property) {
+            return;
+        }
         self.broken.push(property);
         let (names, at, node) = (view.truth.names(), view.at, view.node);
-        let (place, partition, subjects) = match about() {
+        let (place, partition, subjects) = match about {
             About::Entity(entity) => (format!("{entity}: "), None, vec![Subject::of(entity)]),
             About::Partition(id) => (format!("{}: ", names.of_partition(id)), Some(id), Vec::new()),
             About::Broker => Default::default(),
@@ -166,7 +181,8 @@ impl Oracles {
 
     /// A broker has closed a connection, or has learned of its end.
     pub fn closed(&mut self, conn: ConnId) {
-        self.processes.get_mut(conn.acceptor.index()).into_iter().for_each(|process| process.open.close(conn));
+        let Some(process) = self.processes.get_mut(conn.acceptor.index()) else { return };
+        process.open.close(conn);
     }
 
     /// A timer of a broker is about to fire.
@@ -180,11 +196,16 @@ impl Oracles {
             return;
         }
         let process = &mut self.processes[view.node.index()];
-        self.producers.request(view, request);
+        let batches = self.producers.request(view, request);
         let Some(mut exchange) = process.open.begin(view.at, conn, version, request) else { return };
-        process.groups.predict(view, &mut exchange, &process.open, &mut self.tally);
-        transactions::predict(view, &mut exchange);
-        process.sessions.predict(view, &mut exchange, &mut process.open);
+        match request {
+            RequestBody::Produce(_) => exchange.batches = batches,
+            RequestBody::Fetch(fetch) => process.sessions.predict(view, fetch, &mut exchange, &mut process.open),
+            _ => {
+                process.groups.predict(view, &mut exchange, &process.open, &mut self.tally);
+                transactions::predict(view, &mut exchange);
+            }
+        }
         process.open.push(exchange);
         process.arrived = Some(conn);
     }
@@ -196,7 +217,10 @@ impl Oracles {
             && self.follows(conn, body.api_key())
         {
             let process = &mut self.processes[conn.acceptor.index()];
-            process.done.extend(process.open.respond(conn, body, self.observed));
+            if let Some(mut exchange) = process.open.answer(conn) {
+                exchange.respond(body, self.observed);
+                process.done.push(*exchange);
+            }
             if let ResponseBody::AddPartitionsToTxn(verified) = body
                 && let Some(leader) = self.processes.get_mut(conn.initiator.index())
             {
@@ -224,12 +248,15 @@ impl Oracles {
         transactions.stepped(view, open, done, tally);
         self.producers.stepped(view, tally);
         cleanings.stepped(view, tally);
-        for exchange in done.drain(..) {
-            causes::check(view, &exchange, tally);
-            self.producers.check(view, &exchange, tally);
+        for exchange in &mut *done {
+            causes::check(view, exchange, tally);
+            self.producers.check(view, exchange, tally);
             sessions.check(view, exchange, &self.producers, tally);
         }
-        arrived.and_then(|conn| open.first_mut(conn)).into_iter().for_each(|begun| begun.is_new = false);
+        done.clear();
+        if let Some(conn) = arrived {
+            open.end_arrival(conn);
+        }
     }
 
     /// Checks what should have happened by now at a broker that no fault has touched for `calm`.

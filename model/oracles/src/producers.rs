@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{Obs, Sequence, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{IndexedMap, NodeId, SortedMap, Time};
 use tribunal_model::{Property, Seen};
-use tribunal_protocol::messages::produce_response::PartitionProduceResponse;
-use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
+use tribunal_protocol::messages::ProduceResponse;
+use tribunal_protocol::{ErrorCode as E, RequestBody};
 use tribunal_records::BatchHeader;
 
 use crate::exchange::Exchange;
@@ -63,87 +63,151 @@ impl std::fmt::Display for Named {
     }
 }
 
+/// A batch in a Produce request.
+#[derive(Clone, Copy)]
+pub(crate) struct SentBatch {
+    id: TopicIdPartition,
+    /// The index of its topic in the request, and that of its partition in the topic. The response has the same order.
+    indexes: (usize, usize),
+    sequence: Sequence,
+    last_offset_delta: i32,
+    is_idempotent: bool,
+    is_transactional: bool,
+    /// The error and the base offset in the response. `None` until there is one.
+    result: Option<(E, i64)>,
+}
+
+impl SentBatch {
+    fn new(id: TopicIdPartition, indexes: (usize, usize), header: &BatchHeader) -> SentBatch {
+        SentBatch {
+            id,
+            indexes,
+            sequence: Sequence {
+                producer: header.producer_id,
+                epoch: header.producer_epoch,
+                first: header.base_sequence,
+                last: header.last_sequence(),
+            },
+            last_offset_delta: header.last_offset_delta,
+            is_idempotent: header.is_idempotent(),
+            is_transactional: header.attributes.is_transactional(),
+            result: None,
+        }
+    }
+
+    /// Takes the batch's result from the response to its request.
+    pub(crate) fn note_result(&mut self, response: &ProduceResponse) {
+        let (topic, partition) = self.indexes;
+        let told = response.responses.get(topic).and_then(|topic| topic.partition_responses.get(partition));
+        self.result = told.map(|told| (E::from_code(told.error_code), told.base_offset));
+    }
+}
+
 #[derive(Clone, Default)]
 pub(crate) struct Producers {
-    /// What any leader has written. The ground truth says which of it a broker has.
-    logs: SortedMap<(TopicIdPartition, i64), VecDeque<Written>>,
+    partitions: IndexedMap<TopicIdPartition, Partition>,
     /// The oldest timestamp that each producer has sent.
-    oldest: SortedMap<i64, i64>,
-    /// The lowest sequence number of a transaction that a leader has received since it appended one. No higher one may overtake it (KIP-890).
-    lowest: SortedMap<(TopicIdPartition, NodeId, i64), i32>,
-    /// The offset below which any replica has deleted or compacted batches.
-    cleaned: SortedMap<TopicIdPartition, i64>,
-    /// When a replica last loaded its producers from a snapshot, which has only the last batch of each.
-    rebuilt: SortedMap<(TopicIdPartition, NodeId), Time>,
+    oldest: IndexedMap<i64, i64>,
     /// The appends of a leader in this step.
     appended: Vec<(TopicIdPartition, i64, Sequence)>,
 }
 
+#[derive(Clone, Default)]
+struct Partition {
+    /// What any leader has written, by producer, in the order of base offset and leader epoch. The ground truth says which of it
+    /// a broker has.
+    written: IndexedMap<i64, VecDeque<Written>>,
+    /// The offset below which any replica has deleted or compacted batches.
+    cleaned: i64,
+    /// The lowest sequence number of a transaction that a leader has received from a producer since it appended one. No higher
+    /// one may overtake it (KIP-890).
+    lowest: SortedMap<(NodeId, i64), i32>,
+    /// When a replica last loaded its producers from a snapshot, which has only the last batch of each.
+    rebuilt: SortedMap<NodeId, Time>,
+}
+
+impl Partition {
+    /// Notes a producer's batch, unless another replica has reported it.
+    fn add(&mut self, producer: i64, batch: Written) {
+        let all = self.written.entry(producer).or_default();
+        let key = |one: &Written| (one.base, one.leader_epoch);
+        let end = prefix_len(all, |one| key(one) <= key(&batch));
+        if end > 0 && key(&all[end - 1]) == key(&batch) {
+            return;
+        }
+        if all.len() < KEPT {
+            all.insert(end, batch);
+        } else if end > 0 {
+            // The oldest goes first, so that the queue never outgrows the limit.
+            all.pop_front();
+            all.insert(end - 1, batch);
+        }
+    }
+}
+
+/// The number of leading batches for which `is_early` holds. Nearly all questions are about the last few batches, so those are
+/// tried before the binary search.
+fn prefix_len(all: &VecDeque<Written>, is_early: impl Fn(&Written) -> bool) -> usize {
+    match all.iter().rev().take(WINDOW).position(&is_early) {
+        Some(later) => all.len() - later,
+        None => all.partition_point(is_early),
+    }
+}
+
 impl Producers {
-    pub(crate) fn request(&mut self, view: &View<'_>, request: &RequestBody) {
-        let RequestBody::Produce(request) = request else { return };
-        for (topic, one) in
-            request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))
-        {
-            let Some(header) = one.records.as_ref().and_then(|bytes| BatchHeader::parse(bytes).ok()) else { continue };
-            let oldest = self.oldest.entry(header.producer_id).or_insert(i64::MAX);
-            *oldest = header.max_timestamp.min(*oldest);
-            if header.attributes.is_transactional() {
-                let lowest = self
-                    .lowest
-                    .entry((view.id(&topic.name, topic.topic_id, one.index), view.node, header.producer_id))
-                    .or_insert(i32::MAX);
-                *lowest = header.base_sequence.min(*lowest);
+    /// Notes the batches of a Produce request, and returns them.
+    pub(crate) fn request(&mut self, view: &View<'_>, request: &RequestBody) -> Vec<SentBatch> {
+        let mut batches = Vec::new();
+        let RequestBody::Produce(request) = request else { return batches };
+        for (topic_index, sent) in request.topic_data.iter().enumerate() {
+            let topic = view.topic_id(&sent.name, sent.topic_id);
+            for (partition_index, one) in sent.partition_data.iter().enumerate() {
+                let Some(Ok(header)) = one.records.as_ref().map(|bytes| BatchHeader::parse(bytes)) else { continue };
+                let id = TopicIdPartition { topic, partition: one.index };
+                self.note_received(id, view.node, &header);
+                batches.push(SentBatch::new(id, (topic_index, partition_index), &header));
             }
+        }
+        batches
+    }
+
+    fn note_received(&mut self, id: TopicIdPartition, node: NodeId, header: &BatchHeader) {
+        let oldest = self.oldest.entry(header.producer_id).or_insert(i64::MAX);
+        *oldest = header.max_timestamp.min(*oldest);
+        if header.attributes.is_transactional() {
+            let lowest = self.partition_mut(id).lowest.entry((node, header.producer_id)).or_insert(i32::MAX);
+            *lowest = header.base_sequence.min(*lowest);
         }
     }
 
+    fn partition_mut(&mut self, id: TopicIdPartition) -> &mut Partition {
+        self.partitions.entry(id).or_default()
+    }
+
     pub(crate) fn observe(&mut self, &Seen { at, node, obs, truth, .. }: &Seen<'_>) {
-        let (log, producer, written) = match *obs {
+        match *obs {
             Obs::Appended { log, batch, sequence: Some(sequence) } => {
+                let Sequence { producer, epoch, first, last } = sequence;
+                let partition = self.partitions.entry(log).or_default();
+                let kind = Kind::Records(first, last);
+                partition.add(producer, Written { base: batch.base, leader_epoch: batch.epoch, at, epoch, kind });
                 if truth.leads(log, node) {
+                    partition.lowest.remove(&(node, producer));
                     self.appended.push((log, batch.base, sequence));
-                    self.lowest.remove(&(log, node, sequence.producer));
                 }
-                (
-                    log,
-                    sequence.producer,
-                    Written {
-                        base: batch.base,
-                        leader_epoch: batch.epoch,
-                        at,
-                        epoch: sequence.epoch,
-                        kind: Kind::Records(sequence.first, sequence.last),
-                    },
-                )
             }
-            Obs::TransactionMarked { partition, producer, committed, offset, leader_epoch, .. } => (
-                partition,
-                producer.0,
-                Written {
-                    base: offset,
-                    leader_epoch,
-                    at,
-                    epoch: producer.1,
-                    kind: Kind::Marker { commits: committed },
-                },
-            ),
+            Obs::TransactionMarked { partition, producer: (producer, epoch), committed, offset, leader_epoch, .. } => {
+                let kind = Kind::Marker { commits: committed };
+                self.partition_mut(partition).add(producer, Written { base: offset, leader_epoch, at, epoch, kind });
+            }
             Obs::LogCleaned { log, to: below, .. } | Obs::LogStart { log, start: below, .. } => {
-                let cleaned = self.cleaned.entry(log).or_default();
-                return *cleaned = below.max(*cleaned);
+                let partition = self.partition_mut(log);
+                partition.cleaned = partition.cleaned.max(below);
             }
             Obs::LogOpened { log, .. } | Obs::Truncated { log, .. } => {
-                self.rebuilt.insert((log, node), at);
-                return;
+                self.partition_mut(log).rebuilt.insert(node, at);
             }
-            _ => return,
-        };
-        let all = self.logs.entry((log, producer)).or_default();
-        if let Err(place) =
-            all.binary_search_by_key(&(written.base, written.leader_epoch), |one| (one.base, one.leader_epoch))
-        {
-            all.insert(place, written);
-            all.drain(..all.len().saturating_sub(KEPT));
+            _ => {}
         }
     }
 
@@ -151,8 +215,14 @@ impl Producers {
         self.appended.clear();
     }
 
+    /// The offset below which any replica has deleted or compacted batches.
     pub(crate) fn cleaned(&self, id: TopicIdPartition) -> i64 {
-        self.cleaned.get(&id).copied().unwrap_or(0)
+        self.partitions.get(&id).map_or(0, |partition| partition.cleaned)
+    }
+
+    /// What any leader of a partition has written for a producer.
+    fn written(&self, id: TopicIdPartition, producer: i64) -> Option<&VecDeque<Written>> {
+        self.partitions.get(&id)?.written.get(&producer)
     }
 
     /// The producer's batches that this broker has at these offsets.
@@ -164,11 +234,12 @@ impl Producers {
         from: i64,
         below: i64,
     ) -> impl DoubleEndedIterator<Item = &Written> {
-        let range = move |all: &VecDeque<Written>| {
-            all.partition_point(|one| one.base < from.min(below))..all.partition_point(|one| one.base < below)
-        };
-        let all = self.logs.get(&(id, producer)).into_iter().flat_map(move |all| all.range(range(all)));
-        all.filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
+        let in_range = self.written(id, producer).map(|all| {
+            let end = prefix_len(all, |one| one.base < below);
+            let start = if from > 0 { prefix_len(all, |one| one.base < from) } else { 0 };
+            all.range(start.min(end)..end)
+        });
+        in_range.into_iter().flatten().filter(move |one| view.truth.has_batch(id, view.node, one.base, one.leader_epoch))
     }
 
     /// Whether the transaction of the batch at `base` has committed.
@@ -205,20 +276,22 @@ impl Producers {
             return None;
         }
         let held = || self.held(view, id, batch.producer, 0, end).rev();
-        let newest = held().next().filter(|newest| newest.base >= self.cleaned(id))?;
+        let partition = self.partitions.get(&id)?;
+        let mut newest_first = held().peekable();
+        let newest = *newest_first.peek().filter(|newest| newest.base >= partition.cleaned)?;
         if batch.epoch < newest.epoch {
             return Some(Fate::Fenced);
         }
         let mut due = 0;
-        let batches = held()
+        let batches = newest_first
             .take_while(|one| one.epoch == batch.epoch)
             .filter_map(|one| if let Kind::Records(first, last) = one.kind { Some((one, first, last)) } else { None });
         for (age, (one, first, last)) in batches.take(WINDOW).enumerate() {
-            if one.base < self.cleaned(id) {
+            if one.base < partition.cleaned {
                 return None;
             }
             if (first, last) == (batch.first, batch.last) {
-                return (age == 0 || self.rebuilt.get(&(id, view.node)) < Some(&one.at))
+                return (age == 0 || partition.rebuilt.get(&view.node) < Some(&one.at))
                     .then_some(Fate::Duplicate(one.base));
             }
             if age == 0 {
@@ -247,72 +320,50 @@ impl Producers {
         }
     }
 
+    /// Checks the result of each batch of a Produce.
     pub(crate) fn check(&self, view: &View<'_>, exchange: &Exchange, tally: &mut Tally) {
-        let (RequestBody::Produce(request), Some(ResponseBody::Produce(response)), false) =
-            (&exchange.request, &exchange.response, exchange.is_disturbed)
-        else {
+        let RequestBody::Produce(request) = &exchange.request else { return };
+        if exchange.is_disturbed {
             return;
-        };
-        for (topic, told) in request.topic_data.iter().zip(&response.responses) {
-            for (sent, told) in topic.partition_data.iter().zip(&told.partition_responses) {
-                let (id, header) = (
-                    view.id(&topic.name, topic.topic_id, sent.index),
-                    sent.records.as_ref().and_then(|bytes| BatchHeader::parse(bytes).ok()),
-                );
-                let Some(header) = header else { continue };
-                tally.record(
-                    view,
-                    Property::ProducerSpec,
-                    || About::Partition(id),
-                    self.compare(view, id, (exchange.asked, request.acks), &header, told),
-                );
-            }
+        }
+        for sent in &exchange.batches {
+            let Some((error, base)) = sent.result else { continue };
+            let finding = match view.led(sent.id) {
+                None => Ok(()),
+                Some(led) if error == E::None => {
+                    check_acks(request.acks, sent, base, led.high_watermark).and_then(|()| self.check_stored(view, sent, base))
+                }
+                Some(_) => self.check_refusal(view, sent, error, exchange.asked),
+            };
+            tally.record(view, Property::ProducerSpec, || About::Partition(sent.id), finding);
         }
     }
 
-    fn compare(
-        &self,
-        view: &View<'_>,
-        id: TopicIdPartition,
-        (asked, acks): (Time, i16),
-        header: &BatchHeader,
-        told: &PartitionProduceResponse,
-    ) -> Finding {
-        let Some(led) = view.led(id) else { return Ok(()) };
-        let batch = Sequence {
-            producer: header.producer_id,
-            epoch: header.producer_epoch,
-            first: header.base_sequence,
-            last: header.last_sequence(),
-        };
-        let named = Named(batch);
-        let (base, error) = (told.base_offset, E::from_code(told.error_code));
+    /// Checks that the leader has an idempotent batch at the offset that it has acknowledged.
+    fn check_stored(&self, view: &View<'_>, sent: &SentBatch, base: i64) -> Finding {
+        let Sequence { producer, epoch, first, last } = sent.sequence;
+        let is_sent_batch = |one: &Written| one.epoch == epoch && one.kind == Kind::Records(first, last);
+        require!(
+            !sent.is_idempotent
+                || self.held(view, sent.id, producer, base, base + 1).any(is_sent_batch)
+                || base < self.cleaned(sent.id),
+            "acknowledges {} at offset {base}, where its log has something else",
+            Named(sent.sequence)
+        );
+        Ok(())
+    }
+
+    /// Checks an error about a batch's sequence numbers or epoch. It must have been true at some time since `asked`.
+    fn check_refusal(&self, view: &View<'_>, sent: &SentBatch, error: E, asked: Time) -> Finding {
+        let SentBatch { id, sequence: batch, is_transactional, .. } = *sent;
+        let lowest = self.partitions.get(&id).and_then(|partition| partition.lowest.get(&(view.node, batch.producer)));
         let refusal = match error {
-            E::None => {
-                require!(
-                    acks != -1 || led.high_watermark > base + i64::from(header.last_offset_delta),
-                    "acknowledges offset {base} with acks=all at high watermark {}",
-                    led.high_watermark
-                );
-                let is_there = || {
-                    self.held(view, id, batch.producer, base, base + 1)
-                        .any(|one| (one.epoch, one.kind) == (batch.epoch, Kind::Records(batch.first, batch.last)))
-                };
-                require!(
-                    !header.is_idempotent() || base < self.cleaned(id) || is_there(),
-                    "acknowledges {named} at offset {base}, where its log has something else"
-                );
-                return Ok(());
-            }
-            E::OutOfOrderSequenceNumber
-                if self.lowest.get(&(id, view.node, batch.producer)).is_some_and(|lowest| *lowest < batch.first) =>
-            {
-                return Ok(());
-            }
+            E::OutOfOrderSequenceNumber if lowest.is_some_and(|lowest| *lowest < batch.first) => return Ok(()),
             E::OutOfOrderSequenceNumber => Fate::OutOfOrder,
-            E::InvalidProducerEpoch if !header.attributes.is_transactional() => Fate::Fenced,
+            E::InvalidProducerEpoch if !is_transactional => Fate::Fenced,
             _ => return Ok(()),
         };
+        let named = Named(batch);
         let newest = || self.held(view, id, batch.producer, 0, i64::MAX).rev();
         let mut ends = newest().take_while(|one| one.at >= asked).map(|one| one.base).chain([i64::MAX]);
         require!(
@@ -322,14 +373,38 @@ impl Producers {
             error.name(),
             self.fate(view, id, batch, i64::MAX).map_or_else(String::new, Fate::text)
         );
-        let is_unknown = newest().next().is_none()
-            && self.cleaned(id) == 0
-            && self.logs.get(&(id, batch.producer)).is_none_or(|all| all.len() < KEPT);
+        let is_complete = self.cleaned(id) == 0 && self.written(id, batch.producer).is_none_or(|all| all.len() < KEPT);
+        let is_unknown = newest().next().is_none() && is_complete;
         require!(
-            !is_unknown || header.attributes.is_transactional() || view.excuses_disk(Property::ProducerSpec),
+            !is_unknown || is_transactional || view.excuses_disk(Property::ProducerSpec),
             "responds {} to {named}, but its log has nothing of that producer",
             error.name()
         );
         Ok(())
+    }
+}
+
+/// With `acks=all`, a leader acknowledges a batch at `base` only once all of it is committed.
+fn check_acks(acks: i16, sent: &SentBatch, base: i64, high_watermark: i64) -> Finding {
+    require!(
+        acks != -1 || high_watermark > base + i64::from(sent.last_offset_delta),
+        "acknowledges offset {base} with acks=all at high watermark {high_watermark}"
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_batches_are_kept_once_and_in_order() {
+        let mut partition = Partition::default();
+        let newest = KEPT as i64 + 10;
+        let reported = (0..=newest).filter(|base| *base != 100).chain([newest, 100, 100, 3]);
+        for base in reported {
+            partition.add(7, Written { base, leader_epoch: 0, at: Time(0), epoch: 0, kind: Kind::Records(0, 0) });
+        }
+        assert!(partition.written[&7].iter().map(|one| one.base).eq(11..=newest));
     }
 }

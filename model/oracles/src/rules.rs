@@ -34,7 +34,7 @@ use tribunal_replica::Replicas;
 pub use self::beliefs::BeliefRules;
 pub use self::single_step::{PartState, PartStep};
 use crate::Oracles;
-use crate::exchange::Open;
+use crate::open::Open;
 
 /// The requests whose success promises something durable.
 const WRITES: &[ApiKey] = {

@@ -6,7 +6,8 @@ use tribunal_protocol::{ErrorCode as E, RequestBody as R, ResponseBody, Str};
 use tribunal_transactions::State::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
 use tribunal_transactions::{Entry, Transaction};
 
-use crate::exchange::{Exchange, Open};
+use crate::exchange::Exchange;
+use crate::open::Open;
 use crate::{About, Finding, Tally, View};
 
 /// From here on a producer gets a new id instead of the next epoch, which is not specified.
@@ -246,7 +247,10 @@ impl Transactions {
             tally.record(view, Property::TransactionSpec, || About::Entity(Entity::Transaction(id.clone())), finding)
         };
         let asked = |id: Str| {
-            open.acting(done).filter(move |one| matches!(&one.entity, Some(Entity::Transaction(own)) if *own == id))
+            let entity = Entity::Transaction(id);
+            let done = done.iter().filter(|one| one.is_about(&entity));
+            let conns = Vec::from_iter(open.acting(&entity, &[]).chain(open.dormant(&entity)).map(|one| one.conn));
+            Vec::from_iter(done.chain(conns.into_iter().filter_map(|conn| open.first(conn)))).into_iter()
         };
         for (log, epoch, _) in runtime.partitions() {
             let Some(all) = runtime.state(log.partition) else { continue };

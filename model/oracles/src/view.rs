@@ -51,8 +51,15 @@ impl<'a> View<'a> {
 
     /// A partition that a message names by its topic's id or name.
     pub(crate) fn id(&self, name: &Str, topic: Uuid, partition: i32) -> TopicIdPartition {
-        let named = || self.broker.image()?.topic_id(name);
-        TopicIdPartition { topic: if topic == Uuid::ZERO { named().unwrap_or(topic) } else { topic }, partition }
+        TopicIdPartition { topic: self.topic_id(name, topic), partition }
+    }
+
+    /// The id of a topic that a message gives by its id or name. Zero for an unknown name.
+    pub(crate) fn topic_id(&self, name: &Str, topic: Uuid) -> Uuid {
+        if topic != Uuid::ZERO {
+            return topic;
+        }
+        self.broker.image().and_then(|image| image.topic_id(name)).unwrap_or(Uuid::ZERO)
     }
 
     pub(crate) fn partitions(&self, topic: &str) -> i32 {

@@ -1,7 +1,7 @@
 //! `enable.auto.commit`: a client commits what its application has processed, no more and no less, and before it gives up a partition.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{SortedMap, Span, Time};
+use tribunal_contract::{IndexedMap, SortedMap, Span, Time};
 
 /// A late timer has fired before so many further heartbeats are answered, and a commit that waited behind another is answered too.
 const HEARTBEATS: u8 = 4;
@@ -27,7 +27,7 @@ pub enum AutoCommitCall {
     Taken(TopicIdPartition, i64),
 }
 
-type Offsets = SortedMap<TopicIdPartition, i64>;
+type Offsets = IndexedMap<TopicIdPartition, i64>;
 /// A partition, an offset, and the predicate of a sentence about the member.
 type Finding = Result<(), (TopicIdPartition, i64, String)>;
 
@@ -85,8 +85,12 @@ impl AutoCommits {
             AutoCommitCall::Failed => (self.begun, self.untried, self.due) = Default::default(),
             AutoCommitCall::Lost(id) => self.forget(id),
             AutoCommitCall::Processed => {
-                self.untried.extend(self.taken.clone());
-                self.processed.extend(std::mem::take(&mut self.taken));
+                for (&id, &offset) in &self.taken {
+                    self.untried.insert(id, offset);
+                    self.processed.insert(id, offset);
+                }
+                // Unlike `clear`, this keeps the map's memory for the next poll.
+                self.taken.retain(|_, _| false);
                 self.note_poll();
             }
             AutoCommitCall::Rebalancing => self.due = None,

@@ -16,7 +16,8 @@ use tribunal_model::{Entity, Property};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
 pub(crate) use self::offsets::Stored;
-use crate::exchange::{Exchange, Open};
+use crate::exchange::Exchange;
+use crate::open::Open;
 use crate::{About, Tally, View};
 
 type Place = (Str, i32);
@@ -204,16 +205,12 @@ impl Groups {
         };
         let Known { state, changed, clocks, pending, order, is_downgrading } = shard.entry(id.clone()).or_default();
         let new = (!state.is(all, id)).then(|| State::of(all, id));
-        let is_own = |one: &&Exchange| {
-            one.entity.as_ref() == Some(&entity)
-                || matches!(&one.request, R::DeleteGroups(request) if request.groups_names.contains(id))
-        };
         let markers = self.markers.iter().filter(|(of, _)| *of == log).map(|(_, marker)| *marker).collect();
         let step = Step {
             view,
             old: state,
             new: new.as_ref().unwrap_or(state),
-            asked: open.acting(done).filter(is_own).collect(),
+            asked: open.acting(&entity, done).chain(open.dormant(&entity)).collect(),
             markers,
             has_removed_topic: self.has_removed_topic,
         };
@@ -328,7 +325,7 @@ mod tests {
     #[test]
     fn only_a_join_with_the_same_instance_id_fences() {
         let join = |id: Option<&str>| JoinGroupRequest { group_instance_id: id.map(Into::into), ..Default::default() };
-        let open = crate::exchange::open_with([Some("a"), Some("a"), Some("b"), None, None].map(|id| join(id).into()));
+        let open = crate::open::open_with([Some("a"), Some("a"), Some("b"), None, None].map(|id| join(id).into()));
         let asked = Vec::from_iter(open.serving());
         assert_eq!(
             Vec::from_iter(asked.iter().map(|one| super::has_rival(one, &asked))),

@@ -2,6 +2,8 @@
 //!
 //! The other rules read these beliefs. So they would accept any decision that follows from a wrong one.
 
+use std::ops::Range;
+
 use tribunal_common::{METADATA_LOG, Obs, TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedSet};
 use tribunal_core::{Broker, MetadataImage};
@@ -17,6 +19,8 @@ use crate::examination::memory;
 pub(super) struct Beliefs {
     /// What the present step may have set.
     set: Vec<(TopicIdPartition, Set)>,
+    /// The entries of `set` that come from a follower's fetch, and whose high watermark the step has not reported yet.
+    fetched: Range<usize>,
     /// The nodes that have died in the middle of a step, so that the truth may lack what they did in it.
     interrupted: SortedSet<NodeId>,
 }
@@ -35,7 +39,9 @@ enum Set {
 
 impl Beliefs {
     pub(super) fn observe(&mut self, obs: &Obs) {
-        self.set.push(match obs {
+        let set = match obs {
+            // Beliefs are compared after the step, so a second entry would only repeat the comparison.
+            Obs::HighWatermark { partition, leader: true, .. } if self.pass_fetched(*partition) => return,
             Obs::HighWatermark { partition, leader: true, .. } | Obs::IsrProposed { partition, .. } => {
                 (*partition, Set::Followers)
             }
@@ -44,21 +50,32 @@ impl Beliefs {
             Obs::PartitionCommitted { state, .. } => (state.partition, Set::Followers),
             Obs::Truncated { log, .. } => (*log, Set::Truncated),
             _ => return,
-        });
+        };
+        self.set.push(set);
+    }
+
+    /// Whether the fetch of this step names a partition. A leader reports them in the order of the fetch, so the search goes on
+    /// from the last one that was found.
+    fn pass_fetched(&mut self, id: TopicIdPartition) -> bool {
+        let Some(index) = self.fetched.clone().find(|index| self.set[*index].0 == id) else { return false };
+        self.fetched.start = index + 1;
+        true
     }
 
     /// A broker with this metadata is about to get a message.
     pub(super) fn receive(&mut self, image: &MetadataImage, conn: ConnId, message: &Message) {
         match message {
             Message::Request { body: RequestBody::Fetch(request), .. } if conn.lane == lanes::REPLICA_FETCH => {
-                self.fetched(image, request)
+                let first = self.set.len();
+                self.note_fetch(image, request);
+                self.fetched = first..self.set.len();
             }
             Message::Response { body: ResponseBody::AlterPartition(response), .. } => self.altered(response),
             _ => {}
         }
     }
 
-    fn fetched(&mut self, image: &MetadataImage, request: &FetchRequest) {
+    fn note_fetch(&mut self, image: &MetadataImage, request: &FetchRequest) {
         for asked in &request.topics {
             let known = Some(asked.topic_id).filter(|id| *id != Uuid::ZERO);
             let Some(topic) = known.or_else(|| image.topic_id(&asked.topic)) else { continue };
@@ -83,6 +100,7 @@ impl Beliefs {
 
     pub(super) fn begin_step(&mut self) {
         self.set.clear();
+        self.fetched = 0..0;
     }
 
     pub(super) fn stepped(&self, state: &State<'_>) -> Finding {
